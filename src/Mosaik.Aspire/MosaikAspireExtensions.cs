@@ -96,12 +96,12 @@ public static partial class MosaikAspireExtensions
     {
         var logger = startEvent.Services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.Aspire");
         foreach (var warning in PublishTargets.GetWarnings(network, startEvent.Model.Resources))
-            LogTarget(logger, network.Name, warning);
+            LogTargetWarning(logger, network.Name, warning);
         return Task.CompletedTask;
     }
 
-    [LoggerMessage(7206, LogLevel.Warning, "The Mosaik network \"{Network}\" may not work in the deployment target: {Problem}")]
-    private static partial void LogTarget(ILogger logger, string network, string problem);
+    [LoggerMessage(7206, LogLevel.Warning, "The Mosaik network \"{Network}\" may not work in the deployment target: {Problem}", EventName = "LogTarget")]
+    private static partial void LogTargetWarning(ILogger logger, string network, string problem);
 
     private static async Task SetEnvironmentAsync(EnvironmentCallbackContext context, MosaikResource network)
     {

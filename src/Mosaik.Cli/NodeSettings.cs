@@ -44,7 +44,7 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
         Discovery = ReadDiscoveryOptions(parseResult, NodeOptions.Tags),
         Mdns = parseResult.GetValue(NodeOptions.Mdns),
         DhtNodes = parseResult.GetValue(NodeOptions.Dht) ?? [],
-        DhtScheme = parseResult.GetValue(NodeOptions.Scheme),
+        DhtScheme = parseResult.GetValue(NodeOptions.DhtSchemeOption),
         Relay = parseResult.GetValue(BootstrapCommand.NoRelay) ? RelayMode.Disabled : RelayMode.FromSetting(parseResult.GetValue(NodeOptions.Relays) ?? []),
         RelayToken = NodeOptions.GetRelayToken(parseResult),
         RelayOnly = parseResult.GetValue(NodeOptions.RelayOnly) && !parseResult.GetValue(BootstrapCommand.NoRelay),

@@ -18,12 +18,12 @@ internal static class SeedDiagnostics
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Creates an error that has the probe result for each <c>--peer</c>, or explains how to add a seed node.</summary>
-    public static async Task<ToolException> CreateNoPeersErrorAsync(Node node, TimeSpan waitTime, CancellationToken cancellation)
+    public static async Task<ToolException> CreateNoPeersErrorAsync(CommandContext context, TimeSpan waitTime, CancellationToken cancellation)
     {
-        var options = node.Settings.Options;
+        var options = context.Settings.Options;
         var reasons = await Task.WhenAll(options.Peers.Select(peer => PeerSetting.ParseDnsHost(peer) is { } host
-            ? ProbeDnsNameAsync(node.Network, peer, host, cancellation)
-            : ProbePeerAsync(node.Network, peer, cancellation)));
+            ? ProbeDnsNameAsync(context.Network, peer, host, cancellation)
+            : ProbePeerAsync(context.Network, peer, cancellation)));
         var details = reasons.Length > 0 ? $": {string.Join("; ", reasons)}"
             : options.Mdns || options.DhtNodes.Count > 0 ? "; increase --wait, or give a seed node with --peer"
             : "; give a seed node with --peer, or search the local network with --mdns";

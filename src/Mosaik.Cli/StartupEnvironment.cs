@@ -23,10 +23,10 @@ internal static class StartupEnvironment
     /// </summary>
     public static bool IsClosed(int descriptor)
     {
-        const string folder = "/proc/self/fdinfo", flagsPrefix = "flags:";
+        const string directory = "/proc/self/fdinfo", flagsPrefix = "flags:";
         try
         {
-            return Directory.Exists(folder) && File.ReadLines($"{folder}/{descriptor}").Any(static line =>
+            return Directory.Exists(directory) && File.ReadLines($"{directory}/{descriptor}").Any(static line =>
                 line.StartsWith(flagsPrefix, StringComparison.Ordinal) && (Convert.ToInt64(line[flagsPrefix.Length..].Trim(), 8) & CloseOnExec) != 0);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

@@ -21,7 +21,7 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
 
     /// <summary>Releases the lock of a handle that was not disposed, and cancels its <see cref="HandleLostToken"/>.</summary>
 #pragma warning disable MA0055 // DistributedLock requires that an abandoned handle does not hold its lock forever
-    ~MosaikLockHandle() => _driver.Abandon(_claim, _caller);
+    ~MosaikLockHandle() => _driver.ReleaseLeakedLock(_claim, _caller);
 #pragma warning restore MA0055
 
     /// <summary>

@@ -56,7 +56,7 @@ public sealed class MosaikLockProvider
         Instance Create(GroupOptions group)
         {
             var instance = new Instance(definition);
-            group = group with { Name = options.Name, Service = instance };
+            group = group with { Name = options.Name, OwningService = instance };
             instance.Driver = new LockDriver(network, GroupKey.FromName(definition.Store), group, options.Lease, logger ?? NullLogger<MosaikLockProvider>.Instance);
             return instance;
         }

@@ -107,10 +107,10 @@ public sealed partial class MosaikBuilder
     private static DatumFormat? ReadFormat(NodeStarter starter, SettingsSection section) =>
         section.GetValue("Format", FormatText.Parse, null) is var format && format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
 
-    private static T Bind<T>(NodeStarter starter, SettingsSection section, T defaults, string additionalKey)
+    private static T Bind<T>(NodeStarter starter, SettingsSection section, T defaults, string additionalAllowedSetting)
         where T : ReplicationOptions
     {
-        var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, additionalKey, "Format");
+        var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, additionalAllowedSetting, "Format");
         return options.IsStored == true && starter.Options is { DataDirectory: null } && !starter.Services.IsDesignTime
             ? throw section.CreateException(section.GetString("Stored") is null ? "IsStored" : "Stored", $"is true, so {RootSection}:DataDirectory must be set")
             : options;

@@ -38,7 +38,7 @@ public sealed partial class MosaikBuilder
 
             // Declare the local workers' consumer groups when opening the queue, so that those groups also receive jobs that are enqueued
             // before the workers start.
-            var groups = options.ConsumerGroups.Union(registration.Handlers.Select(static handler => handler.Group), StringComparer.Ordinal);
+            var groups = options.ConsumerGroups.Union(registration.Handlers.Select(static handler => handler.ConsumerGroup), StringComparer.Ordinal);
             var queue = starter.Network.Jobs.WorkQueue<T>(name, options with { ConsumerGroups = [.. groups] });
             foreach (var source in registration.HeaderSources)
                 queue.HeaderSource += headers => source(starter.Services, headers);

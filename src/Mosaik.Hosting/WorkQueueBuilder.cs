@@ -140,9 +140,9 @@ public sealed class WorkQueueBuilder<T>
 
     private WorkQueueBuilder<T> Add(JobHandler<T> handler)
     {
-        if (_registration.Handlers.Exists(other => other.Group == handler.Group && other.JobType == handler.JobType))
+        if (_registration.Handlers.Exists(other => other.ConsumerGroup == handler.ConsumerGroup && other.JobType == handler.JobType))
             throw new InvalidOperationException(
-                $"The consumer group \"{handler.Group}\" already has a worker for {handler.JobType.GetDisplayName()}, so {handler.ServiceType.Name} would receive only some of the jobs. "
+                $"The consumer group \"{handler.ConsumerGroup}\" already has a worker for {handler.JobType.GetDisplayName()}, so {handler.ServiceType.Name} would receive only some of the jobs. "
                 + "Give each worker its own consumerGroup.");
         _registration.Handlers.Add(handler);
         return this;

@@ -119,7 +119,7 @@ public sealed class QuicConnection : IAsyncDisposable
     public void AllowStreams(QuicStreamDirection direction, int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
-        _driver.AllowStreams(direction, count);
+        _driver.RaiseStreamLimit(direction, count);
     }
 
     /// <summary>

@@ -131,7 +131,7 @@ internal sealed class RelayClient : IAsyncDisposable
         {
             try
             {
-                await WaitForAttemptAsync().ConfigureAwait(false);
+                await BeginAttemptWhenDueAsync().ConfigureAwait(false);
                 using var socket = await ConnectAsync().ConfigureAwait(false);
                 await RunConnectionAsync(socket).ConfigureAwait(false);
             }
@@ -152,7 +152,7 @@ internal sealed class RelayClient : IAsyncDisposable
         }
     }
 
-    private async ValueTask WaitForAttemptAsync()
+    private async ValueTask BeginAttemptWhenDueAsync()
     {
         while (true)
         {

@@ -152,7 +152,7 @@ internal sealed class InMemoryConnection(
         {
             if (CloseInfo is not null)
                 return;
-            Network.Deliver(this, () =>
+            Network.Send(this, () =>
             {
                 RemoteSide._openLimit[(int)direction] = Math.Max(RemoteSide._openLimit[(int)direction], count);
                 RemoteSide.GrantStreamSlots(direction);

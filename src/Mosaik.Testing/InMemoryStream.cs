@@ -130,7 +130,7 @@ internal sealed class InMemoryStream(
             if (_isSendClosed || _sendError is not null || _connection.CloseInfo is not null)
                 return;
             FailSending(new TransportException(TransportErrorKind.StreamEnded, "The stream was reset locally."));
-            network.Deliver(_connection, () => RemoteSide.OnReset(code));
+            network.Send(_connection, () => RemoteSide.OnReset(code));
         }
     }
 
@@ -143,7 +143,7 @@ internal sealed class InMemoryStream(
             _receiveError = new TransportException(TransportErrorKind.StreamEnded,
                 "Reading from the stream was stopped locally.");
             _readableSignal?.Set();
-            network.Deliver(_connection, () => RemoteSide.OnStopped(code));
+            network.Send(_connection, () => RemoteSide.OnStopped(code));
             EndReceiving();
         }
     }
@@ -231,7 +231,7 @@ internal sealed class InMemoryStream(
             return;
         var credit = _bytesReadSinceGrant;
         _bytesReadSinceGrant = 0;
-        network.Deliver(_connection, () => RemoteSide.OnCredit(credit));
+        network.Send(_connection, () => RemoteSide.OnCredit(credit));
     }
 
     /// <summary>Sends as many chunks as the flow control window allows.</summary>
@@ -268,7 +268,7 @@ internal sealed class InMemoryStream(
     private void Send(StreamChunk chunk)
     {
         RemoteSide._chunks.Enqueue(chunk);
-        network.Deliver(chunk);
+        network.Send(chunk);
     }
 
     private void OnArrived(StreamChunk chunk)
@@ -282,7 +282,7 @@ internal sealed class InMemoryStream(
         EnsureKnownToConnection();
         _readableSignal?.Set();
         chunk.ConvertToAcknowledgement(_connection);
-        network.Deliver(chunk);
+        network.Send(chunk);
     }
 
     private void OnAcknowledged(StreamChunk chunk)

@@ -169,7 +169,7 @@ internal sealed class InMemoryTransport(InMemoryTransportNetwork network, Transp
         server.UpdateIdleTimer();
 
         // The peer accepts the connection when the client's final handshake message arrives.
-        network.Deliver(client, () =>
+        network.Send(client, () =>
         {
             if (server.CloseInfo is null && !remote._acceptQueue.TryPost(server))
                 server.Abort(CloseCode.None, "");

@@ -41,7 +41,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
 
     private readonly Dictionary<IPEndPoint, InMemoryTransport> _transports = [];
     private readonly LinkedList<InMemoryConnection> _connections = [];
-    private readonly List<InFlightMessage> _heldDeliveries = [];
+    private readonly List<InFlightMessage> _heldMessages = [];
     private readonly RandomSource _random;
     private int _hostCount;
     private long _lastConnectionId;
@@ -178,40 +178,40 @@ public sealed class InMemoryTransportNetwork : IDisposable
             _connections.Remove(networkListNode);
         if (connection.TransportListNode is { List: not null } transportListNode)
             connection.Transport.Connections.Remove(transportListNode);
-        if (_heldDeliveries.Count > 0)
-            _heldDeliveries.RemoveAll(p => ReferenceEquals(p.Sender, connection));
+        if (_heldMessages.Count > 0)
+            _heldMessages.RemoveAll(p => ReferenceEquals(p.Sender, connection));
     }
 
     /// <summary>Sends a control message, and runs <paramref name="onDelivered"/> when it reaches the peer.</summary>
-    internal void Deliver(InMemoryConnection sender, Action onDelivered) => Deliver(new CallbackMessage(sender, onDelivered));
+    internal void Send(InMemoryConnection sender, Action onDelivered) => Send(new CallbackMessage(sender, onDelivered));
 
     /// <summary>
     /// Schedules a delivery after the link's latency plus one retransmission delay per loss. On a blocked link, the delivery is held until
     /// the link heals.
     /// </summary>
-    internal void Deliver(InFlightMessage delivery)
+    internal void Send(InFlightMessage message)
     {
-        if (delivery.ByteCount > 0)
+        if (message.ByteCount > 0)
         {
             SentMessages++;
-            SentBytes += delivery.ByteCount;
+            SentBytes += message.ByteCount;
         }
 
-        var (from, to) = (delivery.Sender.Transport.EndPoint.Address, delivery.Sender.RemoteTransport.EndPoint.Address);
-        if (Links.GetReliableArrivalTime(from, to, Actions.Now, delivery.ByteCount, MinRetransmissionDelay, MaxRetransmissionDelay) is { } arrival)
-            Actions.ScheduleAt(arrival, delivery);
+        var (from, to) = (message.Sender.Transport.EndPoint.Address, message.Sender.RemoteTransport.EndPoint.Address);
+        if (Links.GetReliableArrivalTime(from, to, Actions.Now, message.ByteCount, MinRetransmissionDelay, MaxRetransmissionDelay) is { } arrival)
+            Actions.ScheduleAt(arrival, message);
         else
-            _heldDeliveries.Add(delivery);
+            _heldMessages.Add(message);
     }
 
-    internal void OnArrivalDue(InFlightMessage delivery)
+    internal void OnArrivalDue(InFlightMessage message)
     {
         lock (Lock)
         {
-            if (Links.IsBlocked(delivery.Sender.Transport.EndPoint.Address, delivery.Sender.RemoteTransport.EndPoint.Address))
-                _heldDeliveries.Add(delivery); // the link was blocked while the message was in flight
+            if (Links.IsBlocked(message.Sender.Transport.EndPoint.Address, message.Sender.RemoteTransport.EndPoint.Address))
+                _heldMessages.Add(message); // the link was blocked while the message was in flight
             else
-                delivery.Arrive();
+                message.Arrive();
         }
     }
 
@@ -228,14 +228,14 @@ public sealed class InMemoryTransportNetwork : IDisposable
     {
         lock (Lock)
         {
-            var heldMessages = _heldDeliveries.ToArray();
-            _heldDeliveries.Clear();
+            var heldMessages = _heldMessages.ToArray();
+            _heldMessages.Clear();
             foreach (var message in heldMessages)
             {
                 var (from, to) = (message.Sender.Transport.EndPoint.Address, message.Sender.RemoteTransport.EndPoint.Address);
                 if (Links.IsBlocked(from, to))
                 {
-                    _heldDeliveries.Add(message);
+                    _heldMessages.Add(message);
                     continue;
                 }
 
@@ -244,7 +244,7 @@ public sealed class InMemoryTransportNetwork : IDisposable
                 ScheduleLocked(probeDelay, () =>
                 {
                     if (message.Sender.CloseInfo is null)
-                        Deliver(message);
+                        Send(message);
                 });
             }
 

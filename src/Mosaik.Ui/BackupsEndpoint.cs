@@ -28,7 +28,7 @@ internal sealed class BackupsEndpoint
         .Add("error", group.Error).Add("exclusion", group.ExclusionReason);
 
     private static JsonTree ToJson(BackedUpGroup group) => new JsonTree()
-        .Add("key", group.Folder).Add("name", group.Name).Add("bytes", group.Bytes).AddList("problems", group.Problems.Select(static problem => problem.Message))
+        .Add("key", group.GroupDirectory).Add("name", group.Name).Add("bytes", group.Bytes).AddList("problems", group.Problems.Select(static problem => problem.Message))
         .AddList("ranges", group.Ranges.Select(static range => new JsonTree().Add("from", range.From).Add("to", range.To)));
 
     /// <summary>Runs one listing at a time, because a listing reads the name of every object in the store.</summary>

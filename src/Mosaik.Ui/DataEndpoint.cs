@@ -22,15 +22,15 @@ internal sealed class DataEndpoint(string[]? exposedNames)
         var names = exposedNames ?? collections.Services.GetInstances<CollectionInstance>().Select(static instance => instance.StoreId.Name).OfType<string>();
         if (request.GetQueryText("collection") is not { } name)
             return view is null ? request.WritePageAsync("data") : request.WriteAsync(new JsonTree().AddList("names", names));
-        if (!names.Contains(name, StringComparer.Ordinal) || collections.Browse(StoreId.From(name)) is not var (table, state, isOnline))
+        if (!names.Contains(name, StringComparer.Ordinal) || collections.Browse(StoreId.From(name)) is not var (renderer, state, isOnline))
             throw new BadHttpRequestException("This collection is not open on this replica, or its name was not passed to MapMosaikData.", StatusCodes.Status404NotFound);
         if (view is null)
             return request.WritePageAsync("data");
 
-        var (rows, nextPosition) = table.ReadPage(state, start, search);
+        var (rows, nextPosition) = renderer.ReadPage(state, start, search);
         return request.WriteAsync(new JsonTree()
             .Add("count", state.Items.Count).Add("revision", state.Revision.ToString(CultureInfo.InvariantCulture)).Add("isOffline", !isOnline)
-            .Add("from", start).Add("next", nextPosition).Add("pageSize", ItemRenderer.RowsPerPage).AddList("columns", table.Columns)
+            .Add("from", start).Add("next", nextPosition).Add("pageSize", ItemRenderer.RowsPerPage).AddList("columns", renderer.Columns)
             .AddList("rows", rows.Select(row => ToJson(state.Items[row.Position]).Add("position", row.Position).AddList("cells", row.Cells))));
     }
 

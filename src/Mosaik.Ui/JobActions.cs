@@ -29,7 +29,7 @@ internal static partial class JobActions
 
     private static Task<string> PerformAsync(DashboardRequest request, JobDriver queue)
     {
-        var (state, group, cancellationToken) = (JobsEndpoint.GetState(request) ?? JobState.DeadLetter, request.GetQueryText("group", JobLimits.MaxNameLength), request.RequestAborted);
+        var (state, group, cancellationToken) = (JobsEndpoint.ParseStateParameter(request) ?? JobState.DeadLetter, request.GetQueryText("group", JobLimits.MaxNameLength), request.RequestAborted);
         return request.GetQueryText("action") switch
         {
             "requeue" => ChangeJobsAsync(queue.RequeueAsync, "Requeued"),

@@ -44,13 +44,13 @@ internal static class JobsEndpoint
         static BadHttpRequestException CreateNotFound() => new("This replica has no such work queue. Register it with AddWorkQueue.", StatusCodes.Status404NotFound);
     }
 
-    public static JobState? GetState(DashboardRequest request) => request.GetQueryText("state") is not { } name ? null
+    public static JobState? ParseStateParameter(DashboardRequest request) => request.GetQueryText("state") is not { } name ? null
         : Enum.GetNames<JobState>().Contains(name, StringComparer.Ordinal) ? Enum.Parse<JobState>(name)
         : throw new BadHttpRequestException($"The parameter 'state' must be one of {string.Join(", ", Enum.GetNames<JobState>())}.");
 
     private static JsonTree ListJobs(DashboardRequest request, JobDriver queue)
     {
-        var state = GetState(request) ?? JobState.Waiting;
+        var state = ParseStateParameter(request) ?? JobState.Waiting;
         var page = queue.GetJobs(state, request.GetQueryText("group"), PageSize, request.GetQueryText("after", MaxTokenLength));
         return ToJson(queue).Add("state", state.ToString()).Add("next", page.ContinuationToken).AddList("rows", page.Jobs.Select(job => ToJson(job)
             .Add("error", JobText.Truncate(job.LastError ?? "", PreviewLength))
@@ -85,7 +85,7 @@ internal static class JobsEndpoint
     private static JsonTree ToJson(JobDriver queue)
     {
         var statistics = queue.GetStatistics();
-        return new JsonTree().Add("name", queue.Name).Add("isOffline", IsOffline(queue)).Add("level", queue.Read(static replica => replica.Level))
+        return new JsonTree().Add("name", queue.Name).Add("isOffline", IsOffline(queue)).Add("level", queue.Read(static replica => replica.FeatureLevel))
             .Add("isPaused", statistics.IsPaused).Add("concurrencyLimit", statistics.ConcurrencyLimit).Add("bytes", statistics.Bytes).Add("maxBytes", statistics.MaxBytes)
             .AddList("groups", statistics.ConsumerGroups.Select(ToJson));
     }
@@ -100,6 +100,6 @@ internal static class JobsEndpoint
         .Add("attempts", job.Attempts).Add("time", job.Time).Add("node", job.Node);
 
     private static JsonTree ToJson(JobDriver queue, JobSchedule schedule) => new JsonTree()
-        .Add("queue", queue.Name).Add("level", queue.Read(static replica => replica.Level)).Add("name", schedule.Name).Add("cron", schedule.Cron).Add("zone", schedule.TimeZone)
+        .Add("queue", queue.Name).Add("level", queue.Read(static replica => replica.FeatureLevel)).Add("name", schedule.Name).Add("cron", schedule.Cron).Add("zone", schedule.TimeZone)
         .Add("isPaused", schedule.IsPaused).Add("isDeclared", schedule.IsDeclared).Add("lastRun", schedule.LastRun).Add("nextRun", schedule.NextRun);
 }

@@ -37,7 +37,7 @@ public sealed partial class Mailbox<T>
     private int _head;
     private int _count;
     private IntrusiveList<WaitingWriter> _waitingWriters;
-    private WaitingWriter? _pooledWriters;
+    private WaitingWriter? _firstPooledWriter;
     private int _pooledCount;
     private PendingRead _pendingRead;
     private bool _isClosed;
@@ -373,14 +373,14 @@ public sealed partial class Mailbox<T>
 
     private WaitingWriter AddWaitingWriter(T item, CancellationToken cancellationToken)
     {
-        var writer = _pooledWriters;
+        var writer = _firstPooledWriter;
         if (writer is null)
         {
             writer = new WaitingWriter(this);
         }
         else
         {
-            _pooledWriters = writer.Next;
+            _firstPooledWriter = writer.Next;
             _pooledCount--;
         }
 
@@ -443,8 +443,8 @@ public sealed partial class Mailbox<T>
                 Next = null;
                 if (owner._pooledCount == MaxPooledWriters)
                     return;
-                Next = owner._pooledWriters;
-                owner._pooledWriters = this;
+                Next = owner._firstPooledWriter;
+                owner._firstPooledWriter = this;
                 owner._pooledCount++;
             }
         }

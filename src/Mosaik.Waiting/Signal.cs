@@ -39,7 +39,7 @@ public sealed class Signal
     /// <summary>Completes the pending wait or, if there is none, makes the next wait complete immediately.</summary>
     public void Set()
     {
-        if (TryCompleteWait())
+        if (ClaimWaiterOrStoreSignal())
             _waiter.Succeed(true);
     }
 
@@ -49,7 +49,7 @@ public sealed class Signal
     /// </summary>
     internal void SetDeferred()
     {
-        if (TryCompleteWait())
+        if (ClaimWaiterOrStoreSignal())
             _waiter.SucceedDeferred(true);
     }
 
@@ -59,14 +59,14 @@ public sealed class Signal
     /// </summary>
     internal void SetAndRunNext()
     {
-        if (TryCompleteWait())
+        if (ClaimWaiterOrStoreSignal())
             _waiter.SucceedAndRunNext(true);
     }
 
     /// <summary>Sets the signal and runs the waiter inside this call. The caller must hold no lock, and the waiter must not block.</summary>
     internal void SetInline()
     {
-        if (TryCompleteWait())
+        if (ClaimWaiterOrStoreSignal())
             _waiter.SucceedInline(true);
     }
 
@@ -120,7 +120,7 @@ public sealed class Signal
         return _waiter.Task;
     }
 
-    private bool TryCompleteWait()
+    private bool ClaimWaiterOrStoreSignal()
     {
         lock (_lock)
         {

@@ -41,7 +41,7 @@ public sealed partial class Network
 
     private IEnumerable<DnsEndPoint> DnsSeeds => _options.Peers.Select(PeerSetting.ParseDnsHost).OfType<DnsEndPoint>().Distinct();
 
-    private bool HasSockets => _options is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
+    private bool UsesSystemSockets => _options is { TransportFactory: null, SocketFactory: null, RelayOnly: false };
 
     private static ITransport BindTransport(NetworkOptions options, SecretKey secretKey, ILoggerFactory? loggers)
     {
@@ -111,8 +111,8 @@ public sealed partial class Network
         var driver = new DiscoveryDriver(Local, options, _options.Random, meter, logger, gossip);
         _discovery = new NetworkDiscovery(driver);
         ExpectUnconfiguredPeers(driver.InitialSync);
-        driver.Seeds.IsSearching = _options.Mdns || _options.DhtNodes.Count > 0;
-        driver.Seeds.IsPortClosed = _options.PortProbe ?? (HasSockets ? static (endPoint, cancellationToken) => ClosedPortProbe.IsClosedAsync(endPoint, static () => true, cancellationToken) : null);
+        driver.Seeds.UsesMdnsOrDht = _options.Mdns || _options.DhtNodes.Count > 0;
+        driver.Seeds.IsPortClosed = _options.PortProbe ?? (UsesSystemSockets ? static (endPoint, cancellationToken) => ClosedPortProbe.IsClosedAsync(endPoint, static () => true, cancellationToken) : null);
         foreach (var name in DnsSeeds)
             driver.Seeds.AddName(name);
         return driver;
@@ -207,7 +207,7 @@ public sealed partial class Network
         {
             Options = _options.Groups,
             DefaultFormat = _options.Format,
-            Data = _dataDirectory,
+            DataDirectory = _dataDirectory,
             Budget = new NodeBudget(
                 QuotaSetting.Parse(_options.MemoryQuota),
                 _dataDirectory is null ? null : QuotaSetting.Parse(_options.DiskQuota),
@@ -240,7 +240,7 @@ public sealed partial class Network
         var seedCount = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
             + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
         var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, seedCount);
-        _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? ClosedPortProbe.IsClosedAsync : null));
+        _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold));
         if (_options.ReportsHealth || _options.PrometheusEndpoint is not null)
         {

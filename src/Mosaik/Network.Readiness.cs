@@ -25,9 +25,9 @@ public sealed partial class Network
         if (Local.Termination.IsCancellationRequested)
             return new NodeReadiness(isReady: false, ["The node has stopped."], ["The node has stopped."]);
         var registry = Discovery.Driver.Readiness;
-        var node = registry.GetContext();
+        var context = registry.GetContext();
         var findings = registry.Components.Where(component => component.AffectsReadiness && isIncluded(component))
-            .Select(component => (Part: component, Verdict: component.CheckReadiness(node)))
+            .Select(component => (Part: component, Verdict: component.CheckReadiness(context)))
             .Where(static finding => finding.Verdict.State != ComponentState.Ready)
             .OrderByDescending(static finding => finding.Verdict.State)
             .Select(static finding => (finding.Verdict.State, finding.Verdict.IsWaitingForPeers, finding.Verdict.AffectsAllReplicas, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
@@ -39,7 +39,7 @@ public sealed partial class Network
         if (findings.Count > MaxReasons)
             reasons.Add($"{findings.Count - MaxReasons} more components are affected.");
         if (!isReady)
-            reasons.AddRange(GetLikelyCauses(node, findings.Exists(static finding => finding.IsWaitingForPeers)));
+            reasons.AddRange(GetLikelyCauses(context, findings.Exists(static finding => finding.IsWaitingForPeers)));
         return new NodeReadiness(
             isReady, reasons, [.. findings.Where(static f => f.State == ComponentState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)])
         {
@@ -51,12 +51,12 @@ public sealed partial class Network
     /// Returns the configuration faults that may explain why this node is not ready. Rejected incoming connections are excluded, because
     /// they could come from anyone and do not indicate a local problem.
     /// </summary>
-    private IEnumerable<string> GetLikelyCauses(ReadinessContext node, bool isWaitingForPeers)
+    private IEnumerable<string> GetLikelyCauses(ReadinessContext context, bool isWaitingForPeers)
     {
         var faults = Local.Faults.Current
             .Where(static fault => fault.Kind is not (ContactFaultKind.CallerRefused or ContactFaultKind.IdentityCopied or ContactFaultKind.NoAnswer))
             .DistinctBy(static fault => fault.Kind)
             .Select(static fault => fault.Describe());
-        return isWaitingForPeers && node is { HasQuorum: false, Problem: { } problem } ? faults.DefaultIfEmpty(problem) : faults;
+        return isWaitingForPeers && context is { HasMultiVoterQuorum: false, CoverageProblem: { } problem } ? faults.DefaultIfEmpty(problem) : faults;
     }
 }

@@ -43,7 +43,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly List<ISubsystem> _subsystems = [];
     private readonly List<string> _runningSteps = [];
     private readonly ITransport _transport;
-    private readonly DataFolder? _dataDirectory;
+    private readonly NodeDataDirectory? _dataDirectory;
     private readonly long _boundAt;
     private readonly MetricsEndpoint.Registration? _metricsEndpoint;
     private NetworkDiscovery? _discovery;
@@ -55,7 +55,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private NetworkMonitor? _monitor;
     private Task? _stopTask;
 
-    private Network(NetworkId networkId, NetworkOptions options, MetricsEndpoint.Registration? metricsEndpoint, DataFolder? dataDirectory)
+    private Network(NetworkId networkId, NetworkOptions options, MetricsEndpoint.Registration? metricsEndpoint, NodeDataDirectory? dataDirectory)
     {
         (_options, _dataDirectory) = (options, dataDirectory);
         _metricsEndpoint = metricsEndpoint;
@@ -206,10 +206,10 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         var metrics = options.PrometheusEndpoint is { } endPoint
             ? MetricsEndpoint.Open(endPoint, networkId, options.WaitForPrometheusEndpoint)
             : null;
-        DataFolder? dataDirectory = null;
+        NodeDataDirectory? dataDirectory = null;
         try
         {
-            dataDirectory = DataFolder.Open(
+            dataDirectory = NodeDataDirectory.Open(
                 options.DataDirectory, options.Disk, networkId, options.SecretKey, options.Random, options.Scheduler, options.TimeProvider, options.LoggerFactory);
             return new Network(networkId, options, metrics, dataDirectory);
         }
@@ -286,10 +286,10 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             NetworkLog.MetricsPortTaken(_logger, _metricsEndpoint.LocalEndPoint);
         NetworkLog.Started(_logger, NetworkId, Local.Id, string.Join(", ", Local.Address.Addresses));
         if (_options.Scheduler == TaskScheduler.Default)
-            ReportStarvation(_logger, _termination.Token);
+            RegisterStarvationLogging(_logger, _termination.Token);
     }
 
-    private static void ReportStarvation(ILogger logger, CancellationToken termination)
+    private static void RegisterStarvationLogging(ILogger logger, CancellationToken termination)
     {
         EventHandler report = (_, _) => NetworkLog.PoolStarved(logger, StarvationMonitor.StallTime);
         StarvationMonitor.Stalled += report;

@@ -303,7 +303,7 @@ public sealed partial record NetworkOptions
     internal TimeSpan HungJobThreshold { get; init; } = TimeSpan.FromHours(1);
 
     /// <summary>The disk and its limits. Tests use in-memory disks and small limits.</summary>
-    internal DiskSetup Disk { get; init; } = new();
+    internal DiskOverrides Disk { get; init; } = new();
 
     /// <summary>Replaces the measurement of memory and disk usage, for tests.</summary>
     internal IResourceProbe? ResourceProbe { get; init; }

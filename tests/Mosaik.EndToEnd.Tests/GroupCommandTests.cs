@@ -5,7 +5,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Watching;
 using Mosaik.Collections;
 using Mosaik.Groups;
@@ -217,7 +217,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         var whole = await File.ReadAllBytesAsync(segment);
         var torn = Flipped(whole, (2 * Block) + 20);
         using var overtaken = new ChangingSegment(torn, whole);
-        Assert.Equal([.. whole[..(2 * Block)], .. new byte[whole.Length - (2 * Block)]], FrozenFolder.CopyActiveSegment(new FrozenFile(overtaken.Bytes)).ReadAll());
+        Assert.Equal([.. whole[..(2 * Block)], .. new byte[whole.Length - (2 * Block)]], FrozenDirectory.CopyActiveSegment(new FrozenFile(overtaken.Bytes)).ReadAll());
         await File.WriteAllBytesAsync(segment, torn);
         Assert.Contains("corrupted: batch 2", await SucceedAsync("group", "list", "--data", data), StringComparison.Ordinal);
         Assert.Contains("\"condition\":\"damaged: batch 2", await SucceedAsync("group", "list", "--data", data, "--json"), StringComparison.Ordinal);

@@ -110,7 +110,7 @@ public sealed class JsonFormTests
     [Fact]
     public void Damaged_bytes_are_shown_without_loss_in_one_form_or_the_other()
     {
-        var (type, original) = (new RawType("Order") { Codec = FormOf<Order>() }, PostcardSerializer.Default.Encode(Sample));
+        var (type, original) = (new RawType("Order") { Transcoder = FormOf<Order>() }, PostcardSerializer.Default.Encode(Sample));
         HashSet<string> fields = [];
         for (var i = 0; i < 8 * original.Length; i++)
         {

@@ -25,7 +25,7 @@ public sealed class DashboardAccessTests
         Assert.Equal(expected, (await SendAsync(app, "/mosaik/data.json?view=items&collection=secrets", from)).StatusCode);
         Assert.Equal(expected, (await SendAsync(app, "/mosaik/jobs.json?view=jobs", from)).StatusCode);
         Assert.Equal(200, (await SendAsync(app, "/mosaik/backups.json", from)).StatusCode);
-        Assert.Equal("/mosaik", DashboardRoute.Find(app.Lifetime, key: null));
+        Assert.Equal("/mosaik", DashboardRoute.Find(app.Lifetime, nodeKey: null));
     }
 
     [Theory]

@@ -121,10 +121,10 @@ public sealed class DevelopmentTests : ClusterHosts
     public void A_remote_backup_needs_an_allowance()
     {
         var options = new NetworkOptions { Replicas = 1, DataDirectory = Root.FullName, Backup = "s3://bucket/shop" };
-        var error = Assert.Throws<MosaikConfigurationException>(() => new ClusterRequirements(options, Allowances.None, isDevelopment: true).Check(hasGroups: true));
+        var error = Assert.Throws<MosaikConfigurationException>(() => new ClusterRequirements(options, Allowances.None, isDevelopment: true).Check(hasDurableGroups: true));
         Assert.Contains("[DevelopmentBackup]", error.Message, StringComparison.Ordinal);
-        new ClusterRequirements(options, Allowances.DevelopmentBackup, isDevelopment: true).Check(hasGroups: true);
-        new ClusterRequirements(options with { Backup = "file:///backups" }, Allowances.None, isDevelopment: true).Check(hasGroups: true);
+        new ClusterRequirements(options, Allowances.DevelopmentBackup, isDevelopment: true).Check(hasDurableGroups: true);
+        new ClusterRequirements(options with { Backup = "file:///backups" }, Allowances.None, isDevelopment: true).Check(hasDurableGroups: true);
     }
 
     [Fact]

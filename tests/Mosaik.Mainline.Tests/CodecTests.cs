@@ -61,10 +61,10 @@ public sealed class CodecTests
     [Fact]
     public void Datagrams_that_are_too_long_are_not_read()
     {
-        var longest = new KrpcMessage { TransactionId = new byte[4], Body = new BencodeValue.Dictionary().With("x", new byte[1990]) }.Write();
+        var longest = new KrpcMessage { TransactionId = new byte[4], Body = new BencodeValue.Dictionary().Set("x", new byte[1990]) }.Write();
         Assert.InRange(longest.Length, 2000, KrpcMessage.MaxLength);
         Assert.NotNull(KrpcMessage.Read(longest));
-        Assert.Null(KrpcMessage.Read(new KrpcMessage { TransactionId = new byte[4], Body = new BencodeValue.Dictionary().With("x", new byte[2030]) }.Write()));
+        Assert.Null(KrpcMessage.Read(new KrpcMessage { TransactionId = new byte[4], Body = new BencodeValue.Dictionary().Set("x", new byte[2030]) }.Write()));
     }
 
     [Fact]

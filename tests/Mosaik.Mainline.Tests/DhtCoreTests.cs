@@ -50,7 +50,7 @@ public sealed class DhtCoreTests
         var answer = new KrpcMessage
         {
             TransactionId = query.TransactionId,
-            Body = new BencodeValue.Dictionary().With("id", NodeId.CreateRandom(_random).ToArray()),
+            Body = new BencodeValue.Dictionary().Set("id", NodeId.CreateRandom(_random).ToArray()),
         };
         core.Receive(answer.Write(), new IPEndPoint(Peer.Address, 1), default);
         core.Receive((answer with { TransactionId = new byte[] { 1, 2 } }).Write(), Peer, default);
@@ -69,7 +69,7 @@ public sealed class DhtCoreTests
         var query = KrpcMessage.Read(core.Outgoing.Dequeue().Datagram)!;
         IPEndPoint[] named = [.. new[] { "127.0.0.1:22", "192.168.1.1:53", "10.0.0.1:80", "198.51.100.7:6881" }.Select(IPEndPoint.Parse)];
         var nodes = DhtContact.WriteAll(named.Select(e => new DhtContact(NodeId.CreateRandom(_random), e)));
-        var body = new BencodeValue.Dictionary().With("id", NodeId.CreateRandom(_random).ToArray()).With("nodes", nodes);
+        var body = new BencodeValue.Dictionary().Set("id", NodeId.CreateRandom(_random).ToArray()).Set("nodes", nodes);
         core.Receive(new KrpcMessage { TransactionId = query.TransactionId, Body = body }.Write(), start, default);
         Assert.Equal(named[3], Assert.Single(core.Outgoing).To);
     }
@@ -77,7 +77,7 @@ public sealed class DhtCoreTests
     [Fact]
     public void A_client_ignores_queries_and_a_server_echoes_the_transaction_id()
     {
-        var query = new KrpcMessage { TransactionId = "x"u8.ToArray(), Method = "ping", Body = new BencodeValue.Dictionary().With("id", new byte[20]) };
+        var query = new KrpcMessage { TransactionId = "x"u8.ToArray(), Method = "ping", Body = new BencodeValue.Dictionary().Set("id", new byte[20]) };
         var client = new DhtCore(new DhtSettings(), _random, default);
         client.Receive(query.Write(), Peer, default);
         Assert.Empty(client.Outgoing);

@@ -39,7 +39,7 @@ public sealed class FloodTests
                 // Random source address, node id and target.
                 var bytes = new byte[44];
                 random.Fill(bytes);
-                var body = new BencodeValue.Dictionary().With("id", bytes.AsMemory(0, 20)).With("target", bytes.AsMemory(20, 20));
+                var body = new BencodeValue.Dictionary().Set("id", bytes.AsMemory(0, 20)).Set("target", bytes.AsMemory(20, 20));
                 var query = new KrpcMessage { TransactionId = bytes.AsMemory(0, 2), Method = (i % 3) switch { 0 => "find_node", 1 => "get", _ => "ping" }, Body = body };
                 server.Receive(query.Write(), new IPEndPoint(new IPAddress(bytes.AsSpan(40)), 1 + (i % 60_000)), now += TimeSpan.FromMicroseconds(100));
                 if (server.NextTimeout <= now)

@@ -20,7 +20,7 @@ public sealed class HttpTests
     {
         var answer = Answer(Upgrade(offered, "websocket"));
         Assert.Equal(chosen, answer.Protocol);
-        var text = Encoding.ASCII.GetString(answer.Write(closeConnection: false, hasBody: true));
+        var text = Encoding.ASCII.GetString(answer.Serialize(closeConnection: false, includeBody: true));
         Assert.StartsWith("HTTP/1.1 101 Switching Protocols\r\n", text, StringComparison.Ordinal);
         Assert.Contains($"Sec-WebSocket-Protocol: {chosen}\r\n", text, StringComparison.Ordinal);
         Assert.Contains("Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n", text, StringComparison.Ordinal); // RFC 6455 §1.3
@@ -78,7 +78,7 @@ public sealed class HttpTests
                     changed[at] = value;
                 var end = RelayHttpRequest.FindHeadEnd(changed);
                 if (end > 0 && RelayHttpRequest.Read(changed.AsSpan(0, end)) is { } read)
-                    Assert.StartsWith("HTTP/1.1 ", Encoding.ASCII.GetString(Service.Handle(read).Write(read.ClosesConnection, hasBody: true)), StringComparison.Ordinal);
+                    Assert.StartsWith("HTTP/1.1 ", Encoding.ASCII.GetString(Service.Handle(read).Serialize(read.ClosesConnection, includeBody: true)), StringComparison.Ordinal);
             },
             iterations: 100_000);
     }

@@ -39,7 +39,7 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
     /// <summary>Returns the disk setup for a starting process.</summary>
     /// <param name="isEmpty">Whether it gets a new disk.</param>
     /// <param name="clock">Its clock.</param>
-    public DiskSetup Mount(bool isEmpty, TimeProvider clock)
+    public DiskOverrides Mount(bool isEmpty, TimeProvider clock)
     {
         if (isEmpty || _disk is null)
             _disk = new FakeDisk(_random);
@@ -51,7 +51,7 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
         }
 
         _isDying = false;
-        return new DiskSetup { Disk = _disk.Root, Limits = Small, Latency = () => StalledUntil is { IsCompleted: false } stall ? stall.WaitAsync().AsTask() : WaitAsync(clock) };
+        return new DiskOverrides { Disk = _disk.Root, Limits = Small, Latency = () => StalledUntil is { IsCompleted: false } stall ? stall.WaitAsync().AsTask() : WaitAsync(clock) };
     }
 
     /// <summary>Its process crashes: a few more operations reach the cache.</summary>
@@ -67,9 +67,9 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
     public string DescribeGroups()
     {
         _disk!.OperationsLeft = int.MaxValue; // it was mounted
-        var groups = _disk.Root.Open("groups");
-        return string.Join(' ', groups.ListFolders().Order(StringComparer.Ordinal).Select(groups.Open)
-            .SelectMany(static folder => folder.List().Order(StringComparer.Ordinal).Select(name => $"{folder.Path}/{name}={DigestOf(folder, name)}")));
+        var groups = _disk.Root.OpenDirectory("groups");
+        return string.Join(' ', groups.ListDirectories().Order(StringComparer.Ordinal).Select(groups.OpenDirectory)
+            .SelectMany(static folder => folder.ListFiles().Order(StringComparer.Ordinal).Select(name => $"{folder.Path}/{name}={DigestOf(folder, name)}")));
     }
 
     private static string DigestOf(IDisk folder, string name)

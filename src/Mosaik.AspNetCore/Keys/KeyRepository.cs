@@ -28,7 +28,7 @@ namespace Mosaik.AspNetCore.Keys;
 internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
     : IDeletableXmlRepository, IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
-    private const string FirstKeyEntry = "first";
+    private const string FirstKeyEntryName = "first";
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
@@ -302,7 +302,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     private async Task StoreAsync(string text, bool isFirst)
     {
-        if (!isFirst || await Map.TryCompareExchangeAsync(FirstKeyEntry, default, text).ConfigureAwait(false))
+        if (!isFirst || await Map.TryCompareExchangeAsync(FirstKeyEntryName, default, text).ConfigureAwait(false))
             await Map.SetAsync(ComputeHash(text), text).ConfigureAwait(false);
     }
 

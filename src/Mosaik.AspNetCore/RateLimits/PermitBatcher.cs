@@ -14,7 +14,7 @@ namespace Mosaik.AspNetCore.RateLimits;
 /// allocations per request.
 /// </summary>
 internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> group, TimeSpan responseTimeout, TimeProvider time, ILogger logger)
-    : SessionDriver<Take, int>(group.Node)
+    : SessionDriver<Take, int>(group.NodeContext)
 {
     private const int MaxBatchSize = 65_536;
 

@@ -48,7 +48,7 @@ internal static class BackupRestoreCommand
 
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
-        var (parseResult, time) = (session.Node.ParseResult, BackupLocation.ParseTime(session.Node.ParseResult.GetRequiredValue(TargetTimeOption)));
+        var (parseResult, time) = (session.Context.ParseResult, BackupLocation.ParseTime(session.Context.ParseResult.GetRequiredValue(TargetTimeOption)));
         List<RestoreStep> steps = [];
         foreach (var members in await session.QueryMembersAsync(parseResult.GetValue(GroupArgument), cancellation))
             steps.Add(await PlanAsync(session, members, time, cancellation));
@@ -62,7 +62,7 @@ internal static class BackupRestoreCommand
         var restoredCount = 0;
         foreach (var batch in leaders.Chunk(MaxConcurrentRestores))
         {
-            var results = await Task.WhenAll(batch.Select(leader => ClusterCommands.TrySendRequestAsync(session.Node, leader, () => session.Client.RestoreAsync(leader, time, cancellation))));
+            var results = await Task.WhenAll(batch.Select(leader => ClusterCommands.TrySendRequestAsync(session.Context, leader, () => session.Client.RestoreAsync(leader, time, cancellation))));
             restoredCount += results.Count(static hasSucceeded => hasSucceeded);
         }
 
@@ -92,7 +92,7 @@ internal static class BackupRestoreCommand
 
         // Time 0 means that the group's first backup is later than the target. With --all, such a group must become empty. For a named
         // group, such a time is almost always a mistake.
-        return plan is { Time: 0, ExclusionReason: null } && !session.Node.ParseResult.GetValue(AllOption)
+        return plan is { Time: 0, ExclusionReason: null } && !session.Context.ParseResult.GetValue(AllOption)
             ? new RestoreStep(leader, null, "the time precedes its first backup; check the time zone, and see 'mosaik backup list'")
             : new RestoreStep(leader, plan, rejectionReason);
     }

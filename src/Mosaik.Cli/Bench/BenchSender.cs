@@ -7,12 +7,12 @@ namespace Mosaik.Cli.Bench;
 /// Sends benchmark messages on a fixed (open-loop) schedule, or as fast as the receiver reads if the rate is 0. A warm-up (phase 0)
 /// precedes the measurement.
 /// </summary>
-internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
+internal sealed class BenchSender(Producer<byte[]> producer, int messageBytes, int messagesPerSecond)
 {
     private static readonly TimeSpan WarmUpDuration = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PacingInterval = TimeSpan.FromMilliseconds(1);
 
-    private readonly byte[] _message = new byte[size];
+    private readonly byte[] _message = new byte[messageBytes];
     private long _nextSequence;
 
     /// <summary>Runs the benchmark, and waits until all messages have arrived.</summary>
@@ -34,11 +34,11 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
     private async Task SendAsync(TimeSpan duration, byte phase, CancellationToken cancellation)
     {
         var startedAt = Stopwatch.GetTimestamp();
-        var ticksPerMessage = rate > 0 ? (double)Stopwatch.Frequency / rate : 0;
+        var ticksPerMessage = messagesPerSecond > 0 ? (double)Stopwatch.Frequency / messagesPerSecond : 0;
         for (long i = 0; Stopwatch.GetElapsedTime(startedAt) < duration; i++)
         {
             var now = Stopwatch.GetTimestamp();
-            if (rate > 0 && startedAt + (long)(i * ticksPerMessage) > now)
+            if (messagesPerSecond > 0 && startedAt + (long)(i * ticksPerMessage) > now)
             {
                 // Messages that become due during this delay are timestamped with the time at which the delay completes, so the delay does
                 // not count as latency. Time spent waiting for a slow send does count as latency.
@@ -54,7 +54,7 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
                 continue;
             }
 
-            await WriteAsync(rate > 0 ? startedAt + (long)(i * ticksPerMessage) : now, phase, cancellation).ConfigureAwait(false);
+            await WriteAsync(messagesPerSecond > 0 ? startedAt + (long)(i * ticksPerMessage) : now, phase, cancellation).ConfigureAwait(false);
         }
     }
 

@@ -13,7 +13,7 @@ namespace Mosaik.Cli.Cluster;
 /// <summary><c>mosaik cluster …</c>: the options and steps shared by the commands that repair a running cluster.</summary>
 internal static class ClusterCommands
 {
-    public static readonly SecretOption Key = new(
+    public static readonly SecretOption GroupKeyOption = new(
         "--group-key", "MOSAIK_GROUP_KEY", SettingText.Read, "The key of a group that the application joins with its own GroupKey. Default: none.");
 
     public static readonly Argument<string?> Group = new("GROUP")
@@ -36,16 +36,16 @@ internal static class ClusterCommands
     {
         var command = new Command(name, description) { group ?? Group, NodeOptions.Network, Yes, Wait };
         CollectionCommands.Secret.AddTo(command);
-        Key.AddTo(command);
+        GroupKeyOption.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
-        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the command was complete; run it again to see what is left" }, RunAsync, cancellation));
         return command;
 
-        async Task<int> RunAsync(Node node, CancellationToken cancellation)
+        async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
         {
-            var key = Key.ReadValue(node.ParseResult) is { } text ? GroupKey.FromSecret(text) : null;
-            await using var session = new ClusterSession(node, node.ParseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(30), CollectionCommands.GetSecret(node.ParseResult), key);
+            var key = GroupKeyOption.ReadValue(context.ParseResult) is { } text ? GroupKey.FromSecret(text) : null;
+            await using var session = new ClusterSession(context, context.ParseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(30), CollectionCommands.GetSecret(context.ParseResult), key);
             return await run(session, cancellation);
         }
     }
@@ -76,7 +76,7 @@ internal static class ClusterCommands
     }
 
     /// <summary>Sends a request for one group. Prints a failure instead of throwing, so that the other groups are still repaired.</summary>
-    public static async Task<bool> TrySendRequestAsync(Node node, MemberReport group, Func<Task<string?>> request)
+    public static async Task<bool> TrySendRequestAsync(CommandContext context, MemberReport group, Func<Task<string?>> request)
     {
         string? problem;
         try
@@ -89,7 +89,7 @@ internal static class ClusterCommands
         }
 
         if (problem is not null)
-            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"mosaik: {group.DisplayName} {problem}");
+            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"mosaik: {group.DisplayName} {problem}");
         return problem is null;
     }
 }

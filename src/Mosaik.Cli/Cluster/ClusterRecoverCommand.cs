@@ -15,7 +15,7 @@ internal static class ClusterRecoverCommand
 
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
-        var node = session.Node;
+        var node = session.Context;
         var recoveries = await PlanAsync(session, cancellation);
         ClusterCommands.PrintTable(node.ParseResult, ["group", "id", "survivor", "disk", "last", "committed", "action"], recoveries.ConvertAll(recovery => FormatRow(session, recovery)));
         var (recoverableGroups, lostQuorumCount) = (recoveries.FindAll(static recovery => recovery.Blocker is null), recoveries.Count(static recovery => recovery.Plan.Verdict != RecoveryVerdict.HasQuorum));
@@ -43,7 +43,7 @@ internal static class ClusterRecoverCommand
 
     private static async Task<List<GroupRecovery>> PlanAsync(ClusterSession session, CancellationToken cancellation) =>
     [
-        .. from members in await session.QueryMembersAsync(session.Node.ParseResult.GetValue(ClusterCommands.Group), cancellation)
+        .. from members in await session.QueryMembersAsync(session.Context.ParseResult.GetValue(ClusterCommands.Group), cancellation)
            let plan = RecoveryPlan.FromReports(members, session.RunningNodes)
            select new GroupRecovery(plan.Survivor ?? members[0], plan, plan.Verdict switch
            {

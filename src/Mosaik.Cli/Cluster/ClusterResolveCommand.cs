@@ -30,7 +30,7 @@ internal static class ClusterResolveCommand
 
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
-        var (node, stderr, choice) = (session.Node, session.Node.ParseResult.InvocationConfiguration.Error, session.Node.ParseResult.GetValue(Keep));
+        var (node, stderr, choice) = (session.Context, session.Context.ParseResult.InvocationConfiguration.Error, session.Context.ParseResult.GetValue(Keep));
         var conflicts = await FindConflictsAsync(session, cancellation);
         if (conflicts.Count == 0)
         {
@@ -73,7 +73,7 @@ internal static class ClusterResolveCommand
                 resolvedGroups.Add(anyMember.Group);
         }
 
-        if (!await session.WaitUntilAsync(resolvedGroups, static members => members.All(static member => member.ConflictingHistory is null), cancellation))
+        if (!await session.WaitUntilAsync(resolvedGroups, static members => members.All(static member => member.ConflictingHistoryId is null), cancellation))
             throw new ToolException("the decision has been made, but has not reached all members yet; run 'mosaik status'");
         if (resolvedGroups.Count < conflicts.Count)
             throw new ToolException($"{resolvedGroups.Count} of {conflicts.Count} conflicts were resolved");
@@ -83,10 +83,10 @@ internal static class ClusterResolveCommand
 
     private static async Task<List<Conflict>> FindConflictsAsync(ClusterSession session, CancellationToken cancellation) =>
     [
-        .. from members in await session.QueryMembersAsync(session.Node.ParseResult.GetValue(ClusterCommands.Group), cancellation)
+        .. from members in await session.QueryMembersAsync(session.Context.ParseResult.GetValue(ClusterCommands.Group), cancellation)
            let plan = ConflictPlan.FromReports(members)
            where plan is not null
-           select new Conflict(members[0], plan, session.Node.ParseResult.GetValue(Keep) switch
+           select new Conflict(members[0], plan, session.Context.ParseResult.GetValue(Keep) switch
            {
                null => null,
                Older => plan.Sides[0],

@@ -1,5 +1,5 @@
 using Mosaik.Cli.Commands;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Groups;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Driver.Operations;
@@ -11,17 +11,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Cluster;
 
 /// <summary>Finds the running nodes of a network, and queries the state of their quorum-based groups.</summary>
-internal sealed class ClusterSession(Node node, TimeSpan defaultTimeout, UniqueId? secret, GroupKey? groupKey) : IAsyncDisposable
+internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTimeout, UniqueId? secret, GroupKey? groupKey) : IAsyncDisposable
 {
-    private readonly Watcher _watcher = node.Network.Monitor.CreateWatcher(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
+    private readonly Watcher _watcher = context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
     private PeerId[] _unresponsiveNodes = [];
 
-    public Node Node => node;
+    public CommandContext Context => context;
 
     /// <summary>The nodes that were running during the last call to <see cref="QueryMembersAsync"/>.</summary>
     public PeerId[] RunningNodes { get; private set; } = [];
 
-    public ClusterClient Client => field ??= new ClusterClient(node.Network.Local, FindGroupKey);
+    public ClusterClient Client => field ??= new ClusterClient(context.Network.Local, FindGroupKey);
 
     public string GetNodeName(PeerId peer) => _watcher.Overview.GetNodeName(peer);
 
@@ -34,8 +34,8 @@ internal sealed class ClusterSession(Node node, TimeSpan defaultTimeout, UniqueI
     /// </summary>
     public async Task<List<MemberReport[]>> QueryMembersAsync(string? group, CancellationToken cancellation)
     {
-        var overview = await WatchOptions.WaitForOverviewAsync(node, _watcher, defaultTimeout, cancellation);
-        RunningNodes = [.. overview.Nodes.Where(peer => peer.State != NodeState.Unresponsive && peer.Id != node.Network.Local.Id).Select(static peer => peer.Id)];
+        var overview = await WatchOptions.WaitForOverviewAsync(context, _watcher, defaultTimeout, cancellation);
+        RunningNodes = [.. overview.Nodes.Where(peer => peer.State != NodeState.Unresponsive && peer.Id != context.Network.Local.Id).Select(static peer => peer.Id)];
         var responses = await Task.WhenAll(RunningNodes.Select(TryQueryNodeAsync));
         _unresponsiveNodes = [.. RunningNodes.Where((_, i) => responses[i] is null)];
         if (_unresponsiveNodes.Length == RunningNodes.Length)
@@ -87,7 +87,7 @@ internal sealed class ClusterSession(Node node, TimeSpan defaultTimeout, UniqueI
 
         // A running member that did not respond makes the change unsafe. It may be part of a quorum, hold newer writes, or run an older
         // Mosaik version that would not adopt the repaired history.
-        return node.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _unresponsiveNodes.Contains(peer.Id)) is { } unresponsivePeer
+        return context.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _unresponsiveNodes.Contains(peer.Id)) is { } unresponsivePeer
             ? $"its member {GetNodeName(unresponsivePeer.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; correct that, or stop it"
             : null;
     }

@@ -17,10 +17,10 @@ internal static class StaleExport
     };
 
     /// <summary>Returns false without exporting if <c>--from</c> is absent and the collection has a leader.</summary>
-    public static async Task<bool> TryRunAsync(Node node, DataType kind, string name, TimeSpan timeout, CancellationToken cancellation)
+    public static async Task<bool> TryRunAsync(CommandContext context, DataType kind, string name, TimeSpan timeout, CancellationToken cancellation)
     {
-        var (parseResult, nodeName) = (node.ParseResult, node.ParseResult.GetValue(From));
-        await using var session = new ClusterSession(node, timeout, CollectionCommands.GetSecret(parseResult), groupKey: null);
+        var (parseResult, nodeName) = (context.ParseResult, context.ParseResult.GetValue(From));
+        await using var session = new ClusterSession(context, timeout, CollectionCommands.GetSecret(parseResult), groupKey: null);
         var members = (await session.QueryMembersAsync(name, cancellation)).SelectMany(static group => group)
             .Where(member => nodeName is null || session.MatchesNameOrId(member.Node, nodeName)).ToList();
         if (nodeName is null && members.Exists(static member => member.HasFlag(MemberReportFlags.HasLeader)))
@@ -30,7 +30,7 @@ internal static class StaleExport
             throw new ToolException($"no running node{(nodeName is null ? "" : $" named '{nodeName}'")} has a copy of '{name}'");
         if (membersWithData.Exists(member => member.Group != source.Group))
             throw new ToolException($"several collections are named '{name}'; pass --from, and the id from 'mosaik group status' instead of the name");
-        if (nodeName is null && membersWithData.Exists(member => member.HistoryId != source.HistoryId || member.ConflictingHistory is not null))
+        if (nodeName is null && membersWithData.Exists(member => member.HistoryId != source.HistoryId || member.ConflictingHistoryId is not null))
             throw new ToolException($"'{name}' has conflicting histories; list them with 'mosaik cluster resolve', and choose a node with --from");
 
         var (content, items, rejectionReason) = await session.Client.ExportAsync(source, cancellation);

@@ -149,25 +149,25 @@ internal static class CollectionCommands
                     : verb.IsWrite ? "the write was confirmed; it may or may not have been applied"
                     : $"the {kind} was read",
             };
-            return Node.RunAsync(parseResult, settings, (node, token) => RunAsync(node, kind, verb, arguments, token), cancellation);
+            return CommandContext.RunAsync(parseResult, settings, (context, token) => RunAsync(context, kind, verb, arguments, token), cancellation);
         });
         return command;
     }
 
-    private static async Task<int> RunAsync(Node node, string kind, Verb verb, Argument<string>[] arguments, CancellationToken cancellation)
+    private static async Task<int> RunAsync(CommandContext context, string kind, Verb verb, Argument<string>[] arguments, CancellationToken cancellation)
     {
-        var (parseResult, stderr) = (node.ParseResult, node.ParseResult.InvocationConfiguration.Error);
+        var (parseResult, stderr) = (context.ParseResult, context.ParseResult.InvocationConfiguration.Error);
         using var file = verb == Import ? await ImportFile.OpenAsync(parseResult.GetRequiredValue(verb.FileArgument!), cancellation).ConfigureAwait(false) : null;
         var import = file is null ? null : new ItemImport(file, stderr);
         var title = $"{kind} '{parseResult.GetRequiredValue(Name)}'";
         var maxWait = parseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
         var secret = GetSecret(parseResult);
-        if (parseResult.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(node, CollectionShape.GetKind(kind), parseResult.GetRequiredValue(Name), maxWait, cancellation).ConfigureAwait(false))
+        if (parseResult.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(context, CollectionShape.GetKind(kind), parseResult.GetRequiredValue(Name), maxWait, cancellation).ConfigureAwait(false))
             return ExitCode.Success;
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(maxWait);
-        var (shape, safety) = await ResolveShapeAsync(node, kind, title, secret, maxWait, timeout.Token, cancellation).ConfigureAwait(false);
-        var collection = Open(node, shape, safety, secret);
+        using var timeoutCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        timeoutCancellation.CancelAfter(maxWait);
+        var (shape, safety) = await ResolveShapeAsync(context, kind, title, secret, maxWait, timeoutCancellation.Token, cancellation).ConfigureAwait(false);
+        var collection = Open(context, shape, safety, secret);
         await using var readerScope = collection.Reader.ConfigureAwait(false);
 
         // Suppress the collection's warnings, which advise starting a writer when there is no leader. An export can run without a leader,
@@ -176,12 +176,12 @@ internal static class CollectionCommands
             collection.Reader.SharedInstance.Warnings.Dispose();
         try
         {
-            await collection.Reader.When.Online().WaitAsync(timeout.Token).ConfigureAwait(false);
+            await collection.Reader.When.Online().WaitAsync(timeoutCancellation.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             if (verb == Export && safety != Safety.Available && parseResult.GetValue(Prefix) is null
-                && await StaleExport.TryRunAsync(node, CollectionShape.GetKind(kind), parseResult.GetRequiredValue(Name), maxWait, cancellation).ConfigureAwait(false))
+                && await StaleExport.TryRunAsync(context, CollectionShape.GetKind(kind), parseResult.GetRequiredValue(Name), maxWait, cancellation).ConfigureAwait(false))
                 return ExitCode.Success;
             throw new ToolException(
                 $"the {title} has no leader, or its data did not arrive within {DurationText.Format(maxWait)}; run 'mosaik status' to see why, or increase --wait");
@@ -190,7 +190,7 @@ internal static class CollectionCommands
         var layout = await collection.Reader.GetPeerLayoutAsync().ConfigureAwait(false);
         shape.ApplyLayout(layout);
         collection.ApplyLayout(layout);
-        var (printer, values) = (new CollectionPrinter(node, title, collection), Array.ConvertAll(arguments, a => parseResult.GetRequiredValue(a)));
+        var (printer, values) = (new CollectionPrinter(context, title, collection), Array.ConvertAll(arguments, a => parseResult.GetRequiredValue(a)));
         if (import is not null)
         {
             await collection.ImportAsync(import, cancellation).ConfigureAwait(false);
@@ -215,9 +215,9 @@ internal static class CollectionCommands
     /// node held the collection, a write would be lost when the command exits.
     /// </summary>
     private static async Task<(CollectionShape Shape, Safety Safety)> ResolveShapeAsync(
-        Node node, string kind, string title, UniqueId? secret, TimeSpan maxWait, CancellationToken timeout, CancellationToken cancellation)
+        CommandContext context, string kind, string title, UniqueId? secret, TimeSpan maxWait, CancellationToken timeoutCancellation, CancellationToken cancellation)
     {
-        var (parseResult, dataType) = (node.ParseResult, CollectionShape.GetKind(kind));
+        var (parseResult, dataType) = (context.ParseResult, CollectionShape.GetKind(kind));
         var arguments = Array.ConvertAll(dataType.Roles, static role => role.ToUpperInvariant());
         var assumedShape = new CollectionShape(dataType, Array.ConvertAll(arguments, a => GetArgumentType(parseResult.CommandResult, a)!)); // the parser has rejected unknown types
         if (kind == "table" && parseResult.GetResult(Value) is not { Implicit: false })
@@ -227,7 +227,7 @@ internal static class CollectionCommands
         if (parseResult.GetValue(Member))
             return (assumedShape, parseResult.GetValue(SafetyOption) ?? Safety.Available);
         var isExplicit = Array.ConvertAll(arguments, a => parseResult.GetResult(GetTypeOption(a).Option) is { Implicit: false });
-        var search = new CollectionSearch(node, parseResult.GetRequiredValue(Name), assumedShape, isExplicit)
+        var search = new CollectionSearch(context, parseResult.GetRequiredValue(Name), assumedShape, isExplicit)
         {
             Safety = parseResult.GetValue(SafetyOption),
             Secret = secret,
@@ -235,15 +235,15 @@ internal static class CollectionCommands
         };
         try
         {
-            return await search.FindAsync(timeout).ConfigureAwait(false);
+            return await search.FindAsync(timeoutCancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            if (node.Settings.Options.Peers.Count > 0 && node.Network.Discovery.Catalog.PeersCount == 0)
-                throw await SeedDiagnostics.CreateNoPeersErrorAsync(node, maxWait, cancellation).ConfigureAwait(false);
-            if (search.Mismatch?.StartsWith("work-queue", StringComparison.Ordinal) == true)
+            if (context.Settings.Options.Peers.Count > 0 && context.Network.Discovery.Catalog.PeersCount == 0)
+                throw await SeedDiagnostics.CreateNoPeersErrorAsync(context, maxWait, cancellation).ConfigureAwait(false);
+            if (search.MismatchDescription?.StartsWith("work-queue", StringComparison.Ordinal) == true)
                 throw new ToolException($"the members do not have the {title}, but a work queue of that name; use 'mosaik jobs'");
-            throw new ToolException(search.Mismatch is { } mismatch
+            throw new ToolException(search.MismatchDescription is { } mismatch
                 ? $"the members do not have the {title}, but a {mismatch}; check the command and its options (--key, --value, --safety, --capacity). "
                     + "Collections with tickets, custom Sync options or a priority comparer are not supported"
                 : $"no member of the {title} was found within {DurationText.Format(maxWait)}; check --peer, "
@@ -252,9 +252,9 @@ internal static class CollectionCommands
         }
     }
 
-    private static TextCollection Open(Node node, CollectionShape shape, Safety safety, UniqueId? secret)
+    private static TextCollection Open(CommandContext context, CollectionShape shape, Safety safety, UniqueId? secret)
     {
-        var (parseResult, isMember) = (node.ParseResult, node.ParseResult.GetValue(Member));
+        var (parseResult, isMember) = (context.ParseResult, context.ParseResult.GetValue(Member));
         var options = new CollectionOptions
         {
             Safety = safety,
@@ -265,7 +265,7 @@ internal static class CollectionCommands
             // If a temporary client became the leader, it could bootstrap a second, empty collection.
             Preference = isMember ? LeadershipPreference.Normal : LeadershipPreference.Observer,
         };
-        return new CollectionOpener(node.Network.Collections, parseResult.GetRequiredValue(Name), options, parseResult.GetValue(Capacity) ?? ulong.MaxValue)
+        return new CollectionOpener(context.Network.Collections, parseResult.GetRequiredValue(Name), options, parseResult.GetValue(Capacity) ?? ulong.MaxValue)
         {
             Prefix = parseResult.GetValue(Prefix),
             Lifetime = parseResult.GetValue(Ttl) ?? RowLifetime.Unlimited,

@@ -10,8 +10,8 @@ namespace Mosaik.Cli.Collections;
 /// <param name="Collections">The node's collections.</param>
 /// <param name="Name">The name of the collection.</param>
 /// <param name="Options">The options of the collection.</param>
-/// <param name="Capacity">The maximum number of entries in a queue.</param>
-internal sealed record CollectionOpener(NetworkCollections Collections, string Name, CollectionOptions Options, ulong Capacity)
+/// <param name="QueueCapacity">The maximum number of entries in a queue.</param>
+internal sealed record CollectionOpener(NetworkCollections Collections, string Name, CollectionOptions Options, ulong QueueCapacity)
 {
     /// <summary>The key prefix that selects the table rows to read, or null to read all rows.</summary>
     public string? Prefix { get; init; }
@@ -37,7 +37,7 @@ internal sealed record CollectionOpener(NetworkCollections Collections, string N
     {
         public TextCollection Visit<T>(TextType<T> type)
             where T : notnull => IsTable
-            ? new TextTableRows<TKey, T>(Opener.Collections.Table<TKey, T>(Opener.Name, Opener.Options), Key, type, Opener)
+            ? new TextTableAdapter<TKey, T>(Opener.Collections.Table<TKey, T>(Opener.Name, Opener.Options), Key, type, Opener)
             : new TextMap<TKey, T>(Opener.Collections.Map<TKey, T>(Opener.Name, Opener.Options), Key, type);
     }
 
@@ -60,7 +60,7 @@ internal sealed record CollectionOpener(NetworkCollections Collections, string N
     {
         public TextCollection Visit<T>(TextType<T> type)
             where T : notnull => new TextQueue<TPriority, TKey, T>(
-            Opener.Collections.PriorityQueue<TPriority, TKey, T>(Opener.Name, Opener.Capacity, Opener.Options), Priority, Key, type);
+            Opener.Collections.PriorityQueue<TPriority, TKey, T>(Opener.Name, Opener.QueueCapacity, Opener.Options), Priority, Key, type);
     }
 
     private sealed record ElementVisitor(CollectionOpener Opener, string Kind) : ITextTypeVisitor

@@ -4,7 +4,7 @@ using Mosaik.Quic;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Prints the items of an open collection.</summary>
-internal sealed class CollectionPrinter(Node node, string title, TextCollection collection)
+internal sealed class CollectionPrinter(CommandContext context, string title, TextCollection collection)
 {
     public void PrintAll()
     {
@@ -19,7 +19,7 @@ internal sealed class CollectionPrinter(Node node, string title, TextCollection 
             throw new ToolException(key.Length > 0 ? $"the {title} does "
                 + $"not contain '{key}'" : $"the {title} has no value");
         var value = (Array.Find(row.Fields, static column => column.Name is "value" or $"value{RawType.Base64Suffix}") ?? row.Fields[^1]).Text;
-        Console.WriteLine(node.IsJsonOutput ? FormatRow(row) : Console.IsOutputRedirected ? value : UntrustedText.Sanitize(value));
+        Console.WriteLine(context.IsJsonOutput ? FormatRow(row) : Console.IsOutputRedirected ? value : UntrustedText.Sanitize(value));
     }
 
     /// <summary>Prints all items and then every change, until the command is stopped.</summary>
@@ -28,13 +28,13 @@ internal sealed class CollectionPrinter(Node node, string title, TextCollection 
         await foreach (var change in collection.WatchAsync(cancellation).ConfigureAwait(false))
         {
             var prefix = change.Kind switch { "added" or "set" => "+ ", "changed" => "* ", "expired" => "x ", "reset" => "reset", _ => "- " };
-            Console.WriteLine(node.IsJsonOutput ? FormatRow(change.Row, change.Kind) : prefix + FormatRow(change.Row));
+            Console.WriteLine(context.IsJsonOutput ? FormatRow(change.Row, change.Kind) : prefix + FormatRow(change.Row));
         }
     }
 
     private string FormatRow(TextRow row, string? change = null)
     {
-        if (!node.IsJsonOutput)
+        if (!context.IsJsonOutput)
             return string.Join('\t', row.Fields.Select(static column => UntrustedText.SanitizeLine(column.Text)));
         var fields = row.Fields.Select(static column => $"\"{column.Name}\":{(column.IsStructured ? column.Json : JsonText.Quote(column.Text))}");
         return $"{{{string.Join(',', change is null ? fields : fields.Prepend($"\"change\":\"{change}\""))}}}";

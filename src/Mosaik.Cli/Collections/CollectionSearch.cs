@@ -11,13 +11,13 @@ namespace Mosaik.Cli.Collections;
 /// Discovers the types and safety mode of a collection or work queue from the announcements that its members publish
 /// (docs/protocol/definitions.md#announcements). A shape is a collection's kind and types. A base id is a group id without the safety mode.
 /// </summary>
-/// <param name="node">The running command and its node.</param>
+/// <param name="commandContext">The running command and its node.</param>
 /// <param name="name">The name of the collection.</param>
 /// <param name="assumedShape">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
 /// <param name="isExplicit">
 /// For each type, whether it was specified explicitly on the command line. An explicit type must match the announced type.
 /// </param>
-internal sealed class CollectionSearch(Node node, string name, CollectionShape assumedShape, bool[] isExplicit)
+internal sealed class CollectionSearch(CommandContext commandContext, string name, CollectionShape assumedShape, bool[] isExplicit)
 {
     /// <summary>The value of <c>--safety</c>, or null if the option is absent.</summary>
     public Safety? Safety { get; init; }
@@ -28,14 +28,14 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
     public ulong QueueCapacity { get; init; }
 
     /// <summary>Describes an announced collection that has the name but does not match the command's options; null if there is none.</summary>
-    public string? Mismatch { get; private set; }
+    public string? MismatchDescription { get; private set; }
 
     private GroupKey Key => GroupKey.FromName(StoreId.From(name), Secret);
 
     /// <summary>Waits until a member of the collection is known.</summary>
     public async Task<(CollectionShape Shape, Safety Safety)> FindAsync(CancellationToken cancellation)
     {
-        await foreach (var update in node.Network.Discovery.WatchCatalogAsync(cancellation).ConfigureAwait(false))
+        await foreach (var update in commandContext.Network.Discovery.WatchCatalogAsync(cancellation).ConfigureAwait(false))
         {
             if (Find(update.Catalog) is { } found)
                 return found;
@@ -46,7 +46,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
 
     private (CollectionShape, Safety)? Find(Catalog catalog)
     {
-        var context = node.Network.Collections.Context;
+        var context = commandContext.Network.Collections.Context;
         var definition = new GroupDefinition(ComputeBaseId(assumedShape), GroupDefinition.GetCollectionFamily(Key), Safety ?? Safety.Available, "");
         if (catalog.Peers.Any(peer => peer.Groups.Contains(definition.Id)))
             return (assumedShape, definition.Safety);
@@ -61,7 +61,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
             if ((group.Safety ?? Safety) is { } safety && MatchesOptions(shape, safety) && GroupIdentity.WithSafety(ComputeBaseId(shape), safety) == group.Id)
                 found.Add((group.Id, shape, safety));
             else
-                Mismatch = $"{(group.Description is [_, ..] text ? WireNames.FormatForDisplay(text) : "collection of other types")} with the safety mode {group.Safety?.SettingValue ?? "Strict"}";
+                MismatchDescription = $"{(group.Description is [_, ..] text ? WireNames.FormatForDisplay(text) : "collection of other types")} with the safety mode {group.Safety?.SettingValue ?? "Strict"}";
         }
 
         return found.DistinctBy(static group => group.Id).ToList() switch

@@ -42,7 +42,7 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
     /// </summary>
     public TextRow ToRow(ExportedItem item) => new(
     [
-        .. item.Parts.Skip(Types.Length).SelectMany(ParseFields),
+        .. item.Parts.Skip(Types.Length).SelectMany(ParseExtraFields),
         .. Types.Cast<RawType>().Select((type, i) => type.ToField(Kind == CollectionKind.Vec ? "element" : Kind.Roles[i], new(item.Parts[i]))),
         .. TextField.CreateExpiryFields(item.ExpiresAt),
     ]);
@@ -52,10 +52,10 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
     public void ApplyLayout(Layout? layout)
     {
         foreach (var (type, role) in Types.Zip(Kind.Roles))
-            (type as RawType)?.Codec = JsonTranscoder.Create(type.WireName, role, layout);
+            (type as RawType)?.Transcoder = JsonTranscoder.Create(type.WireName, role, layout);
     }
 
-    private static TextField[] ParseFields(byte[] part)
+    private static TextField[] ParseExtraFields(byte[] part)
     {
         try
         {

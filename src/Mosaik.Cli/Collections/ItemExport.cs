@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.CommandLine;
 using System.Text;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Groups;
 
 namespace Mosaik.Cli.Collections;

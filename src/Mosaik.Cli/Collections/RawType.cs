@@ -16,17 +16,17 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
     /// <summary>
     /// Converts between serialized bytes and JSON. Set after the collection is opened, because the type's schema is not known earlier.
     /// </summary>
-    public JsonTranscoder Codec { get; set; } = JsonTranscoder.Opaque;
+    public JsonTranscoder Transcoder { get; set; } = JsonTranscoder.Opaque;
 
     /// <inheritdoc/>
     public override RawBytes Parse(string text)
     {
         try
         {
-            if (!Codec.IsJsonString && text.StartsWith(Base64Prefix, StringComparison.Ordinal))
+            if (!Transcoder.IsJsonString && text.StartsWith(Base64Prefix, StringComparison.Ordinal))
                 return FromBase64(text[Base64Prefix.Length..]);
-            using var json = JsonText.Parse(Codec.IsJsonString || Codec == JsonTranscoder.Opaque ? JsonText.Quote(text) : text);
-            return new RawBytes(Codec.FromJson(json.RootElement));
+            using var json = JsonText.Parse(Transcoder.IsJsonString || Transcoder == JsonTranscoder.Opaque ? JsonText.Quote(text) : text);
+            return new RawBytes(Transcoder.FromJson(json.RootElement));
         }
         catch (FormatException error)
         {
@@ -37,13 +37,13 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
     /// <inheritdoc/>
     public override TextField ToField(string field, RawBytes value)
     {
-        if (Codec.ToJson(value.Bytes) is not { } json)
+        if (Transcoder.ToJson(value.Bytes) is not { } json)
         {
             var bytes = Convert.ToBase64String(value.Bytes.Span);
             return new TextField(field + Base64Suffix, Base64Prefix + bytes, $"\"{bytes}\"") { IsStructured = true };
         }
 
-        using var text = Codec.IsJsonString ? JsonText.Parse(json) : null;
+        using var text = Transcoder.IsJsonString ? JsonText.Parse(json) : null;
         return new TextField(field, text is null ? json : JsonText.Unquote(text.RootElement), json) { IsStructured = true };
     }
 
@@ -54,7 +54,7 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
         : FromBase64(JsonText.GetString(bytes));
 
     /// <inheritdoc/>
-    protected override RawBytes FromJson(JsonElement json) => new(Codec.FromJson(json));
+    protected override RawBytes FromJson(JsonElement json) => new(Transcoder.FromJson(json));
 
     private static RawBytes FromBase64(string text) =>
         System.Buffers.Text.Base64.IsValid(text) ? new(Convert.FromBase64String(text)) : throw new FormatException("the bytes are not valid Base64");

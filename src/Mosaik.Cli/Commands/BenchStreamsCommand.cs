@@ -58,7 +58,7 @@ internal static class BenchStreamsCommand
                     "--relay requires a remote receiver; start one with --receive and pass its address to --peer");
         });
         command.SetAction((parseResult, cancellation) =>
-            Node.RunAsync(parseResult, CreateSettings(parseResult), parseResult.GetValue(Receive) ? ReceiveAsync : SendAsync, cancellation));
+            CommandContext.RunAsync(parseResult, CreateSettings(parseResult), parseResult.GetValue(Receive) ? ReceiveAsync : SendAsync, cancellation));
         return new Command("bench", "Runs benchmarks on this host or between two hosts.") { command };
     }
 
@@ -72,36 +72,36 @@ internal static class BenchStreamsCommand
         return new(NetworkId.From(parseResult.GetRequiredValue(Network)), options) { ShowsAddress = isReceiver, CompletionText = "the benchmark finished" };
     }
 
-    private static async Task<int> ReceiveAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> ReceiveAsync(CommandContext context, CancellationToken cancellation)
     {
-        await using var consumer = node.Network.Streams.Consume<byte[]>(new ConsumerOptions<byte[]> { StreamId = Stream });
+        await using var consumer = context.Network.Streams.Consume<byte[]>(new ConsumerOptions<byte[]> { StreamId = Stream });
         var result = await new BenchReceiver(consumer).RunAsync(cancellation).ConfigureAwait(false);
 
         // If the receiver listens on loopback, the sender is on the same host and shares its clock.
-        var isSameHost = node.ParseResult.GetValue(NodeOptions.Listen) is [{ Address: var address }] && IPAddress.IsLoopback(address);
-        Console.WriteLine(node.IsJsonOutput ? result.ToJson(null, isSameHost) : result.ToText(null, isSameHost));
+        var isSameHost = context.ParseResult.GetValue(NodeOptions.Listen) is [{ Address: var address }] && IPAddress.IsLoopback(address);
+        Console.WriteLine(context.IsJsonOutput ? result.ToJson(null, isSameHost) : result.ToText(null, isSameHost));
         return ExitCode.Success;
     }
 
-    private static async Task<int> SendAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> SendAsync(CommandContext context, CancellationToken cancellation)
     {
-        using var receiver = node.ParseResult.GetValue(NodeOptions.Peers) is { Length: > 0 } ? null : StartReceiver(node.ParseResult);
+        using var receiver = context.ParseResult.GetValue(NodeOptions.Peers) is { Length: > 0 } ? null : StartReceiver(context.ParseResult);
         try
         {
-            await using var producer = node.Network.Streams.Produce<byte[]>(
+            await using var producer = context.Network.Streams.Produce<byte[]>(
                 new ProducerOptions<byte[]> { StreamId = Stream, Lagging = LagPolicy.SlowProducer });
             var lastErrorLine = Task.FromResult("");
             if (receiver is not null)
             {
                 var address = await ReadAddressAsync(receiver.StandardError, cancellation).ConfigureAwait(false);
                 lastErrorLine = ReadLastLineAsync(receiver.StandardError, cancellation);
-                await node.Network.SyncWithAsync(address, cancellation).ConfigureAwait(false);
+                await context.Network.SyncWithAsync(address, cancellation).ConfigureAwait(false);
             }
 
             await producer.When.Subscribed().WaitAsync(cancellation).ConfigureAwait(false);
-            var rate = node.ParseResult.GetValue(Rate) ?? 0;
-            var senderCpuUs = await new BenchSender(producer, node.ParseResult.GetValue(Size) ?? DefaultSize, rate)
-                .RunAsync(node.ParseResult.GetValue(Duration) ?? DefaultDuration, cancellation).ConfigureAwait(false);
+            var rate = context.ParseResult.GetValue(Rate) ?? 0;
+            var senderCpuUs = await new BenchSender(producer, context.ParseResult.GetValue(Size) ?? DefaultSize, rate)
+                .RunAsync(context.ParseResult.GetValue(Duration) ?? DefaultDuration, cancellation).ConfigureAwait(false);
             if (receiver is null)
             {
                 Console.Error.WriteLine("all messages were sent; the receiver prints the result");
@@ -111,7 +111,7 @@ internal static class BenchStreamsCommand
             var resultLine = await receiver.StandardOutput.ReadLineAsync(cancellation).AsTask().WaitAsync(ResultTimeout, cancellation).ConfigureAwait(false)
                 ?? throw new ToolException("the receiver failed: " + await lastErrorLine.ConfigureAwait(false));
             var result = BenchResult.Parse(resultLine);
-            Console.WriteLine(node.IsJsonOutput ? result.ToJson(senderCpuUs, isSameHost: true) : result.ToText(senderCpuUs, rate > 0));
+            Console.WriteLine(context.IsJsonOutput ? result.ToJson(senderCpuUs, isSameHost: true) : result.ToText(senderCpuUs, rate > 0));
             return ExitCode.Success;
         }
         catch (TimeoutException)

@@ -54,7 +54,7 @@ internal static class BootstrapCommand
             if (result.GetResult(NodeOptions.DataDirectory) is not null && result.GetResult(Network) is null)
                 result.AddError("--data requires --network-id, because a data directory belongs to one network");
         });
-        command.SetAction((parseResult, cancellation) => Node.RunAsync(parseResult, CreateSettings(parseResult), RunAsync, cancellation));
+        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(parseResult, CreateSettings(parseResult), RunAsync, cancellation));
         return command;
     }
 
@@ -73,11 +73,11 @@ internal static class BootstrapCommand
         ShowsAddress = !Verbosity.IsQuiet(parseResult),
     };
 
-    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
-        var (network, parseResult, logger) = (node.Network, node.ParseResult, node.Logging.CreateLogger("Mosaik.Bootstrap"));
-        await node.AddressPrinted.WaitAsync(cancellation).ConfigureAwait(false);
-        if (node.Settings.Options is { SecretKey: null, DataDirectory: null })
+        var (network, parseResult, logger) = (context.Network, context.ParseResult, context.Logging.CreateLogger("Mosaik.Bootstrap"));
+        await context.AddressPrinted.WaitAsync(cancellation).ConfigureAwait(false);
+        if (context.Settings.Options is { SecretKey: null, DataDirectory: null })
             BootstrapLog.RandomKey(logger);
         if (parseResult.GetValue(Network) is null)
             BootstrapLog.RandomNetwork(logger);
@@ -85,7 +85,7 @@ internal static class BootstrapCommand
         BootstrapLog.PublicId(logger, network.Local.Id);
         BootstrapLog.Network(logger, network.NetworkId);
         BootstrapLog.Tags(logger, FormatList((parseResult.GetValue(Tags) ?? []).Select(t => $"{t} = {Tag.From(t)}")));
-        BootstrapLog.Peers(logger, FormatList(node.Settings.Options.Peers));
+        BootstrapLog.Peers(logger, FormatList(context.Settings.Options.Peers));
         BootstrapLog.Addresses(logger, FormatList(network.Local.Address.EndPoints.Select(static e => e.ToString())));
         BootstrapLog.Relays(logger, parseResult.GetValue(NoRelay) ? "disabled" : FormatList(network.Local.Address.Relays));
         await network.Completion.WaitAsync(cancellation).ConfigureAwait(false);

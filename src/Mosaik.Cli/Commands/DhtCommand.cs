@@ -22,7 +22,7 @@ internal static class DhtCommand
     private static readonly Option<string> Scheme = new("--scheme", "--dht-scheme")
     {
         HelpName = $"{SharedScheme}|{SlotsScheme}",
-        Description = NodeOptions.SchemeHelp,
+        Description = NodeOptions.DhtSchemeHelp,
     };
 
     private static readonly Option<bool> CheckStatus = new("--check-status")
@@ -70,7 +70,7 @@ internal static class DhtCommand
             var entries = await ReadEntriesAsync(network, isSharedScheme, parseResult.GetValue(NodeOptions.Dht) ?? [], cancellation);
             var statuses = parseResult.GetValue(NoCheckStatus)
                 ? null
-                : await CheckHealthAsync(network, entries, parseResult, cancellation);
+                : await PingAllAsync(network, entries, parseResult, cancellation);
             Print(network, isSharedScheme, entries, statuses);
             return ExitCode.Success;
         }
@@ -97,7 +97,7 @@ internal static class DhtCommand
     }
 
     /// <summary>Pings all nodes concurrently from a temporary node that is not announced.</summary>
-    private static async Task<PingStatus[]> CheckHealthAsync(NetworkId id, DhtListingEntry[] entries, ParseResult parseResult, CancellationToken cancellation)
+    private static async Task<PingStatus[]> PingAllAsync(NetworkId id, DhtListingEntry[] entries, ParseResult parseResult, CancellationToken cancellation)
     {
         if (!Array.Exists(entries, static p => p.Node is not null))
             return new PingStatus[entries.Length];

@@ -16,39 +16,39 @@ namespace Mosaik.Cli.Commands;
 /// </summary>
 internal static partial class EnvironmentOptions
 {
-    private const string Prefix = "MOSAIK_BOOTSTRAP_";
+    private const string BootstrapPrefix = "MOSAIK_BOOTSTRAP_";
 
     private static readonly Variable[] BootstrapVariables =
     [
-        .. BindSecret(Prefix + "SECRET", NodeOptions.Secret),
-        .. BindSecret(Prefix + "KEY", NodeOptions.NetworkKeyOption),
-        .. BindSecret(Prefix + "PREVIOUS_KEY", NodeOptions.PreviousKey),
-        BindValue("NETWORK_ID", BootstrapCommand.Network),
-        BindValue("PEERS", BootstrapCommand.Peers),
-        BindValue("TAGS", BootstrapCommand.Tags),
-        BindValue("LISTEN", NodeOptions.Listen),
-        BindValue("NODE_NAME", NodeOptions.Name),
-        BindValue("DATA", NodeOptions.DataDirectory),
-        BindValue("PURGE_AFTER", NodeOptions.PurgeAfter),
-        BindValue("ANNOUNCE_INTERVAL", NodeOptions.AnnounceInterval),
-        BindSwitch("MDNS", NodeOptions.Mdns),
-        BindValue("DHT", NodeOptions.Dht),
-        BindValue("DHT_SCHEME", NodeOptions.Scheme),
-        BindValue("RELAY", NodeOptions.Relays),
-        .. BindSecret(Prefix + "RELAY_TOKEN", NodeOptions.RelayToken),
-        BindSwitch("RELAY_ONLY", NodeOptions.RelayOnly),
-        BindSwitch("NO_PORT_MAPPING", NodeOptions.NoPortMapping),
-        BindSwitch("NO_PORT_GUESSING", NodeOptions.NoPortGuessing),
-        BindSwitch("NO_RELAY", BootstrapCommand.NoRelay),
-        BindSwitch("QUIET", Verbosity.Quiet) with { OverriddenBy = Verbosity.Verbose },
-        new(Prefix + "LOGGING", Verbosity.Verbose, ToVerbosityArguments) { OverriddenBy = Verbosity.Quiet },
+        .. BindSecret(BootstrapPrefix + "SECRET", NodeOptions.Secret),
+        .. BindSecret(BootstrapPrefix + "KEY", NodeOptions.NetworkKeyOption),
+        .. BindSecret(BootstrapPrefix + "PREVIOUS_KEY", NodeOptions.PreviousKey),
+        BindBootstrapValue("NETWORK_ID", BootstrapCommand.Network),
+        BindBootstrapValue("PEERS", BootstrapCommand.Peers),
+        BindBootstrapValue("TAGS", BootstrapCommand.Tags),
+        BindBootstrapValue("LISTEN", NodeOptions.Listen),
+        BindBootstrapValue("NODE_NAME", NodeOptions.Name),
+        BindBootstrapValue("DATA", NodeOptions.DataDirectory),
+        BindBootstrapValue("PURGE_AFTER", NodeOptions.PurgeAfter),
+        BindBootstrapValue("ANNOUNCE_INTERVAL", NodeOptions.AnnounceInterval),
+        BindBootstrapSwitch("MDNS", NodeOptions.Mdns),
+        BindBootstrapValue("DHT", NodeOptions.Dht),
+        BindBootstrapValue("DHT_SCHEME", NodeOptions.DhtSchemeOption),
+        BindBootstrapValue("RELAY", NodeOptions.Relays),
+        .. BindSecret(BootstrapPrefix + "RELAY_TOKEN", NodeOptions.RelayToken),
+        BindBootstrapSwitch("RELAY_ONLY", NodeOptions.RelayOnly),
+        BindBootstrapSwitch("NO_PORT_MAPPING", NodeOptions.NoPortMapping),
+        BindBootstrapSwitch("NO_PORT_GUESSING", NodeOptions.NoPortGuessing),
+        BindBootstrapSwitch("NO_RELAY", BootstrapCommand.NoRelay),
+        BindBootstrapSwitch("QUIET", Verbosity.Quiet) with { OverriddenBy = Verbosity.Verbose },
+        new(BootstrapPrefix + "LOGGING", Verbosity.Verbose, ToVerbosityArguments) { OverriddenBy = Verbosity.Quiet },
     ];
 
     private static readonly Variable[] CommonVariables =
     [
         .. ((SecretOption[])[
             NodeOptions.Secret, NodeOptions.NetworkKeyOption, NodeOptions.PreviousKey, NodeOptions.RelayToken, RelayCommand.Token, CollectionCommands.Secret,
-            ClusterCommands.Key, BackupCommands.Key, BackupCommands.PreviousKey,
+            ClusterCommands.GroupKeyOption, BackupCommands.Key, BackupCommands.PreviousKey,
         ]).SelectMany(static secret => BindSecret(secret.VariableName, secret)),
     ];
 
@@ -112,12 +112,12 @@ internal static partial class EnvironmentOptions
     {
         foreach (var (name, text) in variables.OrderBy(static v => v.Key, StringComparer.Ordinal))
         {
-            if (name.StartsWith(Prefix, StringComparison.Ordinal) && text.Length > 0 && !Array.Exists(BootstrapVariables, v => v.Name == name)
+            if (name.StartsWith(BootstrapPrefix, StringComparison.Ordinal) && text.Length > 0 && !Array.Exists(BootstrapVariables, v => v.Name == name)
                 && !ServiceLink().IsMatch($"{name}={text}"))
             {
-                var knownNames = string.Join(", ", BootstrapVariables.Select(static v => v.Name[Prefix.Length..]));
+                var knownNames = string.Join(", ", BootstrapVariables.Select(static v => v.Name[BootstrapPrefix.Length..]));
                 throw new UsageException(
-                    $"{name} is not a known variable; {Prefix} must be followed by one of {knownNames}");
+                    $"{name} is not a known variable; {BootstrapPrefix} must be followed by one of {knownNames}");
             }
         }
     }
@@ -137,12 +137,12 @@ internal static partial class EnvironmentOptions
         ? [$"{option.Name}={value}"]
         : throw new FormatException("the value contains only white space"));
 
-    private static Variable BindValue(string name, Option option) => BindOption(Prefix + name, option);
+    private static Variable BindBootstrapValue(string name, Option option) => BindOption(BootstrapPrefix + name, option);
 
     private static Variable[] BindSecret(string name, SecretOption secret) =>
         [BindOption(name, secret.ValueOption) with { OverriddenBy = secret.FileOption }, BindOption(name + "_FILE", secret.FileOption) with { OverriddenBy = secret.ValueOption }];
 
-    private static Variable BindSwitch(string name, Option option) => new(Prefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
+    private static Variable BindBootstrapSwitch(string name, Option option) => new(BootstrapPrefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
 
     private static string[] ToVerbosityArguments(string text) => SettingText.Trim(text).ToLowerInvariant() switch
     {

@@ -27,18 +27,18 @@ internal static class EventsCommand
             NodeOptions.Network, Follow, Wait,
         };
         WatchOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parseResult, cancellation) => Node.RunAsync(
+        command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
             parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = parseResult.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
         return command;
     }
 
-    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.StartWatcher(node);
-        var (timeout, isFollowing) = (node.ParseResult.GetValue(Wait) ?? DefaultWait, node.ParseResult.GetValue(Follow));
-        var overview = isFollowing ? await watcher.WaitUntilSettledAsync(timeout, cancellation) : await WatchOptions.WaitForOverviewAsync(node, watcher, timeout, cancellation);
+        await using var watcher = WatchOptions.StartWatcher(context);
+        var (timeout, isFollowing) = (context.ParseResult.GetValue(Wait) ?? DefaultWait, context.ParseResult.GetValue(Follow));
+        var overview = isFollowing ? await watcher.WaitUntilSettledAsync(timeout, cancellation) : await WatchOptions.WaitForOverviewAsync(context, watcher, timeout, cancellation);
         var lastPrintedNumber = GetLastEventNumber(overview);
-        await PrintAsync(node, overview with { TransientEvents = [] }, 0, lastPrintedNumber);
+        await PrintAsync(context, overview with { TransientEvents = [] }, 0, lastPrintedNumber);
         var delayedNumbers = new Queue<long>();
         while (isFollowing)
         {
@@ -47,7 +47,7 @@ internal static class EventsCommand
             if (delayedNumbers.Count < DelayUpdateCount)
                 continue;
             var lastPrintableNumber = Math.Max(lastPrintedNumber, delayedNumbers.Dequeue());
-            await PrintAsync(node, overview, lastPrintedNumber, lastPrintableNumber);
+            await PrintAsync(context, overview, lastPrintedNumber, lastPrintableNumber);
             lastPrintedNumber = lastPrintableNumber;
         }
 
@@ -56,10 +56,10 @@ internal static class EventsCommand
 
     private static long GetLastEventNumber(NetworkOverview overview) => overview.Events.Concat(overview.TransientEvents).Select(static item => item.Number).DefaultIfEmpty().Max();
 
-    private static async Task PrintAsync(Node node, NetworkOverview overview, long afterNumber, long lastNumber)
+    private static async Task PrintAsync(CommandContext context, NetworkOverview overview, long afterNumber, long lastNumber)
     {
         foreach (var item in overview.Events.Concat(overview.TransientEvents).Where(item => item.Number > afterNumber && item.Number <= lastNumber).OrderBy(static item => (item.At, item.Number)))
-            await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync(node.IsJsonOutput ? FormatJson(item) : HealthText.FormatEvent(item, overview.At));
+            await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(context.IsJsonOutput ? FormatJson(item) : HealthText.FormatEvent(item, overview.At));
     }
 
     /// <summary>

@@ -22,7 +22,7 @@ internal static class NetworkStatusCommand
             NodeOptions.Network, Wait,
         };
         WatchOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parseResult, cancellation) => Node.RunAsync(
+        command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
             parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the nodes answered" }, RunAsync, cancellation));
         return command;
     }
@@ -38,7 +38,7 @@ internal static class NetworkStatusCommand
         yield return $"Data in memory: {string.Join(", ", largestGroups.Select(static group => $"{group.Name} {Usage.FormatBytes(group.StateBytes ?? 0)}"))}.";
     }
 
-    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> RunAsync(CommandContext node, CancellationToken cancellation)
     {
         await using var watcher = WatchOptions.StartWatcher(node);
         var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, node.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation);

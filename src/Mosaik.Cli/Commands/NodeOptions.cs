@@ -17,7 +17,7 @@ internal static class NodeOptions
     public const string PeersHelp = "A seed node to connect to. Also accepts dns:HOST:PORT for all nodes at a DNS "
         + "name, or only an ID if the address can be discovered. Can be repeated or comma-separated.";
 
-    public const string SchemeHelp = "The format in which the network is published in the DHT: "
+    public const string DhtSchemeHelp = "The format in which the network is published in the DHT: "
         + "'shared' (one record) or 'slots' (16 slots, compatible with Rust nodes). Default: shared.";
 
     private static readonly TimeSpan MaxTimerDuration = TimeSpan.FromDays(49);
@@ -86,10 +86,10 @@ internal static class NodeOptions
         CustomParser = ParseDhtNodes,
     };
 
-    public static readonly Option<DhtScheme> Scheme = new("--dht-scheme")
+    public static readonly Option<DhtScheme> DhtSchemeOption = new("--dht-scheme")
     {
         HelpName = "shared|slots",
-        Description = SchemeHelp,
+        Description = DhtSchemeHelp,
         CustomParser = static result =>
             ParseChoice(result, SettingText.Trim(result.Tokens[0].Value), ("shared", DhtScheme.SharedRecord), ("slots", DhtScheme.SlotChain)),
     };
@@ -176,7 +176,7 @@ internal static class NodeOptions
         NetworkKeyOption.AddTo(command);
         command.Options.Add(Mdns);
         command.Options.Add(Dht);
-        command.Options.Add(Scheme);
+        command.Options.Add(DhtSchemeOption);
         command.Options.Add(Relays);
         RelayToken.AddTo(command);
         command.Options.Add(RelayOnly);

@@ -31,7 +31,7 @@ internal static class PeersCommand
             NodeOptions.Network, Watch, Wait,
         };
         NodeOptions.AddTo(command);
-        command.SetAction((parseResult, cancellation) => Node.RunAsync(parseResult, CreateSettings(parseResult).WithRttProbes(), RunAsync, cancellation));
+        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(parseResult, CreateSettings(parseResult).WithRttProbes(), RunAsync, cancellation));
         return command;
     }
 
@@ -39,31 +39,31 @@ internal static class PeersCommand
     private static NodeSettings CreateSettings(ParseResult parseResult) =>
         parseResult.GetValue(Watch) ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult) with { CompletionText = "the peers were listed" };
 
-    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
-        var isWatching = node.ParseResult.GetValue(Watch);
-        await using var watcher = node.Network.Monitor.CreateWatcher(new WatchSettings { Interval = isWatching ? RefreshInterval : PollInterval, ProbesPeers = false });
-        return await (!isWatching ? ListAsync(node, watcher, cancellation)
-            : node.IsJsonOutput || !Terminal.SupportsCursorControl ? PrintChangesAsync(node, watcher, cancellation)
-            : ShowLiveTableAsync(node, watcher, cancellation)).ConfigureAwait(false);
+        var isWatching = context.ParseResult.GetValue(Watch);
+        await using var watcher = context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = isWatching ? RefreshInterval : PollInterval, ProbesPeers = false });
+        return await (!isWatching ? ListAsync(context, watcher, cancellation)
+            : context.IsJsonOutput || !Terminal.SupportsCursorControl ? PrintChangesAsync(context, watcher, cancellation)
+            : ShowLiveTableAsync(context, watcher, cancellation)).ConfigureAwait(false);
     }
 
     /// <summary>Waits for discovery to settle, and prints the peers once.</summary>
-    private static async Task<int> ListAsync(Node node, Watcher watcher, CancellationToken cancellation)
+    private static async Task<int> ListAsync(CommandContext context, Watcher watcher, CancellationToken cancellation)
     {
-        var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, node.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
-        var (table, peers) = (new PeerTable(node.Network.Local, overview), node.Network.Discovery.Catalog.Peers);
-        foreach (var line in node.IsJsonOutput ? peers.Select(peer => table.FormatJson(peer)) : [table.FormatTable(peers)])
+        var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, context.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
+        var (table, peers) = (new PeerTable(context.Network.Local, overview), context.Network.Discovery.Catalog.Peers);
+        foreach (var line in context.IsJsonOutput ? peers.Select(peer => table.FormatJson(peer)) : [table.FormatTable(peers)])
             Console.WriteLine(line);
         return ExitCode.Success;
     }
 
     /// <summary>Prints one line per change. Catalog updates do not include network paths (direct or relayed), so the paths are polled.</summary>
-    private static async Task<int> PrintChangesAsync(Node node, Watcher watcher, CancellationToken cancellation)
+    private static async Task<int> PrintChangesAsync(CommandContext context, Watcher watcher, CancellationToken cancellation)
     {
         var changes = new PeerChangeTracker();
         using var stopSource = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        await using var updates = node.Network.Discovery.WatchCatalogAsync(stopSource.Token).GetAsyncEnumerator(stopSource.Token);
+        await using var updates = context.Network.Discovery.WatchCatalogAsync(stopSource.Token).GetAsyncEnumerator(stopSource.Token);
         var nextUpdate = updates.MoveNextAsync().AsTask();
         var (polledAt, catalog) = (TimeProvider.System.GetTimestamp(), default(Catalog));
         try
@@ -84,7 +84,7 @@ internal static class PeersCommand
                 var update = updates.Current;
                 catalog = update.Catalog;
                 foreach (var id in update.Removed.Where(changes.Remove))
-                    Console.WriteLine(node.IsJsonOutput ? PeerTable.FormatRemovalJson(id) : $"- {id}");
+                    Console.WriteLine(context.IsJsonOutput ? PeerTable.FormatRemovalJson(id) : $"- {id}");
                 PrintChanges(update.Added.Union(update.Updated).Select(update.Catalog.Get).OfType<PeerInfo>());
                 nextUpdate = updates.MoveNextAsync().AsTask();
             }
@@ -97,21 +97,21 @@ internal static class PeersCommand
 
         void PrintChanges(IEnumerable<PeerInfo> peers)
         {
-            var table = new PeerTable(node.Network.Local, watcher.Overview);
+            var table = new PeerTable(context.Network.Local, watcher.Overview);
             foreach (var (peer, isNew, hasEntryChanged, newPath) in changes.Update(peers, table.DescribePath))
             {
-                if (node.IsJsonOutput)
+                if (context.IsJsonOutput)
                     Console.WriteLine(table.FormatJson(peer, isNew ? "added" : "updated"));
-                if (!node.IsJsonOutput && hasEntryChanged)
+                if (!context.IsJsonOutput && hasEntryChanged)
                     Console.WriteLine($"{(isNew ? '+' : '*')} {PeerText.Format(peer.Address)}");
-                if (!node.IsJsonOutput && newPath is not null)
+                if (!context.IsJsonOutput && newPath is not null)
                     Console.WriteLine($"~ {peer.Id:S} {newPath}");
             }
         }
     }
 
     /// <summary>Redraws a table every second. Peers that do not fit on the terminal are counted but not shown.</summary>
-    private static async Task<int> ShowLiveTableAsync(Node node, Watcher watcher, CancellationToken cancellation)
+    private static async Task<int> ShowLiveTableAsync(CommandContext context, Watcher watcher, CancellationToken cancellation)
     {
         const string homeAndClear = "\e[H\e[J", disableWrap = "\e[?7l", enableWrap = "\e[?7h"; // wrapped lines would break the table
         const int reservedLines = 4; // the title, a blank line, the column headers and the cursor line
@@ -119,7 +119,7 @@ internal static class PeersCommand
         using var timer = new PeriodicTimer(RefreshInterval);
         do
         {
-            var peers = node.Network.Discovery.Catalog.Peers.ToList();
+            var peers = context.Network.Discovery.Catalog.Peers.ToList();
             var maxRows = Console.WindowHeight is var height and > 0 ? Math.Max(0, height - reservedLines) : int.MaxValue;
             var overview = watcher.Overview;
             var pathEvents = overview.Events.Where(static item => item.Data.Kind is >= NodeEventKind.Silent and <= NodeEventKind.Direct)
@@ -127,9 +127,9 @@ internal static class PeersCommand
             var footer = pathEvents.Count == 0 ? "" : $"\n{string.Concat(pathEvents)}";
             var truncationNote = peers.Count > maxRows ? string.Create(CultureInfo.InvariantCulture, $" ({maxRows} shown)") : "";
             Console.WriteLine(
-                $"{homeAndClear}{disableWrap}{peers.Count} peers in network {node.Network.NetworkId:S}{truncationNote}, "
-                + $"this node is {node.Network.Local.Id:S}\n\n"
-                + new PeerTable(node.Network.Local, overview).FormatTable(peers.Take(maxRows)) + footer + enableWrap);
+                $"{homeAndClear}{disableWrap}{peers.Count} peers in network {context.Network.NetworkId:S}{truncationNote}, "
+                + $"this node is {context.Network.Local.Id:S}\n\n"
+                + new PeerTable(context.Network.Local, overview).FormatTable(peers.Take(maxRows)) + footer + enableWrap);
         }
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false));
         return ExitCode.Success;

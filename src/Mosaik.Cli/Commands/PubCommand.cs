@@ -67,23 +67,23 @@ internal static class PubCommand
                 result.AddError(
                     "--wait-for must not be greater than --max-subscribers, or publishing would never start");
         });
-        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult,
             NodeSettings.FromCommandLine(parseResult) with { CompletionText = "all lines of stdin were delivered" },
             // Bytes and strings have the same wire format, so lines are sent unchanged in any encoding.
             parseResult.GetValue(Text)
-                ? static (node, token) => PublishAsync(node, static line => Utf8.IsValid(line) ? Encoding.UTF8.GetString(line) : null, token)
-                : static (node, token) => PublishAsync(node, static line => line, token),
+                ? static (context, token) => PublishAsync(context, static line => Utf8.IsValid(line) ? Encoding.UTF8.GetString(line) : null, token)
+                : static (context, token) => PublishAsync(context, static line => line, token),
             cancellation));
         return command;
     }
 
-    private static ProducerOptions<T> CreateProducerOptions<T>(Node node, ChannelWriter<T> undeliveredSink)
+    private static ProducerOptions<T> CreateProducerOptions<T>(CommandContext context, ChannelWriter<T> undeliveredSink)
     {
-        var (parseResult, defaults) = (node.ParseResult, new ProducerOptions<T>());
+        var (parseResult, defaults) = (context.ParseResult, new ProducerOptions<T>());
         return defaults with
         {
-            StreamId = node.Stream,
+            StreamId = context.Stream,
             Lagging = parseResult.GetValue(Lagging) ?? LagPolicy.SlowProducer,
             BufferSize = parseResult.GetValue(Buffer) ?? defaults.BufferSize,
             MaxBufferedBytes = parseResult.GetValue(BufferBytes) ?? defaults.MaxBufferedBytes,
@@ -94,14 +94,14 @@ internal static class PubCommand
         };
     }
 
-    private static async Task<int> PublishAsync<T>(Node node, Func<byte[], T?> decode, CancellationToken cancellation)
+    private static async Task<int> PublishAsync<T>(CommandContext context, Func<byte[], T?> decode, CancellationToken cancellation)
         where T : class
     {
         if (StartupEnvironment.IsClosed(StdinDescriptor))
             throw new ToolException("standard input is closed, so there is nothing to publish");
         var undeliveredSink = new CountingWriter<T>();
-        await using var producer = node.Network.Streams.Produce(CreateProducerOptions(node, undeliveredSink));
-        await producer.When.Subscribed().AtLeast(node.ParseResult.GetValue(MinSubscribers) ?? 1).WaitAsync(cancellation).ConfigureAwait(false);
+        await using var producer = context.Network.Streams.Produce(CreateProducerOptions(context, undeliveredSink));
+        await producer.When.Subscribed().AtLeast(context.ParseResult.GetValue(MinSubscribers) ?? 1).WaitAsync(cancellation).ConfigureAwait(false);
 
         var sentCount = 0L;
         try
@@ -124,7 +124,7 @@ internal static class PubCommand
         }
         finally
         {
-            if (node.ParseResult.GetValue(StreamOptions.Stats))
+            if (context.ParseResult.GetValue(StreamOptions.Stats))
             {
                 var summary = string.Create(
                     CultureInfo.InvariantCulture, $"sent: {sentCount} lines, {undeliveredSink.Count} of them to no subscriber");
@@ -132,7 +132,7 @@ internal static class PubCommand
             }
         }
 
-        if (node.IsJsonOutput)
+        if (context.IsJsonOutput)
             Console.WriteLine(JsonLine.Format(("sent", sentCount)));
         return ExitCode.Success;
     }

@@ -62,7 +62,7 @@ internal static class SubCommand
             if ((NodeOptions.TryGetDuration(result, MaxBackoff) ?? defaultBackoff.Cap) < (NodeOptions.TryGetDuration(result, InitialBackoff) ?? defaultBackoff.Initial))
                 result.AddError("--max-backoff must not be less than --backoff");
         });
-        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult,
             NodeSettings.FromCommandLine(parseResult) with { CompletionText = parseResult.GetValue(Count) is { } count ? $"line {count} arrived" : null },
             SubscribeAsync,
@@ -70,25 +70,25 @@ internal static class SubCommand
         return command;
     }
 
-    private static Task<int> SubscribeAsync(Node node, CancellationToken cancellation)
+    private static Task<int> SubscribeAsync(CommandContext context, CancellationToken cancellation)
     {
-        var criteria = CreateCriteria(node.ParseResult);
+        var criteria = CreateCriteria(context.ParseResult);
 
         // Filters need strings. Without a filter, lines are passed through as bytes, in any encoding.
         return criteria.MatchesAll
-            ? SubscribeAsync(node, CreateConsumerOptions<byte[]>(node), static line => line, cancellation)
+            ? SubscribeAsync(context, CreateConsumerOptions<byte[]>(context), static line => line, cancellation)
             : SubscribeAsync(
-                node, CreateConsumerOptions<string>(node) with { Criteria = criteria }, static line => Encoding.UTF8.GetBytes(line), cancellation);
+                context, CreateConsumerOptions<string>(context) with { Criteria = criteria }, static line => Encoding.UTF8.GetBytes(line), cancellation);
     }
 
-    private static ConsumerOptions<T> CreateConsumerOptions<T>(Node node)
+    private static ConsumerOptions<T> CreateConsumerOptions<T>(CommandContext context)
     {
-        var (parseResult, defaults, defaultBackoff) = (node.ParseResult, new ConsumerOptions<T>(), new ExponentialBackoff());
+        var (parseResult, defaults, defaultBackoff) = (context.ParseResult, new ConsumerOptions<T>(), new ExponentialBackoff());
         var initialBackoff = parseResult.GetValue(InitialBackoff) ?? defaultBackoff.Initial;
         var maxBackoff = parseResult.GetValue(MaxBackoff) ?? defaultBackoff.Cap;
         return defaults with
         {
-            StreamId = node.Stream,
+            StreamId = context.Stream,
             QueueSize = parseResult.GetValue(Queue) ?? defaults.QueueSize,
             QueueFullMode = parseResult.GetValue(DropOldest) ? QueueFullMode.DropOldest : QueueFullMode.Wait,
             SubscribeIf = StreamOptions.CreatePeerFilter(parseResult),
@@ -121,13 +121,13 @@ internal static class SubCommand
     }
 
     private static async Task<int> SubscribeAsync<T>(
-        Node node, ConsumerOptions<T> options, Func<T, byte[]> encode, CancellationToken cancellation)
+        CommandContext context, ConsumerOptions<T> options, Func<T, byte[]> encode, CancellationToken cancellation)
     {
-        await using var consumer = node.Network.Streams.Consume(options);
-        Func<byte[], byte[]> format = node.IsJsonOutput ? static line => Encoding.UTF8.GetBytes(FormatJson(line))
+        await using var consumer = context.Network.Streams.Consume(options);
+        Func<byte[], byte[]> format = context.IsJsonOutput ? static line => Encoding.UTF8.GetBytes(FormatJson(line))
             : Console.IsOutputRedirected ? static line => line
             : static line => Encoding.UTF8.GetBytes(UntrustedText.Sanitize(Encoding.UTF8.GetString(line).TrimEnd('\r')));
-        var remainingCount = node.ParseResult.GetValue(Count) ?? long.MaxValue;
+        var remainingCount = context.ParseResult.GetValue(Count) ?? long.MaxValue;
         await using var output = new BufferedStream(StandardOutput.Open(), 64 * 1024);
         try
         {
@@ -146,7 +146,7 @@ internal static class SubCommand
         }
         finally
         {
-            if (node.ParseResult.GetValue(StreamOptions.Stats))
+            if (context.ParseResult.GetValue(StreamOptions.Stats))
             {
                 var summary = string.Create(CultureInfo.InvariantCulture, $"received: {consumer.Datums} lines");
                 await StreamOptions.WriteStatsAsync(summary, consumer.Producers, static c => c.ProducerId).ConfigureAwait(false);

@@ -28,27 +28,27 @@ internal static class TopCommand
             NodeOptions.Network, Once, Wait,
         };
         WatchOptions.AddTo(command);
-        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult, NodeSettings.CreateForObserver(parseResult).WithRttProbes() with { CompletionText = ShouldPrintOnce(parseResult) ? "the report was printed" : null }, RunAsync, cancellation));
         return command;
     }
 
     private static bool ShouldPrintOnce(ParseResult parseResult) => parseResult.GetValue(Once) || (!Terminal.SupportsCursorControl && !parseResult.GetValue(NodeOptions.Json));
 
-    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.StartWatcher(node);
-        if (ShouldPrintOnce(node.ParseResult))
+        await using var watcher = WatchOptions.StartWatcher(context);
+        if (ShouldPrintOnce(context.ParseResult))
         {
-            var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, node.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
+            var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, context.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
             var width = Console.IsOutputRedirected ? int.MaxValue : GetTerminalSize().Width;
-            Console.WriteLine(node.IsJsonOutput ? OverviewJson.Format(overview) : string.Join('\n', OverviewRenderer.RenderLines(overview, width)));
+            Console.WriteLine(context.IsJsonOutput ? OverviewJson.Format(overview) : string.Join('\n', OverviewRenderer.RenderLines(overview, width)));
             return ExitCode.Success;
         }
 
-        if (!node.IsJsonOutput)
+        if (!context.IsJsonOutput)
             return await ShowAsync(watcher, cancellation).ConfigureAwait(false);
-        using var timer = new PeriodicTimer(WatchOptions.GetInterval(node.ParseResult));
+        using var timer = new PeriodicTimer(WatchOptions.GetInterval(context.ParseResult));
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false))
             Console.WriteLine(OverviewJson.Format(watcher.Overview));
         return ExitCode.Success;

@@ -18,14 +18,14 @@ internal static class UiCommand
         };
         WatchOptions.AddTo(command);
         command.Options.Remove(NodeOptions.Json);
-        command.SetAction((parseResult, cancellation) => Node.RunAsync(parseResult, NodeSettings.CreateForObserver(parseResult).WithRttProbes(), RunAsync, cancellation));
+        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(parseResult, NodeSettings.CreateForObserver(parseResult).WithRttProbes(), RunAsync, cancellation));
         return command;
     }
 
-    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.StartWatcher(node);
-        await using var server = new DashboardServer(watcher, PeerText.Format(node.Network.Local.Address), node.ParseResult.GetValue(Port) ?? 0);
+        await using var watcher = WatchOptions.StartWatcher(context);
+        await using var server = new DashboardServer(watcher, PeerText.Format(context.Network.Local.Address), context.ParseResult.GetValue(Port) ?? 0);
         Console.WriteLine(server.Url);
         await Task.Delay(Timeout.Infinite, cancellation).ConfigureAwait(false);
         return ExitCode.Success;

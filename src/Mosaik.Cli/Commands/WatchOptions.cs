@@ -34,13 +34,13 @@ internal static class WatchOptions
 
     public static TimeSpan GetInterval(ParseResult parseResult) => parseResult.GetValue(Interval) ?? DefaultInterval;
 
-    public static Watcher StartWatcher(Node node) =>
-        node.Network.Monitor.CreateWatcher(new WatchSettings { Interval = GetInterval(node.ParseResult), Names = node.ParseResult.GetValue(Names) ?? [] });
+    public static Watcher StartWatcher(CommandContext context) =>
+        context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = GetInterval(context.ParseResult), Names = context.ParseResult.GetValue(Names) ?? [] });
 
     /// <summary>Returns the network overview as soon as it is complete, or after <paramref name="timeout"/>.</summary>
     /// <exception cref="ToolException">No node was found.</exception>
-    public static async Task<NetworkOverview> WaitForOverviewAsync(Node node, Watcher watcher, TimeSpan timeout, CancellationToken cancellation) =>
+    public static async Task<NetworkOverview> WaitForOverviewAsync(CommandContext context, Watcher watcher, TimeSpan timeout, CancellationToken cancellation) =>
         await watcher.WaitUntilSettledAsync(timeout, cancellation) is { Nodes.Count: > 0 } overview
             ? overview
-            : throw await SeedDiagnostics.CreateNoPeersErrorAsync(node, timeout, cancellation);
+            : throw await SeedDiagnostics.CreateNoPeersErrorAsync(context, timeout, cancellation);
 }

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
@@ -26,15 +26,15 @@ internal static class BackupAllCommand
 
     private static async Task RunAsync(ParseResult parseResult, CancellationToken cancellation)
     {
-        var (node, target) = (NodeFolder.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.GetRequiredValue(Target));
+        var (nodeDirectory, target) = (NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.GetRequiredValue(Target));
         if (Directory.CreateDirectory(target).EnumerateFileSystemInfos().Any())
             throw new ToolException($"'{target}' is not empty, and a backup never overwrites a file; choose another directory");
         var (writtenCount, failedCount) = (0, 0);
-        foreach (var id in node.GroupIds)
+        foreach (var id in nodeDirectory.GroupIds)
         {
             try
             {
-                if (BackUpGroup(node, id, target, cancellation) is not { } report)
+                if (BackUpGroup(nodeDirectory, id, target, cancellation) is not { } report)
                     continue;
                 writtenCount++;
                 await parseResult.InvocationConfiguration.Output.WriteLineAsync(report);
@@ -53,16 +53,16 @@ internal static class BackupAllCommand
     }
 
     /// <returns>The result message to print, or null if the group was skipped because it has no log entries.</returns>
-    private static string? BackUpGroup(NodeFolder node, GroupId id, string target, CancellationToken cancellation)
+    private static string? BackUpGroup(NodeDirectory nodeDirectory, GroupId id, string target, CancellationToken cancellation)
     {
-        using var folder = node.CaptureGroup(id);
-        if (folder.List().Count == 0 || GroupCommands.ReadGroup(folder, id) is not { Log.Last.Index.IsZero: false } group)
+        using var directory = nodeDirectory.CaptureGroup(id);
+        if (directory.ListFiles().Count == 0 || GroupCommands.ReadGroup(directory, id) is not { Log.Last.Index.IsZero: false } group)
             return null;
 
         // A name can be any string, so only characters that every file system accepts are kept. The id makes the file name unique.
         var name = string.Concat((group.Metadata.Name ?? group.Metadata.Label.Split(' ')[0]).Take(MaxNameLength).Select(static c => char.IsAsciiLetterOrDigit(c) ? c : '_'));
         var file = $"{name}-{id:S}.backup";
-        var bytes = BackupFile.Write(Path.Combine(target, file), node, id, group.GetRequiredFiles(folder), cancellation);
+        var bytes = BackupFile.Write(Path.Combine(target, file), nodeDirectory, id, group.GetRequiredFiles(directory), cancellation);
         return $"backed up group {id:S} up to entry {group.Log.Last.Index} to {file} ({GroupCommands.FormatSize(bytes)})";
     }
 }

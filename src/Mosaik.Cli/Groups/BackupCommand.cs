@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;
 using Mosaik.Postcard;
@@ -26,31 +26,31 @@ internal static class BackupCommand
 
     private static async Task RunAsync(ParseResult parseResult, CancellationToken cancellation)
     {
-        var (node, id) = GroupCommands.ResolveGroup(parseResult);
-        var migrationsBeforeCapture = ReadMigrations(node, id, cancellation);
-        using var folder = node.CaptureGroup(id);
+        var (nodeDirectory, id) = GroupCommands.ResolveGroup(parseResult);
+        var migrationsBeforeCapture = ReadMigrations(nodeDirectory, id, cancellation);
+        using var directory = nodeDirectory.CaptureGroup(id);
 
         // A partly copied collection that is restored without its source would open as if it were complete.
-        if (ReadMigrations(node, id, cancellation).Exists(record => !record.IsComplete || !migrationsBeforeCapture.Contains(record)))
+        if (ReadMigrations(nodeDirectory, id, cancellation).Exists(record => !record.IsComplete || !migrationsBeforeCapture.Contains(record)))
             throw new ToolException("a migration has not finished copying into this collection; try again later, or use 'mosaik group backup-all', which includes the source");
-        var group = GroupCommands.ReadGroup(folder, id);
+        var group = GroupCommands.ReadGroup(directory, id);
         if (group.Log.Last.Index.IsZero)
             throw new ToolException("this member has no log entries for the group, so there is nothing to back up");
-        var bytes = BackupFile.Write(parseResult.GetRequiredValue(Target), node, id, group.GetRequiredFiles(folder), cancellation);
+        var bytes = BackupFile.Write(parseResult.GetRequiredValue(Target), nodeDirectory, id, group.GetRequiredFiles(directory), cancellation);
         await parseResult.InvocationConfiguration.Output.WriteLineAsync(
             $"backed up group {id:S} up to entry {group.Log.Last.Index} ({GroupCommands.FormatSize(bytes)})");
     }
 
     /// <summary>Returns the progress records of the migrations whose target has the name of this group.</summary>
-    private static List<MigrationRecord> ReadMigrations(NodeFolder node, GroupId target, CancellationToken cancellation)
+    private static List<MigrationRecord> ReadMigrations(NodeDirectory nodeDirectory, GroupId target, CancellationToken cancellation)
     {
         List<MigrationRecord> records = [];
-        var prefix = $"{node.TryReadMetadata(target)?.Name}.migration-";
-        foreach (var id in node.GroupIds.Where(id => node.TryReadMetadata(id)?.Name?.StartsWith(prefix, StringComparison.Ordinal) == true))
+        var prefix = $"{nodeDirectory.TryReadMetadata(target)?.Name}.migration-";
+        foreach (var id in nodeDirectory.GroupIds.Where(id => nodeDirectory.TryReadMetadata(id)?.Name?.StartsWith(prefix, StringComparison.Ordinal) == true))
         {
-            using var folder = node.CaptureGroup(id);
-            var register = new Replica(new RegisterCore(null), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero);
-            foreach (var item in ExportCommand.RebuildItems(GroupCommands.ReadGroup(folder, id), register, cancellation))
+            using var directory = nodeDirectory.CaptureGroup(id);
+            var register = new Replica(new RegisterCore(null), nodeDirectory.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero);
+            foreach (var item in ExportCommand.RebuildItems(GroupCommands.ReadGroup(directory, id), register, cancellation))
             {
                 if (new PostcardReader(item.GetPart(0)).TryReadString(out var text))
                     records.Add(MigrationRecord.Parse(text));

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Mosaik.Cli.Collections;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Values;
 using Mosaik.Codecs.Json;
 using Mosaik.Codecs.Protocol;
@@ -33,9 +33,9 @@ internal static class ExportCommand
     private static void Run(ParseResult parseResult, CancellationToken cancellation)
     {
         var (node, id) = GroupCommands.ResolveGroup(parseResult);
-        using var folder = node.CaptureGroup(id);
-        var group = GroupCommands.ReadGroup(folder, id);
-        var shape = CollectionShape.Parse(GroupFile.DescriptionOf(group.Metadata.Label), static name => new RawType(name))
+        using var directory = node.CaptureGroup(id);
+        var group = GroupCommands.ReadGroup(directory, id);
+        var shape = CollectionShape.Parse(GroupFile.RemoveCollectionId(group.Metadata.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
         shape.ApplyLayout(group.Metadata.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
         var state = shape.Kind.CreateOfflineReplica() is { } replica ? RebuildState(group, replica, shape.Kind.UsesLeaderTimestamps, cancellation)
@@ -63,16 +63,16 @@ internal static class ExportCommand
         return replica.Core.FreezeItems();
     }
 
-    private static ExportedState RebuildState(StoredGroup group, OfflineReplica replica, bool agreesOnTime, CancellationToken cancellation)
+    private static ExportedState RebuildState(StoredGroup group, OfflineReplica replica, bool hasReplicatedClock, CancellationToken cancellation)
     {
         // If the group has a replicated clock, the first snapshot chunk holds the clock's time, and each command starts with a timestamp.
         var clock = new AgreedClock();
-        Replay(group, (chunks, _) => Load(new(chunks)), agreesOnTime ? Apply : command => replica.Apply(command, 0), cancellation);
+        Replay(group, (chunks, _) => Load(new(chunks)), hasReplicatedClock ? Apply : command => replica.Apply(command, 0), cancellation);
         return replica.Export();
 
         void Load(Queue<ReadOnlyMemory<byte>> chunks)
         {
-            if (agreesOnTime && chunks.TryDequeue(out var time))
+            if (hasReplicatedClock && chunks.TryDequeue(out var time))
                 clock.Load(time.Span, TimeSpan.Zero);
             replica.Load(chunks);
         }
@@ -94,9 +94,9 @@ internal static class ExportCommand
         try
         {
             var index = new LogIndex(1);
-            if (group.RestoredState.Snapshot is { Header.IsEntries: false } state)
+            if (group.RestoredState.Snapshot is { Header.ContainsLogEntries: false } state)
             {
-                restore(state.MachinePieces, state.Header.Cursor);
+                restore(state.StateMachineChunks, state.Header.Cursor);
                 index = state.Header.Cursor.Index.Next;
             }
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.RegularExpressions;
 using Mosaik.Cli.Commands;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -43,23 +43,23 @@ internal static partial class GroupCommands
         },
     };
 
-    public static (NodeFolder Node, GroupId Id) ResolveGroup(ParseResult parseResult)
+    public static (NodeDirectory Node, GroupId Id) ResolveGroup(ParseResult parseResult)
     {
-        var node = NodeFolder.Open(parseResult.GetRequiredValue(DataDirectory));
+        var node = NodeDirectory.Open(parseResult.GetRequiredValue(DataDirectory));
         return (node, node.ResolveGroup(parseResult.GetRequiredValue(Group)));
     }
 
     /// <summary>Reads a group, or throws a <see cref="ToolException"/> if its files are unusable.</summary>
-    public static StoredGroup ReadGroup(FrozenFolder folder, GroupId id)
+    public static StoredGroup ReadGroup(FrozenDirectory directory, GroupId id)
     {
         try
         {
-            return StoredGroup.Read(folder, id);
+            return StoredGroup.Read(directory, id);
         }
         catch (IOException error)
         {
             throw new ToolException(
-                $"'{folder.Path}' cannot be used ({StoredGroup.DescribeError(error)}); use another member or backup");
+                $"'{directory.Path}' cannot be used ({StoredGroup.DescribeError(error)}); use another member or backup");
         }
     }
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Watching;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
@@ -36,15 +36,15 @@ internal static class InspectCommand
     private static int Run(ParseResult parseResult)
     {
         var ((node, id), output) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Output);
-        using var folder = node.CaptureGroup(id);
-        var checks = FileCheck.CheckAll(folder).ToList();
+        using var directory = node.CaptureGroup(id);
+        var checks = FileCheck.CheckAll(directory).ToList();
         var table = new TextTable(("FILE", 0), ("BYTES", 0), ("CONTENT", 0));
         foreach (var check in checks)
             table.Add(check.Name, check.Bytes.ToString(), GroupCommands.FormatForDisplay(check.Description));
         foreach (var line in table.RenderLines(int.MaxValue, table.RowCount))
             output.WriteLine(line);
 
-        var group = GroupCommands.ReadGroup(folder, id);
+        var group = GroupCommands.ReadGroup(directory, id);
         output.WriteLine();
         output.WriteLine($"group:      {id}");
         output.WriteLine($"label:      {GroupCommands.FormatForDisplay(group.Metadata.Label)}");
@@ -68,7 +68,7 @@ internal static class InspectCommand
         var availableRange = group.Log.Available;
         var (first, last) = (Math.Max(Math.Max(requestedRange.Start.Value, availableRange.Start.Value), 1), Math.Min(requestedRange.End.Value, availableRange.End.Value));
         output.WriteLine();
-        if (group.RestoredState.Snapshot is { Header: { IsEntries: false } header } && requestedRange.Start <= header.Cursor.Index)
+        if (group.RestoredState.Snapshot is { Header: { ContainsLogEntries: false } header } && requestedRange.Start <= header.Cursor.Index)
             output.WriteLine($"entries up to {header.Cursor.Index} have been compacted into the snapshot");
         for (var index = first; index <= last; index++)
         {

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Mosaik.Cli.Commands;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Watching;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Monitoring.Protocol.Presentation;
@@ -25,7 +25,7 @@ internal static class ListCommand
     }
 
     /// <summary>Returns the condition of a group whose files are readable.</summary>
-    public static string GetCondition(StoredGroup group) => group.Metadata.Condition == FolderCondition.StaleCopy ? StaleCopy : Intact;
+    public static string GetCondition(StoredGroup group) => group.Metadata.Condition == JournalCondition.StaleCopy ? StaleCopy : Intact;
 
     /// <summary>Maps a condition to its legacy value in the JSON field <c>condition</c>, which existing scripts depend on.</summary>
     private static string ToLegacyJsonValue(string condition) => condition switch
@@ -39,7 +39,7 @@ internal static class ListCommand
 
     private static int Run(ParseResult parseResult)
     {
-        var (node, output) = (NodeFolder.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.InvocationConfiguration.Output);
+        var (node, output) = (NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.InvocationConfiguration.Output);
         var (isRunning, isJson) = (node.IsInUse, parseResult.GetValue(NodeOptions.Json));
         var table = new TextTable(
             ("ID", 0), ("NAME", 0), ("LABEL", 0), ("SAFETY", 0), ("SIZE", 0), ("TERM", 0), ("LAST", 0), ("COMMITTED", 0), ("CONDITION", 0));
@@ -71,16 +71,16 @@ internal static class ListCommand
     }
 
     /// <summary>Returns a read error in <c>Condition</c> instead of throwing, so that the other groups are still listed.</summary>
-    private static (StoredGroup? Group, long Bytes, string Condition) TryRead(NodeFolder node, GroupId id)
+    private static (StoredGroup? Group, long Bytes, string Condition) TryRead(NodeDirectory node, GroupId id)
     {
         long bytes = 0;
         try
         {
-            using var folder = node.CaptureGroup(id);
-            bytes = folder.List().Sum(name => folder[name].Length);
-            if (folder.List().Count == 0)
+            using var directory = node.CaptureGroup(id);
+            bytes = directory.ListFiles().Sum(name => directory[name].Length);
+            if (directory.ListFiles().Count == 0)
                 return (null, 0, "empty");
-            var group = StoredGroup.Read(folder, id);
+            var group = StoredGroup.Read(directory, id);
             return (group, bytes, GetCondition(group));
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

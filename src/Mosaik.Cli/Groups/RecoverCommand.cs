@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Mosaik.Cli.Cluster;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Cli.Groups;
@@ -30,13 +30,13 @@ internal static class RecoverCommand
         var ((node, id), stderr) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Error);
         using var directoryLock = node.Lock();
         StoredGroup group;
-        using (var folder = node.CaptureGroup(id))
-            group = GroupCommands.ReadGroup(folder, id);
+        using (var directory = node.CaptureGroup(id))
+            group = GroupCommands.ReadGroup(directory, id);
         if (!group.HasVoterSet)
             throw new ToolException(
                 "this group uses Safety.Available and needs no quorum, so there is nothing to recover; "
                 + "start any of its members");
-        if (group.Metadata.Condition == FolderCondition.StaleCopy)
+        if (group.Metadata.Condition == JournalCondition.StaleCopy)
             throw new ToolException(
                 "this member's data is a stale copy; use another member, or, if there is none, "
                 + "back up this copy and restore the backup");
@@ -60,7 +60,7 @@ internal static class RecoverCommand
         await stderr.WriteLineAsync(NextSteps);
     }
 
-    private static string FormatRisks(StoredGroup group, NodeFolder node)
+    private static string FormatRisks(StoredGroup group, NodeDirectory node)
     {
         var lastEntry = group.Log.Last;
         string[] uncommittedWarning = group.CommitIndex < lastEntry.Index.Value

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Mosaik.Cli.Commands;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -33,7 +33,7 @@ internal static class RestoreCommand
         var path = parseResult.GetRequiredValue(GroupCommands.DataDirectory);
         using var backup = BackupFile.Open(parseResult.GetRequiredValue(Source), cancellation);
         var group = GroupCommands.ReadGroup(backup.Files, backup.Group);
-        var node = NodeFolder.Find(path) ?? InitializeDirectory(path, backup, group, identityKey);
+        var node = NodeDirectory.Find(path) ?? InitializeDirectory(path, backup, group, identityKey);
         if (identityKey is not null && identityKey.PeerId != node.Peer)
             throw new ToolException(
                 $"'{path}' belongs to node {node.Peer}, but the secret belongs to node {identityKey.PeerId}; "
@@ -51,7 +51,7 @@ internal static class RestoreCommand
     }
 
     /// <summary>Creates a data directory with a node identity, in the same way as a node does when it first starts.</summary>
-    private static NodeFolder InitializeDirectory(string path, BackupFile backup, StoredGroup group, SecretKey? identityKey)
+    private static NodeDirectory InitializeDirectory(string path, BackupFile backup, StoredGroup group, SecretKey? identityKey)
     {
         // An application with a configured identity would reject a directory with a generated key.
         if (identityKey is null && (backup.NeedsSecret || group.Safety is Mosaik.Groups.Safety.StrictProfile))
@@ -60,7 +60,7 @@ internal static class RestoreCommand
                 + $"secret of the node that will use '{path}'");
         if (identityKey is not null)
             Recovery.ValidateSoleVoter(group, identityKey.PeerId);
-        DataFolder.Open(path, new DiskSetup(), backup.Network, identityKey, RandomSource.Cryptographic, TaskScheduler.Default)?.Dispose();
-        return NodeFolder.Open(path);
+        NodeDataDirectory.Open(path, new DiskOverrides(), backup.Network, identityKey, RandomSource.Cryptographic, TaskScheduler.Default)?.Dispose();
+        return NodeDirectory.Open(path);
     }
 }

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Mosaik.Cli.Commands;
-using Mosaik.Cli.Folders;
+using Mosaik.Cli.DataDirectories;
 using Mosaik.Cli.Watching;
 using Mosaik.Hosting.Settings;
 using Mosaik.Monitoring;
@@ -37,16 +37,16 @@ internal static class StatusCommand
             Group, NodeOptions.Network, Wait,
         };
         NodeOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parseResult, cancellation) => Node.RunAsync(
+        command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
             parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the members answered" }, RunAsync, cancellation));
         return command;
     }
 
-    private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
-        var (filter, timeout) = (node.ParseResult.GetValue(Group) is { Length: > 0 } groupName ? groupName : null, node.ParseResult.GetValue(Wait) ?? DefaultWait);
-        await using var watcher = node.Network.Monitor.CreateWatcher(new WatchSettings { Interval = PollInterval, ProbesPeers = false, Names = filter is null ? [] : [filter] });
-        var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, timeout, cancellation);
+        var (filter, timeout) = (context.ParseResult.GetValue(Group) is { Length: > 0 } groupName ? groupName : null, context.ParseResult.GetValue(Wait) ?? DefaultWait);
+        await using var watcher = context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = PollInterval, ProbesPeers = false, Names = filter is null ? [] : [filter] });
+        var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, timeout, cancellation);
         var groups = overview.Groups.Where(group => filter is null || GroupIdPrefix.Matches(group.Id, filter) || group.Name == filter || group.Type == filter
             || group.Store == StoreId.From(filter)).ToList();
         if (groups.Count == 0)
@@ -62,8 +62,8 @@ internal static class StatusCommand
         foreach (var group in groups)
         {
             var members = GetMembers(group);
-            foreach (var line in node.IsJsonOutput ? FormatJson(group, members, overview) : FormatText(group, members, overview, isFirst: group == groups[0]))
-                await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
+            foreach (var line in context.IsJsonOutput ? FormatJson(group, members, overview) : FormatText(group, members, overview, isFirst: group == groups[0]))
+                await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
         }
 
         return groups.Find(static group => FindWriteBlocker(group) is not null) is { } unavailableGroup

@@ -25,7 +25,7 @@ internal static partial class JobsCommand
     private static Command CreateBulkCommand(string name, string description, Verb verb, string[] states)
     {
         var state = new Option<string?>("--state") { Description = "The state of the jobs. Default: dead." }.AcceptOnlyFromAmong(states);
-        var command = new Command(name, description) { Queue, JobNumbers, All, IdOption, state, Group };
+        var command = new Command(name, description) { Queue, JobNumbers, All, IdOption, state, ConsumerGroupOption };
         command.Validators.Add(static result =>
         {
             var numbers = result.GetValue(JobNumbers) ?? [];
@@ -33,21 +33,21 @@ internal static partial class JobsCommand
             if (selectors.Count(static isSpecified => isSpecified) != 1 || numbers.Any(static number => number <= 0))
                 result.AddError("give either the numbers of jobs, as 'jobs dead' and 'jobs show' print them, --id or --all");
         });
-        return WithQueueAction(command, (node, queue, cancellation) => RequeueOrRemoveAsync(node, queue, verb, ParseState(node.ParseResult.GetValue(state) ?? "dead"), cancellation));
+        return WithQueueAction(command, (context, queue, cancellation) => RequeueOrRemoveAsync(context, queue, verb, ParseState(context.ParseResult.GetValue(state) ?? "dead"), cancellation));
     }
 
-    private static async Task RequeueOrRemoveAsync(Node node, JobDriver queue, Verb verb, JobState state, CancellationToken cancellation)
+    private static async Task RequeueOrRemoveAsync(CommandContext context, JobDriver queue, Verb verb, JobState state, CancellationToken cancellation)
     {
-        var group = ValidateGroup(queue, node.ParseResult.GetValue(Group)) is { Length: > 0 } groupName ? groupName : null;
+        var group = ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)) is { Length: > 0 } groupName ? groupName : null;
         var noun = state == JobState.DeadLetter ? "dead letter" : $"{JobsText.FormatState(state)} job";
-        long[] numbers = node.ParseResult.GetValue(IdOption) is { } id
+        long[] numbers = context.ParseResult.GetValue(IdOption) is { } id
             ? [GetRequiredJob(queue, id) is { State: <= JobState.DeadLetter } job ? job.Number : throw new ToolException($"the job '{id}' has already left the queue")]
-            : [.. (node.ParseResult.GetValue(JobNumbers) ?? []).Distinct().DefaultIfEmpty()];
+            : [.. (context.ParseResult.GetValue(JobNumbers) ?? []).Distinct().DefaultIfEmpty()];
         var counts = await Task.WhenAll(numbers.Select(number => verb == Verb.Requeue
             ? queue.RequeueAsync(state, group, number, cancellation).AsTask()
             : queue.RemoveAsync(state, group, number, cancellation).AsTask()));
         var (action, total) = (verb == Verb.Requeue ? "requeued" : "removed", (long)counts.Sum());
-        await WriteLinesAsync(node, [node.IsJsonOutput ? JsonLine.Format((action, total)) : $"{action} {total} {noun}{(total == 1 ? "" : "s")}"], "");
+        await WriteLinesAsync(context, [context.IsJsonOutput ? JsonLine.Format((action, total)) : $"{action} {total} {noun}{(total == 1 ? "" : "s")}"], "");
         if (numbers.Where((number, i) => number > 0 && counts[i] == 0).ToList() is [_, ..] missingNumbers)
             throw new ToolException($"no {noun} has the number {string.Join(" or ", missingNumbers)}; see 'mosaik jobs show', and select another state with --state");
     }
@@ -57,45 +57,45 @@ internal static partial class JobsCommand
     private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(replica => JobQueries.FindStatus(replica, id))
         ?? throw new ToolException($"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
 
-    private static async Task PrintPageAsync(Node node, JobDriver queue)
+    private static async Task PrintPageAsync(CommandContext context, JobDriver queue)
     {
-        var (state, group) = (node.ParseResult.GetRequiredValue(StateArgument), ValidateGroup(queue, node.ParseResult.GetValue(Group)));
+        var (state, group) = (context.ParseResult.GetRequiredValue(StateArgument), ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)));
         JobPage page;
         try
         {
-            page = queue.GetJobs(ParseState(state), group, node.ParseResult.GetValue(Limit) ?? 100, node.ParseResult.GetValue(PageTokenOption));
+            page = queue.GetJobs(ParseState(state), group, context.ParseResult.GetValue(Limit) ?? 100, context.ParseResult.GetValue(PageTokenOption));
         }
         catch (ArgumentException)
         {
             throw new ToolException("--after must be a token that 'jobs show' has printed for the same state");
         }
 
-        await PrintJobsAsync(node, queue, page.Jobs, $"there are no {state} jobs");
+        await PrintJobsAsync(context, queue, page.Jobs, $"there are no {state} jobs");
         if (page.ContinuationToken is { } token)
-            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"for the next page, add --after {token}");
+            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync($"for the next page, add --after {token}");
     }
 
-    private static async Task PrintJobsAsync(Node node, JobDriver queue, IEnumerable<JobStatus> jobs, string emptyMessage)
+    private static async Task PrintJobsAsync(CommandContext context, JobDriver queue, IEnumerable<JobStatus> jobs, string emptyMessage)
     {
         var codec = JsonTranscoder.Create(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
-        await WriteLinesAsync(node, [.. jobs.SelectMany(job => JobsText.FormatJob(job, codec, node.IsJsonOutput))], emptyMessage);
+        await WriteLinesAsync(context, [.. jobs.SelectMany(job => JobsText.FormatJob(job, codec, context.IsJsonOutput))], emptyMessage);
     }
 
-    private static Task PrintStatusAsync(Node node, JobDriver queue) => PrintJobsAsync(node, queue, [GetRequiredJob(queue, node.ParseResult.GetRequiredValue(IdArgument))], "");
+    private static Task PrintStatusAsync(CommandContext context, JobDriver queue) => PrintJobsAsync(context, queue, [GetRequiredJob(queue, context.ParseResult.GetRequiredValue(IdArgument))], "");
 
-    private static async Task CancelAsync(Node node, JobDriver queue, CancellationToken cancellation)
+    private static async Task CancelAsync(CommandContext context, JobDriver queue, CancellationToken cancellation)
     {
-        var id = node.ParseResult.GetRequiredValue(IdArgument);
+        var id = context.ParseResult.GetRequiredValue(IdArgument);
         if (GetRequiredJob(queue, id).State > JobState.DeadLetter || await queue.CancelAsync(id, cancellation) == 0)
             throw new ToolException($"the job '{id}' has finished, or was already canceled");
     }
 
-    private static async Task SetPausedAsync(Node node, JobDriver queue, bool isPaused, CancellationToken cancellation) =>
-        await queue.SetPausedAsync(isPaused, ValidateGroup(queue, node.ParseResult.GetValue(Group)), cancellation);
+    private static async Task SetPausedAsync(CommandContext context, JobDriver queue, bool isPaused, CancellationToken cancellation) =>
+        await queue.SetPausedAsync(isPaused, ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)), cancellation);
 
-    private static async Task SetLimitAsync(Node node, JobDriver queue, CancellationToken cancellation)
+    private static async Task SetLimitAsync(CommandContext context, JobDriver queue, CancellationToken cancellation)
     {
-        var text = node.ParseResult.GetRequiredValue(ConcurrencyArgument);
+        var text = context.ParseResult.GetRequiredValue(ConcurrencyArgument);
         int? limit = text == "none" ? null : int.TryParse(text, null, out var count) && count > 0 ? count
             : throw new ToolException("COUNT must be a positive number or 'none'; use 'jobs pause' to run no jobs");
         await queue.SetConcurrencyLimitAsync(limit, cancellation);

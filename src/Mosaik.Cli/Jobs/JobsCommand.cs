@@ -26,67 +26,67 @@ internal static partial class JobsCommand
     };
 
     private static readonly Option<bool> All = new("--all") { Description = "Selects all jobs in the state." };
-    private static readonly Option<string?> Group = new("--group") { HelpName = "NAME", Description = "The consumer group. Default: all groups." };
+    private static readonly Option<string?> ConsumerGroupOption = new("--group") { HelpName = "NAME", Description = "The consumer group. Default: all groups." };
     private static readonly Option<int?> Limit = StreamOptions.CreateIntegerOption("--limit", "The maximum number of jobs to print. Default: 100.", 1);
     private static readonly Option<TimeSpan?> Wait = NodeOptions.CreateTimeoutOption("--wait", "The longest time to wait for the nodes and their data. Default: 15s.");
 
     public static Command Create() => new("jobs", "Inspects and manages work queues, their jobs and their schedules.")
     {
         CreateListCommand(),
-        WithQueueAction(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (node, queue, _) => PrintRunningOrDeadAsync(node, queue, showsDeadLetters: false)),
-        WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, Group, Limit }, static (node, queue, _) => PrintRunningOrDeadAsync(node, queue, showsDeadLetters: true)),
+        WithQueueAction(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (context, queue, _) => PrintRunningOrDeadAsync(context, queue, showsDeadLetters: false)),
+        WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, ConsumerGroupOption, Limit }, static (context, queue, _) => PrintRunningOrDeadAsync(context, queue, showsDeadLetters: true)),
         WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.") { Queue, ItemExport.DestinationArgument, StaleExport.From }, ExportAsync),
-        WithQueueAction(new("show", "Prints one page of the jobs in a state.") { Queue, StateArgument, Group, Limit, PageTokenOption }, static (node, queue, _) => PrintPageAsync(node, queue)),
-        WithQueueAction(new("status", "Prints the job with an id.") { Queue, IdArgument }, static (node, queue, _) => PrintStatusAsync(node, queue)),
+        WithQueueAction(new("show", "Prints one page of the jobs in a state.") { Queue, StateArgument, ConsumerGroupOption, Limit, PageTokenOption }, static (context, queue, _) => PrintPageAsync(context, queue)),
+        WithQueueAction(new("status", "Prints the job with an id.") { Queue, IdArgument }, static (context, queue, _) => PrintStatusAsync(context, queue)),
         WithQueueAction(new("cancel", "Cancels the job with an id, also while it is running.") { Queue, IdArgument }, CancelAsync),
         CreateBulkCommand("requeue", "Runs dead letters again, or runs delayed jobs now.", Verb.Requeue, ["dead", "delayed"]),
         CreateBulkCommand("remove", "Deletes dead letters, or cancels jobs in another state. Use --all to purge.", Verb.Remove, ["dead", "delayed", "waiting", "running"]),
-        WithQueueAction(new("pause", "Stops assigning jobs to workers.") { Queue, Group }, static (node, queue, cancellation) => SetPausedAsync(node, queue, isPaused: true, cancellation)),
-        WithQueueAction(new("resume", "Assigns jobs to workers again.") { Queue, Group }, static (node, queue, cancellation) => SetPausedAsync(node, queue, isPaused: false, cancellation)),
+        WithQueueAction(new("pause", "Stops assigning jobs to workers.") { Queue, ConsumerGroupOption }, static (context, queue, cancellation) => SetPausedAsync(context, queue, isPaused: true, cancellation)),
+        WithQueueAction(new("resume", "Assigns jobs to workers again.") { Queue, ConsumerGroupOption }, static (context, queue, cancellation) => SetPausedAsync(context, queue, isPaused: false, cancellation)),
         WithQueueAction(new("limit", "Limits how many jobs each consumer group runs at a time across all nodes.") { Queue, ConcurrencyArgument }, SetLimitAsync),
         CreateSchedulesCommand(),
         WithQueueAction(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, GroupToRemove }, RemoveGroupAsync),
     };
 
-    private static TimeSpan GetTimeout(Node node) => node.ParseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
+    private static TimeSpan GetTimeout(CommandContext context) => context.ParseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
 
     private static Command CreateListCommand()
     {
         var command = new Command("list", "Prints the backlog, the age of the oldest job and the rates of all work queues.") { NodeOptions.Network, Wait };
         WatchOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parseResult, cancellation) => Node.RunAsync(
+        command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
             parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the nodes answered" }, ListAsync, cancellation));
         return command;
     }
 
-    private static async Task<int> ListAsync(Node node, CancellationToken cancellation)
+    private static async Task<int> ListAsync(CommandContext context, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.StartWatcher(node);
-        var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, GetTimeout(node), cancellation);
-        await WriteLinesAsync(node, JobsText.FormatQueues(overview, node.IsJsonOutput), "no node reports a work queue");
+        await using var watcher = WatchOptions.StartWatcher(context);
+        var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, GetTimeout(context), cancellation);
+        await WriteLinesAsync(context, JobsText.FormatQueues(overview, context.IsJsonOutput), "no node reports a work queue");
         return ExitCode.Success;
     }
 
-    private static Command WithQueueAction(Command command, Func<Node, JobDriver, CancellationToken, Task> run)
+    private static Command WithQueueAction(Command command, Func<CommandContext, JobDriver, CancellationToken, Task> run)
     {
         command.Options.Add(NodeOptions.Network);
         command.Options.Add(Wait);
         CollectionCommands.Secret.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
-        command.SetAction((parseResult, cancellation) => Node.RunAsync(
+        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult, (parseResult.GetValue(StaleExport.From) is null ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult)) with { ShowsAddress = false, CompletionText = "the work queue answered" },
             RunAsync, cancellation));
         return command;
 
-        async Task<int> RunAsync(Node node, CancellationToken cancellation)
+        async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
         {
-            var (name, maxWait) = (node.ParseResult.GetRequiredValue(Queue), GetTimeout(node));
-            if (node.ParseResult.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(node, QueueType.Instance, name, maxWait, cancellation))
+            var (name, maxWait) = (context.ParseResult.GetRequiredValue(Queue), GetTimeout(context));
+            if (context.ParseResult.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(context, QueueType.Instance, name, maxWait, cancellation))
                 return ExitCode.Success;
-            await using var queue = await OpenAsync(node, name, maxWait, cancellation);
+            await using var queue = await OpenAsync(context, name, maxWait, cancellation);
             if (queue is not null)
-                await run(node, queue, cancellation);
-            else if (!command.Options.Contains(StaleExport.From) || !await StaleExport.TryRunAsync(node, QueueType.Instance, name, maxWait, cancellation))
+                await run(context, queue, cancellation);
+            else if (!command.Options.Contains(StaleExport.From) || !await StaleExport.TryRunAsync(context, QueueType.Instance, name, maxWait, cancellation))
                 throw new ToolException($"the work queue '{name}' has no leader, or its jobs did not arrive within {DurationText.Format(maxWait)}; run 'mosaik status' to see why, or increase --wait");
             return ExitCode.Success;
         }
@@ -96,53 +96,53 @@ internal static partial class JobsCommand
     /// Joins a work queue as a learner (non-voting member), using the job type and safety mode that the members announce. Returns null if
     /// no leader responds.
     /// </summary>
-    private static async Task<JobDriver?> OpenAsync(Node node, string name, TimeSpan maxWait, CancellationToken cancellation)
+    private static async Task<JobDriver?> OpenAsync(CommandContext context, string name, TimeSpan maxWait, CancellationToken cancellation)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeout.CancelAfter(maxWait);
-        var (queue, secret) = (default(JobDriver), CollectionCommands.GetSecret(node.ParseResult));
+        var (queue, secret) = (default(JobDriver), CollectionCommands.GetSecret(context.ParseResult));
         try
         {
             // If the queue has a secret, its members do not announce the job type, so assume JSON.
             var assumedShape = new CollectionShape(QueueType.Instance, [new RawType(DatumFormat.Json().WireName ?? "")]);
-            var (shape, safety) = await new CollectionSearch(node, name, assumedShape, isExplicit: []) { Secret = secret }.FindAsync(timeout.Token);
+            var (shape, safety) = await new CollectionSearch(context, name, assumedShape, isExplicit: []) { Secret = secret }.FindAsync(timeout.Token);
             var options = new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false };
-            queue = node.Network.Jobs.Open(new QueueIdentity(name, shape.WireNames[0]), options, null).Driver;
+            queue = context.Network.Jobs.Open(new QueueIdentity(name, shape.WireNames[0]), options, null).Driver;
             var leaderResponse = await queue.Group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = Timeout.InfiniteTimeSpan }, timeout.Token);
             await queue.Group.When.Committed().Reaches(leaderResponse.Position).WaitAsync(timeout.Token);
             return queue;
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            if (node.Network.Discovery.Catalog.PeersCount == 0)
-                throw await SeedDiagnostics.CreateNoPeersErrorAsync(node, maxWait, cancellation);
+            if (context.Network.Discovery.Catalog.PeersCount == 0)
+                throw await SeedDiagnostics.CreateNoPeersErrorAsync(context, maxWait, cancellation);
             return queue is not null ? null : throw new ToolException(
                 $"no member of the work queue '{name}' was found within {DurationText.Format(maxWait)}; check its name with 'mosaik jobs list', and --collection-secret");
         }
     }
 
-    private static async Task ExportAsync(Node node, JobDriver queue, CancellationToken cancellation)
+    private static async Task ExportAsync(CommandContext context, JobDriver queue, CancellationToken cancellation)
     {
         var (shape, state) = (new CollectionShape(QueueType.Instance, [new RawType(queue.Identity.Type)]), queue.Read(QueueType.Export));
         shape.ApplyLayout(await queue.Group.GetPeerLayoutAsync());
-        ItemExport.Write(node.ParseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
+        ItemExport.Write(context.ParseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
     }
 
-    private static async Task PrintRunningOrDeadAsync(Node node, JobDriver queue, bool showsDeadLetters)
+    private static async Task PrintRunningOrDeadAsync(CommandContext context, JobDriver queue, bool showsDeadLetters)
     {
-        var (limit, group) = (node.ParseResult.GetValue(Limit) ?? 100, showsDeadLetters ? ValidateGroup(queue, node.ParseResult.GetValue(Group)) : null);
+        var (limit, group) = (context.ParseResult.GetValue(Limit) ?? 100, showsDeadLetters ? ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)) : null);
         var jobs = queue.Read(replica => showsDeadLetters ? JobReports.GetDeadLetters(replica, group, limit) : JobReports.GetLongestRunningJobs(replica, limit));
-        await PrintJobsAsync(node, queue, jobs, showsDeadLetters ? "there are no dead letters" : "no job is running");
+        await PrintJobsAsync(context, queue, jobs, showsDeadLetters ? "there are no dead letters" : "no job is running");
         if (jobs.Length == limit)
-            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync("there may be more jobs; raise --limit to see them");
+            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync("there may be more jobs; raise --limit to see them");
     }
 
-    private static async Task RemoveGroupAsync(Node node, JobDriver queue, CancellationToken cancellation)
+    private static async Task RemoveGroupAsync(CommandContext context, JobDriver queue, CancellationToken cancellation)
     {
-        var group = ValidateGroup(queue, node.ParseResult.GetRequiredValue(GroupToRemove)) ?? "";
+        var group = ValidateGroup(queue, context.ParseResult.GetRequiredValue(GroupToRemove)) ?? "";
         await TranslateErrorsAsync(queue.ExecuteOperationAsync(new QueueOperation(Verb.RemoveGroup, group, 0, ""), cancellation));
         if (queue.Read(replica => replica.FindGroup(group) is not null))
-            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
+            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
     }
 
     private static async Task<T> TranslateErrorsAsync<T>(ValueTask<T> call)
@@ -164,11 +164,11 @@ internal static partial class JobsCommand
             $"the work queue '{queue.Name}' has no consumer group '{group}'; its groups are: {string.Join(", ", names.DefaultIfEmpty("none"))}");
     }
 
-    private static async Task WriteLinesAsync(Node node, List<string> lines, string emptyMessage)
+    private static async Task WriteLinesAsync(CommandContext context, List<string> lines, string emptyMessage)
     {
         foreach (var line in lines)
-            await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
+            await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
         if (lines.Count == 0)
-            await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync(emptyMessage);
+            await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync(emptyMessage);
     }
 }

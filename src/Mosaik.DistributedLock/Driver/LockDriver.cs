@@ -61,7 +61,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     }
 
     /// <summary>Releases the lock of a handle that was garbage-collected. It runs on the finalizer thread.</summary>
-    public void Abandon(Claim claim, LockCaller caller)
+    public void ReleaseLeakedLock(Claim claim, LockCaller caller)
     {
         // Do nothing in a simulation, which runs on a single thread and must not depend on the timing of garbage collection.
         if (Context.Scheduler is IContinuationScheduler || IsClosed)

@@ -56,9 +56,9 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
         // A free lock must be acquired even with a very short timeout, so wait at least one lease duration for the response. The exception
         // is a lock group that too few replicas have joined: no response can arrive, so the caller's timeout applies unchanged.
         var (startedAt, responseTimeout) = (driver.Time.GetTimestamp(), timeout > driver.LeaseDuration || driver.Group.IsAwaitingReplicas ? timeout : driver.LeaseDuration);
-        for (var attemptStart = TimeSpan.Zero; ;)
+        for (var elapsedBeforeAttempt = TimeSpan.Zero; ;)
         {
-            var (handle, hasResponse) = await RequestAsync(canWait: false, responseTimeout - attemptStart, cancellationToken).ConfigureAwait(false);
+            var (handle, hasResponse) = await RequestAsync(canWait: false, responseTimeout - elapsedBeforeAttempt, cancellationToken).ConfigureAwait(false);
             if (!hasResponse)
                 LocksLog.NoQuorumResponse(driver.Logger, SettingText.Visible(name), responseTimeout);
             var elapsed = driver.Time.GetElapsedTime(startedAt);
@@ -67,9 +67,9 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
 
             // Join the lock's queue only if the remaining time exceeds two round trips. A queued request that times out before its response
             // arrives would only block other waiters, so with less time left, retry without queueing.
-            if (timeout - elapsed > 2 * (elapsed - attemptStart))
+            if (timeout - elapsed > 2 * (elapsed - elapsedBeforeAttempt))
                 return (await RequestAsync(canWait: true, timeout - elapsed, cancellationToken).ConfigureAwait(false)).Handle;
-            attemptStart = elapsed;
+            elapsedBeforeAttempt = elapsed;
         }
     }
 

@@ -7,7 +7,7 @@ internal enum ClaimPhase
     Requested,
 
     /// <summary>A semaphore or reader-writer request is in the lock table, and waits for earlier requests to be released.</summary>
-    Queued,
+    AwaitingAdmission,
 
     /// <summary>The table has granted the lock. The caller is notified once the session has confirmed that enough lease time remains.</summary>
     Granted,

@@ -85,7 +85,7 @@ internal sealed partial class LockSessionCore
     private HashSet<Claim> RelieveCongestion()
     {
         HashSet<Claim> postponedClaims = [];
-        var queuedCounts = _claims.Values.Where(static claim => claim is { WasSent: true, Phase: ClaimPhase.Requested or ClaimPhase.Queued })
+        var queuedCounts = _claims.Values.Where(static claim => claim is { WasSent: true, Phase: ClaimPhase.Requested or ClaimPhase.AwaitingAdmission })
             .CountBy(static claim => claim.Target).ToDictionary();
         foreach (var claims in _unsentRequests.Select(number => _claims[number]).ToLookup(static claim => claim.Target).Where(claims => _congestedUntil.GetValueOrDefault(claims.Key) > Now))
         {

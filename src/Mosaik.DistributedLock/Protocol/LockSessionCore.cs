@@ -140,7 +140,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
             }
             else if (claim.CanWait)
             {
-                claim.Phase = ClaimPhase.Queued;
+                claim.Phase = ClaimPhase.AwaitingAdmission;
                 _accessQueues.AddWaiter(access, claim);
             }
             else
@@ -156,7 +156,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
     {
         foreach (var admittedClaim in _accessQueues.Remove(session, request))
         {
-            if (admittedClaim.Phase == ClaimPhase.Queued)
+            if (admittedClaim.Phase == ClaimPhase.AwaitingAdmission)
                 Grant(admittedClaim);
             else if (admittedClaim.IsAbandoned)
                 RecordWastedGrant(admittedClaim);
@@ -190,7 +190,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         var requests = table.GetRequests(localSessionId).ToDictionary(static request => request.Number);
         foreach (var claim in _claims.Values.Where(static claim => claim.WasSent).ToArray())
         {
-            if (claim.Phase == ClaimPhase.Queued)
+            if (claim.Phase == ClaimPhase.AwaitingAdmission)
                 claim.Phase = ClaimPhase.Requested; // OnLockGranted below queues the claim again
             var token = requests.GetValueOrDefault(claim.RequestNumber)?.Token;
             if (token is null || (claim.Phase is ClaimPhase.Granted or ClaimPhase.Held && token != claim.FencingToken))

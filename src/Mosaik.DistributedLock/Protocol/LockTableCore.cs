@@ -31,13 +31,13 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     public IEnumerable<Request> GetRequests(ulong session) => _sessions.GetValueOrDefault(session)?.Requests.Values.Select(static node => node.Value) ?? [];
 
     /// <param name="command">The command.</param>
-    /// <param name="microseconds">
+    /// <param name="nowMicroseconds">
     /// The group's replicated clock, in microseconds. It is a lower bound for fencing tokens, so that tokens keep increasing even after all
     /// servers restart.
     /// </param>
-    public void Apply(in LockCommand command, long microseconds)
+    public void Apply(in LockCommand command, long nowMicroseconds)
     {
-        _lastToken = Math.Max(_lastToken, microseconds);
+        _lastToken = Math.Max(_lastToken, nowMicroseconds);
         var session = _sessions.GetValueOrDefault(command.Session);
         if (command.Verb == LockVerb.Expire)
         {

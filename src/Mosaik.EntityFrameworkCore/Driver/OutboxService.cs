@@ -18,12 +18,12 @@ internal sealed class OutboxService<TContext> : EagerBackgroundService, IHostedL
     private readonly Lazy<(SqlOutboxStore Store, OutboxForwarder Forwarder)> _outbox;
     private readonly OutboxWriter _writer;
 
-    public OutboxService(IServiceProvider provider, NodeRegistration node)
+    public OutboxService(IServiceProvider provider, NodeRegistration registration)
     {
         // The node is resolved lazily, so that a context that only applies migrations does not start the node.
         _outbox = new(() =>
         {
-            var services = node.ResolveNetwork(provider).Services;
+            var services = registration.ResolveNetwork(provider).Services;
             var store = new SqlOutboxStore(provider, typeof(TContext), services.Groups.Context);
             return (store, new OutboxForwarder(store, services, provider.Logger));
         });
@@ -51,5 +51,5 @@ internal sealed class OutboxService<TContext> : EagerBackgroundService, IHostedL
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-        _outbox.Value.Store.Node.Scheduler.StartApplicationCode(() => _outbox.Value.Forwarder.RunAsync(stoppingToken));
+        _outbox.Value.Store.GroupsContext.Scheduler.StartApplicationCode(() => _outbox.Value.Forwarder.RunAsync(stoppingToken));
 }

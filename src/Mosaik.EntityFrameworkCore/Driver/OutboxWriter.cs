@@ -17,7 +17,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
 {
     private readonly ConditionalWeakTable<DbContext, HashSet<string>> _queuesByContext = [];
 
-    public bool ForwardsTo(JobDriver queue) => outbox.Value.Store.Node == queue.Context;
+    public bool ForwardsTo(JobDriver queue) => outbox.Value.Store.GroupsContext == queue.Context;
 
     public void Add(DbContext context, JobDriver queue, byte[] job)
     {
@@ -30,7 +30,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
         }
 
         var address = store.GetAddress(queue);
-        GetRows(context).Add(new(StringComparer.Ordinal) { [Id] = ToGuid(OutboxForwarder.CreateId(store.Node)), [Queue] = address, [CreatedAt] = queue.WallTime, [Job] = job });
+        GetRows(context).Add(new(StringComparer.Ordinal) { [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)), [Queue] = address, [CreatedAt] = queue.WallTime, [Job] = job });
         _queuesByContext.GetOrCreateValue(context).Add(address);
     }
 

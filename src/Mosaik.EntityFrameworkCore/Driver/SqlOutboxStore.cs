@@ -14,7 +14,7 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 /// Reads and deletes the rows of an outbox through the application's context, with a new service scope for each call. A forwarder moves the
 /// rows to work queues. A row's address identifies its queue, and each queue has a cursor that changes with every acknowledged batch.
 /// </summary>
-internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext node) : IOutboxStore
+internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext groupsContext) : IOutboxStore
 {
     // The last hyphen of a cluster id and the 12 random digits after that hyphen.
     private const int ClusterSuffixLength = 13;
@@ -24,7 +24,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
 
     private string? _location;
 
-    public GroupsContext Node => node;
+    public GroupsContext GroupsContext => groupsContext;
 
     public string Name => contextType.Name;
 
@@ -36,11 +36,11 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     /// Returns the address for new rows. The address includes the cluster, so that a developer's node that connects to the production
     /// database does not take the production jobs.
     /// </summary>
-    public string GetAddress(JobDriver queue) => FormatAddress(queue, node.Cluster.GetLocalIds() is [var oldest, ..] ? oldest : node.ClusterId);
+    public string GetAddress(JobDriver queue) => FormatAddress(queue, groupsContext.Cluster.GetLocalIds() is [var oldest, ..] ? oldest : groupsContext.ClusterId);
 
     // A cluster can have several ids, and a node that has never reached its cluster writes rows without an id.
     public bool IsAddressedTo(string address, JobDriver queue) =>
-        address == FormatAddress(queue, null) || node.Cluster.GetLocalIds().Any(cluster => address == FormatAddress(queue, cluster));
+        address == FormatAddress(queue, null) || groupsContext.Cluster.GetLocalIds().Any(cluster => address == FormatAddress(queue, cluster));
 
     public string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues) =>
         queues.FirstOrDefault(queue => address.StartsWith(FormatAddress(queue, null), StringComparison.Ordinal)) switch
@@ -65,7 +65,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     /// <summary>Throws if the context cannot be resolved, or if its model has no outbox.</summary>
     public async Task ValidateAsync() => _location = await RunInScopeAsync(static db => Task.FromResult(GetLocation(db))).ConfigureAwait(false);
 
-    public ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken) => RunInScopeAsync(db => GetRows(db)
+    public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) => RunInScopeAsync(db => GetRows(db)
         .GroupBy(row => (string)row[Queue]).Select(rows => new { rows.Key, Oldest = rows.Min(row => (long)row[CreatedAt]) })
         .ToDictionaryAsync(static queue => queue.Key, static queue => queue.Oldest, StringComparer.Ordinal, cancellationToken));
 
@@ -127,11 +127,11 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     }
 
     private string FormatAddress(JobDriver queue, Guid? cluster) =>
-        OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId.Derive((UniqueId)node.NetworkId)) + cluster?.ToString()[^ClusterSuffixLength..];
+        OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId.Derive((UniqueId)groupsContext.NetworkId)) + cluster?.ToString()[^ClusterSuffixLength..];
 
     private async Task<OutboxCursor> AddCursorAsync(DbContext db, string queue, CancellationToken cancellationToken)
     {
-        var cursor = new OutboxCursor(OutboxForwarder.CreateId(node), 0);
+        var cursor = new OutboxCursor(OutboxForwarder.CreateRandomId(groupsContext), 0);
         GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = queue, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L });
         try
         {

@@ -13,7 +13,7 @@ internal sealed class HostedWorker<T>
 
     public HostedWorker(IServiceProvider provider, WorkQueueRegistration<T> registration, string group)
     {
-        var handlers = registration.Handlers.FindAll(handler => handler.Group == group);
+        var handlers = registration.Handlers.FindAll(handler => handler.ConsumerGroup == group);
         var options = registration.WorkerConfigurations.Where(item => item.Group == group).Aggregate(
             handlers.Find(static handler => handler.Options is not null)?.Options ?? new() { ConsumerGroup = group, Types = GetHandledTypes(group, handlers) },
             static (current, item) => item.Configure(current));

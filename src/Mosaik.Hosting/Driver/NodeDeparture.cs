@@ -24,7 +24,7 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     /// <summary>
     /// The time from the start of the shutdown until the node must start leaving, or null if the host has no shutdown timeout.
     /// </summary>
-    private TimeSpan? LeaveDeadline => provider.ShutdownTimeout is var timeout && timeout != Timeout.InfiniteTimeSpan
+    private TimeSpan? MaxLeaveDelay => provider.ShutdownTimeout is var timeout && timeout != Timeout.InfiniteTimeSpan
         ? timeout - (timeout / 4 < ReservedLeaveTime ? timeout / 4 : ReservedLeaveTime)
         : null;
 
@@ -63,7 +63,7 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     {
         _deadlineCancellation.Cancel();
         var elapsed = _stoppingAt is { } startedAt ? provider.Clock.GetElapsedTime(startedAt) : TimeSpan.Zero;
-        return starter.LeaveAsync(cancellationToken, LeaveDeadline is { } deadline ? deadline - elapsed : null);
+        return starter.LeaveAsync(cancellationToken, MaxLeaveDelay is { } maxDelay ? maxDelay - elapsed : null);
     }
 
     /// <inheritdoc/>
@@ -82,10 +82,10 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     private async Task LeaveAtDeadlineAsync()
     {
         var (timeout, logger) = (provider.ShutdownTimeout, provider.Logger);
-        if (LeaveDeadline is not { } deadline)
+        if (MaxLeaveDelay is not { } maxDelay)
             return;
         _stoppingAt = provider.Clock.GetTimestamp();
-        await Task.Delay(deadline, provider.Clock, _deadlineCancellation.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(maxDelay, provider.Clock, _deadlineCancellation.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (_deadlineCancellation.IsCancellationRequested)
             return;
         HostingLog.LeavingBeforeServicesStopped(logger, DurationText.Format(timeout));

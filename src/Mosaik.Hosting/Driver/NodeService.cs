@@ -27,7 +27,7 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         var network = await Starter.StartAsync().ConfigureAwait(false);
-        using var reminder = registration.IsCluster && !provider.IsDevelopment ? network.Local.Findings.Register(() => ClusterPreset.FindMissingClusterId(network)) : null;
+        using var clusterIdCheck = registration.IsCluster && !provider.IsDevelopment ? network.Local.Findings.Register(() => ClusterPreset.FindMissingClusterId(network)) : null;
         try
         {
             await network.Completion.WaitAsync(stoppingToken).ConfigureAwait(false);

@@ -26,11 +26,11 @@ internal sealed class WorkQueueRegistration<T>
 }
 
 /// <summary>A registered handler of a queue.</summary>
-/// <param name="Group">The consumer group.</param>
+/// <param name="ConsumerGroup">The consumer group.</param>
 /// <param name="JobType">The payload type that the handler accepts. The queue's payload type accepts every job.</param>
 /// <param name="ServiceType">The handler's type in dependency injection.</param>
 /// <param name="RunAsync">Resolves the handler in a scope and runs it.</param>
-internal sealed record JobHandler<T>(string Group, Type JobType, Type ServiceType, Func<IServiceProvider, Job<T>, CancellationToken, Task> RunAsync)
+internal sealed record JobHandler<T>(string ConsumerGroup, Type JobType, Type ServiceType, Func<IServiceProvider, Job<T>, CancellationToken, Task> RunAsync)
 {
     /// <summary>The options that <c>AddWorker</c> has set for the whole consumer group, or null.</summary>
     public WorkerOptions? Options { get; init; }

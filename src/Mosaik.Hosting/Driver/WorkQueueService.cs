@@ -24,7 +24,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
     {
         if (provider.IsDesignTime)
             return;
-        var groups = registration.Handlers.Select(static handler => handler.Group).Distinct(StringComparer.Ordinal).ToList();
+        var groups = registration.Handlers.Select(static handler => handler.ConsumerGroup).Distinct(StringComparer.Ordinal).ToList();
         if (groups.Count > 0 && registration.WorkerConfigurations.Find(item => !groups.Contains(item.Group)).Group is { } unknownGroup)
             throw new InvalidOperationException($"ConfigureWorker names the consumer group \"{unknownGroup}\", which has no handler in the {component}. Pass the consumerGroup of the handlers.");
         _workers.AddRange(groups.Select(group => new HostedWorker<T>(provider, registration, group)));

@@ -8,7 +8,7 @@ namespace Mosaik.Hosting.Settings;
 /// </summary>
 internal static class DurationText
 {
-    private static readonly (string Unit, double Seconds)[] Units = [("ms", 0.001), ("s", 1), ("m", 60), ("h", 3600), ("d", 86_400)];
+    private static readonly (string Unit, double Seconds)[] SecondsPerUnit = [("ms", 0.001), ("s", 1), ("m", 60), ("h", 3600), ("d", 86_400)];
 
     public static TimeSpan Parse(string text) =>
         TryParse(text, out var duration) ? duration : throw new FormatException($"\"{text}\" is not a duration such as 20s, 2.5s or 500ms");
@@ -34,7 +34,7 @@ internal static class DurationText
     {
         if (text.Contains(':', StringComparison.Ordinal))
             return TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time) ? time.TotalSeconds : 0;
-        var (unit, seconds) = Array.Find(Units, u => text.EndsWith(u.Unit, StringComparison.Ordinal));
+        var (unit, seconds) = Array.Find(SecondsPerUnit, u => text.EndsWith(u.Unit, StringComparison.Ordinal));
         var digits = text.AsSpan(0, text.Length - (unit?.Length ?? 0)).TrimEnd();
         return double.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number)
             ? number * (unit is null ? 1 : seconds)

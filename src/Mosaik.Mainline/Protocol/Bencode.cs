@@ -101,7 +101,7 @@ internal static class Bencode
         {
             if (ReadBytes(bytes, ref offset) is not { } key || Read(bytes, ref offset, depth + 1) is not { } item)
                 return null;
-            entries.With(Encoding.Latin1.GetString(key.Span), item);
+            entries.Set(Encoding.Latin1.GetString(key.Span), item);
         }
 
         return entries;

@@ -38,12 +38,12 @@ internal abstract record BencodeValue
         public long? GetInteger(string key) => Items.GetValueOrDefault(key) is Integer { Value: var value } ? value : null;
 
         /// <summary>Adds the byte string in place unless it is null, and returns this dictionary.</summary>
-        public Dictionary With(string key, ReadOnlyMemory<byte>? value) => value is { } bytes ? With(key, new Bytes(bytes)) : this;
+        public Dictionary Set(string key, ReadOnlyMemory<byte>? value) => value is { } bytes ? Set(key, new Bytes(bytes)) : this;
 
         /// <summary>Adds the integer in place unless it is null, and returns this dictionary.</summary>
-        public Dictionary With(string key, long? value) => value is { } number ? With(key, new Integer(number)) : this;
+        public Dictionary Set(string key, long? value) => value is { } number ? Set(key, new Integer(number)) : this;
 
-        public Dictionary With(string key, BencodeValue value)
+        public Dictionary Set(string key, BencodeValue value)
         {
             Items[key] = value;
             return this;

@@ -12,17 +12,17 @@ internal sealed partial class DhtCore
         var arguments = query.Body!; // not null: every query has arguments
         var id = NodeId.Read(arguments.GetBytes("id"));
         var target = NodeId.Read(arguments.GetBytes("target"));
-        var values = new BencodeValue.Dictionary().With("id", _table.LocalId.ToArray());
+        var values = new BencodeValue.Dictionary().Set("id", _table.LocalId.ToArray());
         KrpcError? error = null;
         switch (query.Method)
         {
             case "ping" when id is not null:
                 break;
             case "find_node" when id is not null && target is { } targetId:
-                values.With("nodes", DhtContact.WriteAll(_table.GetClosest(targetId)));
+                values.Set("nodes", DhtContact.WriteAll(_table.GetClosest(targetId)));
                 break;
             case "get" when id is not null && target is { } targetId:
-                values.With("nodes", DhtContact.WriteAll(_table.GetClosest(targetId))).With("token", _store.IssueToken(sender.Address, now));
+                values.Set("nodes", DhtContact.WriteAll(_table.GetClosest(targetId))).Set("token", _store.IssueToken(sender.Address, now));
                 AddItem(values, _store.Find(targetId), arguments.GetInteger("seq"));
                 break;
             case "put" when id is not null:
@@ -56,9 +56,9 @@ internal sealed partial class DhtCore
     {
         if (item is null)
             return;
-        values.With("seq", item.Sequence);
+        values.Set("seq", item.Sequence);
         if (item.Sequence > (knownSequence ?? long.MinValue))
-            values.With("v", item.Value).With("k", item.PublicKey).With("sig", item.Signature);
+            values.Set("v", item.Value).Set("k", item.PublicKey).Set("sig", item.Signature);
     }
 
     private KrpcError? HandlePut(BencodeValue.Dictionary arguments, IPEndPoint sender, TimeSpan now)

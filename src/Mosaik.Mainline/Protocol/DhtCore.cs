@@ -99,7 +99,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         var publication = new Publication(item, cas);
         publication.Callbacks.Add(completed);
         _activePublications[target] = publication;
-        if (_lookupCache.TryGetValue(target, out var cached) && now - cached.EndedAt < LookupCacheLifetime && cached.Lookup.Responders.Any())
+        if (_lookupCache.TryGetValue(target, out var cached) && now - cached.EndedAt < LookupCacheLifetime && cached.Lookup.ClosestRespondersWithTokens.Any())
             SendPuts(publication, cached.Lookup, now);
         else
             StartLookup(new Lookup(target, item.PublicKey, item.Salt) { OnCompleted = (lookup, completedAt) => SendPuts(publication, lookup, completedAt) }, now);
@@ -187,7 +187,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
 
         if (_lookupCache.TryGetValue(lookup.Target, out var previous))
         {
-            foreach (var (node, _) in previous.Lookup.Responders)
+            foreach (var (node, _) in previous.Lookup.ClosestRespondersWithTokens)
                 lookup.AddCandidate(node);
         }
 
@@ -206,7 +206,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
 
     private void SendQuery(IPEndPoint node, Lookup lookup, TimeSpan now)
     {
-        var arguments = new BencodeValue.Dictionary().With("target", lookup.Target.ToArray());
+        var arguments = new BencodeValue.Dictionary().Set("target", lookup.Target.ToArray());
         SendQuery(node, lookup.PublicKey is null ? "find_node" : "get", arguments, lookup, now);
     }
 
@@ -221,7 +221,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         {
             TransactionId = transaction,
             Method = method,
-            Body = arguments.With("id", _table.LocalId.ToArray()),
+            Body = arguments.Set("id", _table.LocalId.ToArray()),
             Version = ClientVersion,
             IsReadOnly = !settings.IsServer,
         };
@@ -231,14 +231,14 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
     private void SendPuts(Publication publication, Lookup lookup, TimeSpan now)
     {
         var item = publication.Item;
-        var nodes = lookup.Responders.ToArray();
+        var nodes = lookup.ClosestRespondersWithTokens.ToArray();
         foreach (var (node, token) in nodes)
         {
             // BEP 44 defines no "target" argument for put queries, but the Rust crate "mainline" requires the argument.
             var arguments = new BencodeValue.Dictionary()
-                .With("target", lookup.Target.ToArray()).With("token", token).With("k", item.PublicKey).With("v", item.Value)
-                .With("sig", item.Signature).With("seq", item.Sequence).With("cas", publication.Cas)
-                .With("salt", item.Salt.IsEmpty ? default(ReadOnlyMemory<byte>?) : item.Salt);
+                .Set("target", lookup.Target.ToArray()).Set("token", token).Set("k", item.PublicKey).Set("v", item.Value)
+                .Set("sig", item.Signature).Set("seq", item.Sequence).Set("cas", publication.Cas)
+                .Set("salt", item.Salt.IsEmpty ? default(ReadOnlyMemory<byte>?) : item.Salt);
             SendQuery(node.EndPoint, "put", arguments, publication, now);
         }
 

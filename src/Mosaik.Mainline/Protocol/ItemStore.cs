@@ -16,7 +16,7 @@ internal sealed class ItemStore(RandomSource random)
     private readonly Dictionary<NodeId, (MutableItem Item, long Used)> _items = [];
     private byte[] _secret = CreateSecret(random);
     private byte[] _previousSecret = CreateSecret(random);
-    private long _rotationPeriod;
+    private long _rotationPeriodIndex;
     private long _accessCounter;
 
     public int Count => _items.Count;
@@ -62,10 +62,10 @@ internal sealed class ItemStore(RandomSource random)
         // The secret is rotated lazily, but the rotation periods have fixed boundaries. Tokens therefore expire on time even if the node is
         // idle.
         var period = now.Ticks / SecretLifetime.Ticks;
-        if (period > _rotationPeriod)
+        if (period > _rotationPeriodIndex)
         {
             var newSecret = CreateSecret(random);
-            (_previousSecret, _secret, _rotationPeriod) = (period == _rotationPeriod + 1 ? _secret : newSecret, newSecret, period);
+            (_previousSecret, _secret, _rotationPeriodIndex) = (period == _rotationPeriodIndex + 1 ? _secret : newSecret, newSecret, period);
         }
 
         return ComputeToken(address, _secret);

@@ -59,13 +59,13 @@ internal sealed record KrpcMessage
     public byte[] Write()
     {
         var root = new BencodeValue.Dictionary()
-            .With("t", TransactionId).With("v", Version).With("ip", RequesterEndPoint).With("ro", IsReadOnly ? 1 : 0);
+            .Set("t", TransactionId).Set("v", Version).Set("ip", RequesterEndPoint).Set("ro", IsReadOnly ? 1 : 0);
         if (Error is { } error)
-            root.With("y", new BencodeValue.Bytes("e")).With("e", error.ToBencode());
+            root.Set("y", new BencodeValue.Bytes("e")).Set("e", error.ToBencode());
         else if (Method is { } method)
-            root.With("y", new BencodeValue.Bytes("q")).With("q", new BencodeValue.Bytes(Encoding.Latin1.GetBytes(method))).With("a", Body!); // queries have arguments
+            root.Set("y", new BencodeValue.Bytes("q")).Set("q", new BencodeValue.Bytes(Encoding.Latin1.GetBytes(method))).Set("a", Body!); // queries have arguments
         else
-            root.With("y", new BencodeValue.Bytes("r")).With("r", Body!); // responses have values
+            root.Set("y", new BencodeValue.Bytes("r")).Set("r", Body!); // responses have values
         return Bencode.Write(root);
     }
 }

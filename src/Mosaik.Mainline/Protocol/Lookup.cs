@@ -38,7 +38,7 @@ internal sealed class Lookup(NodeId target, ReadOnlyMemory<byte>? publicKey = nu
     public Action<Lookup, TimeSpan>? OnCompleted { get; init; }
 
     /// <summary>The closest nodes that returned a write token, with their tokens.</summary>
-    public IEnumerable<(DhtContact Node, ReadOnlyMemory<byte> Token)> Responders =>
+    public IEnumerable<(DhtContact Node, ReadOnlyMemory<byte> Token)> ClosestRespondersWithTokens =>
         _responders.OrderBy(r => r.Node.Id.DistanceTo(Target).SortKey).Take(RoutingTable.BucketSize);
 
     private IEnumerable<Candidate> BestCandidates => _candidates.Take(RoutingTable.BucketSize);

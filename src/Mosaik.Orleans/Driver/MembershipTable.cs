@@ -9,13 +9,13 @@ namespace Mosaik.Orleans.Driver;
 /// <summary>The Orleans membership table of a silo. Reads are linearizable.</summary>
 internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
 {
-    private volatile bool _hasInserted;
+    private volatile bool _hasInsertedOwnRow;
 
     /// <summary>Waits until enough silos have started for the group to come online.</summary>
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
     {
         await group.When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
-        if (!_hasInserted)
+        if (!_hasInsertedOwnRow)
             await DeclarePredecessorsDeadAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -34,7 +34,7 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
     /// <summary>Inserts a row and records this node as the row's owner, because a silo only ever inserts its own row.</summary>
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken = default)
     {
-        _hasInserted = true;
+        _hasInsertedOwnRow = true;
         return WriteAsync(RowOwner.WithNodeId(ToRow(entry), group.NodeId), null, tableVersion, cancellationToken);
     }
 

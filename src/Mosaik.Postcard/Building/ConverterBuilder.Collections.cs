@@ -17,7 +17,7 @@ internal sealed partial class ConverterBuilder
             throw CreateUnsupportedError<TEnumerable>("multidimensional arrays are not supported");
         if (enumerableShape.IsAsyncEnumerable)
             throw CreateUnsupportedError<TEnumerable>("asynchronous sequences are not supported");
-        if (IsStack(typeof(TEnumerable)))
+        if (IsUnsupportedLifoCollection(typeof(TEnumerable)))
             throw CreateUnsupportedError<TEnumerable>("its elements would be deserialized in reverse order; use Stack<T> or a list");
 
         var element = enumerableShape.IsSetType
@@ -40,13 +40,13 @@ internal sealed partial class ConverterBuilder
         if (enumerableShape.ConstructionStrategy == CollectionConstructionStrategy.None)
             throw CreateUnsupportedError<TEnumerable>("it has no usable constructor or factory method");
 
-        var isOrdered = enumerableShape.SupportedComparer == CollectionComparerOptions.Comparer;
+        var isSorted = enumerableShape.SupportedComparer == CollectionComparerOptions.Comparer;
         if (!enumerableShape.IsSetType)
-            return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: false));
-        if (!isOrdered)
+            return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isSortedSet: false));
+        if (!isSorted)
             return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new UnorderedSetConverter<TEnumerable, TElement>(enumerableShape, element));
         RequireComparable<TEnumerable, TElement>();
-        return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isOrderedSet: true));
+        return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isSortedSet: true));
     }
 
     public override object? VisitDictionary<TDictionary, TKey, TValue>(
@@ -107,7 +107,7 @@ internal sealed partial class ConverterBuilder
                 $"{typeof(T).GetDisplayName()} is not comparable, so a sorted collection cannot order its elements");
     }
 
-    private static bool IsStack(Type type) =>
+    private static bool IsUnsupportedLifoCollection(Type type) =>
         type.IsGenericType && type.GetGenericTypeDefinition() is var definition
         && (definition == typeof(ConcurrentStack<>)
             || definition == typeof(ConcurrentBag<>) || definition == typeof(ImmutableStack<>)

@@ -90,7 +90,7 @@ internal sealed partial class ConverterBuilder
             writers,
             Array.ConvertAll(readers, static r => r is LateMember<TDeclaringType> lateMember
                 ? lateMember.CreateReader<TArgumentState>()
-                : new EarlyMemberReader<TDeclaringType, TArgumentState>((MemberReader<TArgumentState>)r)));
+                : new ConstructorArgumentReader<TDeclaringType, TArgumentState>((MemberReader<TArgumentState>)r)));
     }
 
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
@@ -118,7 +118,7 @@ internal sealed partial class ConverterBuilder
             : member.NeedsLateSetter ? new LateMember<TDeclaringType, TPropertyType>(LateSetters.Create(propertyShape), converter, isOption)
             : CreateReader(propertyShape.GetSetter(), converter, isOption);
         (writer.Converter, writer.IsOption) = (converter, isOption);
-        writer.Default = CreateDefaultWriter(propertyShape, member.Parameter, writer, converter, isOption);
+        writer.DefaultWriter = CreateDefaultWriter(propertyShape, member.Parameter, writer, converter, isOption);
         return (writer, reader);
     }
 

@@ -22,7 +22,7 @@ internal struct LateArguments<TOwner, TArguments>
 internal delegate void LateAssignment<TOwner>(ref TOwner owner);
 
 /// <summary>Reads one constructor argument into a <see cref="LateArguments{TOwner, TArguments}"/>.</summary>
-internal sealed class EarlyMemberReader<TOwner, TArguments>(MemberReader<TArguments> inner) : MemberReader<LateArguments<TOwner, TArguments>>
+internal sealed class ConstructorArgumentReader<TOwner, TArguments>(MemberReader<TArguments> inner) : MemberReader<LateArguments<TOwner, TArguments>>
 {
     public override bool TryRead(ref PostcardReader reader, ref LateArguments<TOwner, TArguments> owner) =>
         inner.TryRead(ref reader, ref owner.Arguments);

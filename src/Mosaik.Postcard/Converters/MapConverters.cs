@@ -209,7 +209,7 @@ internal sealed class MapReader<TKey, TValue>(
             items[i] = new(k, v);
         }
 
-        entries = order == MapOrder.ByKey ? DeduplicateOrdered(items) : DeduplicateUnordered(items);
+        entries = order == MapOrder.ByKey ? SortAndDeduplicate(items) : DeduplicateUnordered(items);
 
         // Canonical input must not contain duplicate keys. For other maps, TryCheckOrder detects duplicates. An order-preserving map skips
         // that check, so test whether deduplication removed any entries.
@@ -238,7 +238,7 @@ internal sealed class MapReader<TKey, TValue>(
         return map.Count == entries.Length ? entries : [.. map];
     }
 
-    private static KeyValuePair<TKey, TValue>[] DeduplicateOrdered(KeyValuePair<TKey, TValue>[] entries)
+    private static KeyValuePair<TKey, TValue>[] SortAndDeduplicate(KeyValuePair<TKey, TValue>[] entries)
     {
         var comparer = Comparer<TKey>.Default;
         var isAscending = true;

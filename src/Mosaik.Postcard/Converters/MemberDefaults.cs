@@ -26,7 +26,7 @@ internal static class MemberDefaults
         {
             // Evaluate the default twice, and treat the member as required if the results differ. An initializer such as Guid.NewGuid()
             // would otherwise produce a different value on every replica and every read.
-            if (members[i].Default is not { } writeDefault
+            if (members[i].DefaultWriter is not { } writeDefault
                 || Encode(writeDefault, createDefault) is not { } first
                 || Encode(writeDefault, createDefault) is not { } second
                 || !first.AsSpan().SequenceEqual(second))

@@ -15,7 +15,7 @@ internal abstract class MemberWriter<TOwner>
     public bool IsOption { get; set; }
 
     /// <summary>Supplies the member's value if the serialized data does not include the member. Null if the member is required.</summary>
-    public DefaultValueWriter<TOwner>? Default { get; set; }
+    public DefaultValueWriter<TOwner>? DefaultWriter { get; set; }
 
     public abstract int MinimumSize { get; }
 

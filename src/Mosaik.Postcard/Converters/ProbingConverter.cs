@@ -37,10 +37,10 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
     private void VerifyRoundTrip(GetterProbe<T> probe, T value, int size, ReadOnlySpan<byte> encoded)
     {
         // A decoding failure is ignored here, and reported when the value is actually read.
-        var isRead = inner.TryDecode(encoded, out var copy).IsSuccess;
-        if (isRead && probe.IsChanged(value, copy!)) // copy is set on success
+        var isDecoded = inner.TryDecode(encoded, out var copy).IsSuccess;
+        if (isDecoded && probe.IsChanged(value, copy!)) // copy is set on success
             PostcardWriter.ThrowEncodeError($"The constructor of {typeof(T).GetDisplayName()} changes the member '{probe.Name}' each time it is read. Convert the value in a factory method instead.");
-        if (isRead && probe.GetSize(copy!) < size) // copy is set on success
+        if (isDecoded && probe.GetSize(copy!) < size) // copy is set on success
         {
             PostcardWriter.ThrowEncodeError(
                 $"The member '{probe.Name}' of {typeof(T).GetDisplayName()} exposes a private field and has no public setter, so its value would "

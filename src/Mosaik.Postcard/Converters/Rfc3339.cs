@@ -26,14 +26,14 @@ internal static class Rfc3339
         offset.CopyTo(text[^offset.Length..]);
     }
 
-    /// <summary>Reads a timestamp. If <paramref name="needsOffset"/> is false, a missing offset means UTC.</summary>
-    public static bool TryRead(ref PostcardReader reader, out long utcTicks, bool needsOffset = true)
+    /// <summary>Reads a timestamp. If <paramref name="requireOffset"/> is false, a missing offset means UTC.</summary>
+    public static bool TryRead(ref PostcardReader reader, out long utcTicks, bool requireOffset = true)
     {
         var start = reader.Position;
         utcTicks = 0;
         if (!reader.TryReadUtf8(out var text))
             return false;
-        return TryParse(text, needsOffset, out utcTicks) || reader.Fail(PostcardError.InvalidValue, start);
+        return TryParse(text, requireOffset, out utcTicks) || reader.Fail(PostcardError.InvalidValue, start);
     }
 
     public static int GetTimeLength(TimeOnly time) => MinTimeLength + GetFractionLength((int)(time.Ticks % TimeSpan.TicksPerSecond));
@@ -71,7 +71,7 @@ internal static class Rfc3339
         return true;
     }
 
-    private static bool TryParse(scoped ReadOnlySpan<byte> text, bool needsOffset, out long utcTicks)
+    private static bool TryParse(scoped ReadOnlySpan<byte> text, bool requireOffset, out long utcTicks)
     {
         utcTicks = 0;
         if (text.Length < TimeStart || !TryParseDate(text, out var date) || (text[DateLength] | 0x20) is not ('t' or ' ')
@@ -79,7 +79,7 @@ internal static class Rfc3339
             return false;
         var suffix = text[(TimeStart + timeLength)..];
         long offset = 0;
-        if ((needsOffset || !suffix.IsEmpty) && !TryParseOffset(suffix, out offset))
+        if ((requireOffset || !suffix.IsEmpty) && !TryParseOffset(suffix, out offset))
             return false;
         utcTicks = (date.DayNumber * TimeSpan.TicksPerDay) + timeTicks - offset;
         var inRange = utcTicks >= 0 && utcTicks <= DateTime.MaxValue.Ticks;

@@ -129,14 +129,14 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
     private readonly MutableCollectionConstructor<T, TEnumerable>? _create;
     private readonly EnumerableAppender<TEnumerable, T>? _append;
     private readonly ParameterizedCollectionConstructor<T, T, TEnumerable>? _createFrom;
-    private readonly bool _isOrderedSet;
+    private readonly bool _isSortedSet;
 
     public EnumerableConverter(
-        IEnumerableTypeShape<TEnumerable, T> shape, PostcardConverter<T> element, bool isOrderedSet)
-        : base(isOrderedSet ? NodeKind.Set : NodeKind.Sequence, [element])
+        IEnumerableTypeShape<TEnumerable, T> shape, PostcardConverter<T> element, bool isSortedSet)
+        : base(isSortedSet ? NodeKind.Set : NodeKind.Sequence, [element])
     {
         _elementConverter = element;
-        _isOrderedSet = isOrderedSet;
+        _isSortedSet = isSortedSet;
         _enumerate = shape.GetGetEnumerable();
         if (shape.ConstructionStrategy == CollectionConstructionStrategy.Mutable)
         {
@@ -154,7 +154,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
         if (value is null)
             NullValue.Throw<TEnumerable>();
         var elements = _enumerate(value);
-        if (_isOrderedSet && WireOrder<T>.RequiresSorting)
+        if (_isSortedSet && WireOrder<T>.RequiresSorting)
             elements = elements.Order(WireOrder<T>.Comparer).ToArray();
         if (!elements.TryGetNonEnumeratedCount(out var count))
         {
@@ -223,7 +223,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
     }
 
     private bool TryCheckOrder(ref PostcardReader reader, T previous, T current, int offset) =>
-        !_isOrderedSet || !reader.IsCanonical || WireOrder<T>.Comparer.Compare(previous, current) < 0
+        !_isSortedSet || !reader.IsCanonical || WireOrder<T>.Comparer.Compare(previous, current) < 0
         || reader.Fail(PostcardError.NotCanonical, offset);
 }
 

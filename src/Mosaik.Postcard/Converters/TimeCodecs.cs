@@ -116,7 +116,7 @@ internal static class RustTimestamp
         // The first varint identifies the format. A timestamp string starts with a one-byte length. A SystemTime starts with its seconds,
         // which need at least two bytes for any time from 1970-01-01 00:02:08 onward.
         var isSystemTime = !reader.IsCanonical && !reader.IsAtEnd && reader.Unread[0] >= ContinuationBit;
-        return isSystemTime ? TryReadSystemTime(ref reader, out utcTicks) : Rfc3339.TryRead(ref reader, out utcTicks, needsOffset: reader.IsCanonical);
+        return isSystemTime ? TryReadSystemTime(ref reader, out utcTicks) : Rfc3339.TryRead(ref reader, out utcTicks, requireOffset: reader.IsCanonical);
     }
 
     private static bool TryReadSystemTime(ref PostcardReader reader, out long utcTicks)

@@ -49,7 +49,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
     private string? Compare(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
     {
         if (localNode.Kind != otherNode.Kind && !(localNode.IsEnum && otherNode.IsEnum))
-            return pair.Use == LayoutUse.Message && TryCompareMessage(pair, localNode, otherNode) ? null : DescribeTypeChange(pair);
+            return pair.Use == LayoutUse.Message && TryMatchDifferentKinds(pair, localNode, otherNode) ? null : DescribeTypeChange(pair);
         if (localNode.IsTagged)
             return CompareTagged(pair, localNode, otherNode);
         if (localNode.Kind == NodeKind.Record)
@@ -70,7 +70,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
 
     // Applies the more lenient rules for stream messages. The producer and the consumer may be different programs, so they may use
     // different types as long as the encoding is the same.
-    private bool TryCompareMessage(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
+    private bool TryMatchDifferentKinds(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
     {
         if (localNode.Kind == NodeKind.Opaque || otherNode.Kind == NodeKind.Opaque)
             return true;

@@ -52,7 +52,7 @@ internal sealed class Bbr : CongestionController
     private (double Bandwidth, int Rounds) _plateau;
     private (int Phase, TimeSpan Start) _cycle;
     private (TimeSpan? End, long Round, long WindowBefore) _rttProbe;
-    private bool _isPathFull; // whether startup has reached the bandwidth of the path
+    private bool _hasFilledPipe; // whether startup has reached the bandwidth of the path
     private long _windowLimit = long.MaxValue;
 
     public Bbr(int maxDatagramSize = 1200)
@@ -68,7 +68,7 @@ internal sealed class Bbr : CongestionController
 
     private long BandwidthDelayProduct => (long)(_bandwidth.Value * MinRtt.Ticks);
 
-    private long MinWindow => (long)MinWindowDatagrams * MaxDatagramSize; // BBRMinPipeCwnd; replaces the base minimum
+    private long MinPipeWindow => (long)MinWindowDatagrams * MaxDatagramSize; // BBRMinPipeCwnd; replaces the base minimum
 
     private double PacingGain => Phase switch
     {
@@ -94,9 +94,9 @@ internal sealed class Bbr : CongestionController
             (Phase, _rttProbe) = (BbrPhase.ProbeRtt, (null, 0, Window));
         UpdatePhase(now);
         UpdateWindow(bytes);
-        var rate = Math.Max(PacingGain * PacingMargin * _bandwidth.Value, (double)MinWindow / MinRtt.Ticks);
+        var rate = Math.Max(PacingGain * PacingMargin * _bandwidth.Value, (double)MinPipeWindow / MinRtt.Ticks);
         // Until the path has been saturated once, a low rate only means that the sender was application-limited.
-        PacingRate = _isPathFull ? rate : Math.Max(rate, PacingRate > 0 ? PacingRate : StartupGain * Window / MinRtt.Ticks);
+        PacingRate = _hasFilledPipe ? rate : Math.Max(rate, PacingRate > 0 ? PacingRate : StartupGain * Window / MinRtt.Ticks);
     }
 
     /// <inheritdoc/>
@@ -107,7 +107,7 @@ internal sealed class Bbr : CongestionController
     }
 
     /// <inheritdoc/>
-    public override void OnPersistentCongestion() => Window = MinWindow;
+    public override void OnPersistentCongestion() => Window = MinPipeWindow;
 
     private void OnDelivery(in RateSample delivery)
     {
@@ -121,10 +121,10 @@ internal sealed class Bbr : CongestionController
             if (!delivery.IsAppLimited || rate > _bandwidth.Value)
                 _bandwidth.Add(_round.Number, rate);
         }
-        if (!endsRound || _isPathFull || delivery.IsAppLimited)
+        if (!endsRound || _hasFilledPipe || delivery.IsAppLimited)
             return;
         _plateau = _bandwidth.Value >= _plateau.Bandwidth * ProbeGain ? (_bandwidth.Value, 0) : (_plateau.Bandwidth, _plateau.Rounds + 1);
-        _isPathFull = _plateau.Rounds >= MaxRoundsWithoutGrowth;
+        _hasFilledPipe = _plateau.Rounds >= MaxRoundsWithoutGrowth;
     }
 
     private void EndRound()
@@ -134,7 +134,7 @@ internal sealed class Bbr : CongestionController
         {
             // The bytes delivered in one round trip equal the capacity of the path plus its queue.
             _windowLimit = Math.Max(deliveredBytes, (long)(Math.Min(Window, _windowLimit) * HeavyLossFactor));
-            _isPathFull = true;
+            _hasFilledPipe = true;
             CongestionEvents++;
         }
         _round = (_round.Number + 1, _rateEstimator.Delivered, 0);
@@ -156,10 +156,10 @@ internal sealed class Bbr : CongestionController
     private void UpdatePhase(TimeSpan now)
     {
         var isPhaseOver = now - _cycle.Start > MinRtt;
-        var isQueueEmpty = BytesInFlight <= Math.Max(BandwidthDelayProduct, MinWindow);
+        var isQueueEmpty = BytesInFlight <= Math.Max(BandwidthDelayProduct, MinPipeWindow);
         switch (Phase)
         {
-            case BbrPhase.Startup when _isPathFull:
+            case BbrPhase.Startup when _hasFilledPipe:
                 Phase = BbrPhase.Drain;
                 break;
             case BbrPhase.Drain when isQueueEmpty:
@@ -186,13 +186,13 @@ internal sealed class Bbr : CongestionController
     private void ProbeRtt(TimeSpan now)
     {
         _rateEstimator.OnAppLimited(BytesInFlight);
-        if (_rttProbe.End is null && BytesInFlight <= Math.Max(BandwidthDelayProduct / 2, MinWindow))
+        if (_rttProbe.End is null && BytesInFlight <= Math.Max(BandwidthDelayProduct / 2, MinPipeWindow))
             (_rttProbe.End, _rttProbe.Round) = (now + ProbeRttDuration, _round.Number);
         if (!(now >= _rttProbe.End) || _round.Number == _rttProbe.Round)
             return;
         _minRtt = (_minRtt.GetValueOrDefault().Shortest, now);
         Window = Math.Max(Window, _rttProbe.WindowBefore);
-        if (_isPathFull)
+        if (_hasFilledPipe)
             BeginCycle(now);
         else
             Phase = BbrPhase.Startup;
@@ -203,10 +203,10 @@ internal sealed class Bbr : CongestionController
         var gain = Phase is BbrPhase.Startup or BbrPhase.Drain ? StartupGain : WindowGain;
         var burstAllowance = Math.Min(_extraAckedBytes.Value, _bandwidth.Value * MaxAckBurstDuration.Ticks);
         var target = (long)((gain * BandwidthDelayProduct) + burstAllowance) + ((long)Pacer.MinBurstDatagrams * MaxDatagramSize);
-        if (_isPathFull)
+        if (_hasFilledPipe)
             Window = Math.Min(Window + ackedBytes, target);
         else if (Window < target)
             Window += ackedBytes;
-        Window = Math.Max(MinWindow, Math.Min(Window, Phase == BbrPhase.ProbeRtt ? BandwidthDelayProduct / 2 : _windowLimit));
+        Window = Math.Max(MinPipeWindow, Math.Min(Window, Phase == BbrPhase.ProbeRtt ? BandwidthDelayProduct / 2 : _windowLimit));
     }
 }

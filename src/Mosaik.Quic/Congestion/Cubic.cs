@@ -36,7 +36,7 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
     public long MaxWindow => (long)_maxWindow;
 
     /// <summary>K: seconds from the start of the epoch to W_max.</summary>
-    public double OriginSeconds => _secondsToMaxWindow;
+    public double SecondsToMaxWindow => _secondsToMaxWindow;
 
     /// <inheritdoc/>
     protected override void Grow(TimeSpan now, long bytes, TimeSpan smoothedRtt)

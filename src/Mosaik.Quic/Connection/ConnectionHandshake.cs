@@ -56,7 +56,7 @@ internal sealed class ConnectionHandshake(
     public bool IsComplete { get; private set; }
 
     /// <summary>Whether any packet from the peer has been authenticated.</summary>
-    public bool HasReceivedFromPeer => _peerInitialId is not null;
+    public bool HasReceivedAuthenticPacket => _peerInitialId is not null;
 
     /// <summary>The authenticated key of the peer; empty before the handshake is complete.</summary>
     public ReadOnlyMemory<byte> PeerPublicKey => IsComplete && _tls is not null ? _tls.PeerPublicKey : default;
@@ -95,7 +95,7 @@ internal sealed class ConnectionHandshake(
     /// <summary>Records the source id of the first authenticated packet. Returns false for later packets.</summary>
     public bool TryAdoptPeerId(in ConnectionId id)
     {
-        if (HasReceivedFromPeer)
+        if (HasReceivedAuthenticPacket)
             return false;
         _peerInitialId = id;
         return true;
@@ -230,7 +230,7 @@ internal sealed class ConnectionHandshake(
 
     private AddressDiscoveryRole LocalRole => IsClient ? AddressDiscoveryRole.Requester : AddressDiscoveryRole.Provider;
 
-    private bool IsAwaitingServer => IsClient && _retrySource is null && !HasReceivedFromPeer;
+    private bool IsAwaitingServer => IsClient && _retrySource is null && !HasReceivedAuthenticPacket;
 
     /// <summary>
     /// Starts TLS as a server. Called only when CRYPTO data arrives, to avoid the setup cost for Initial packets that contain no CRYPTO

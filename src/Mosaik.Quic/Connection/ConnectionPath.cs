@@ -11,7 +11,7 @@ namespace Mosaik.Quic.Connection;
 /// marked as <em>suspect</em> when it may have failed, and stays suspect until the peer acknowledges a packet that was sent afterwards.
 /// </remarks>
 internal sealed class ConnectionPath(
-    uint id, EncryptionLevelState application, LossDetector loss, ConnectionIds ids, PathAddressManager addresses, PathMtuController mtu, DatagramBuilder builder)
+    uint id, EncryptionLevelState applicationLevel, LossDetector loss, ConnectionIds ids, PathAddressManager addresses, PathMtuController mtu, DatagramBuilder builder)
 {
     private ulong _firstPacketAfterSuspicion;     // the lowest packet number whose ACK clears the suspicion
     private (ulong Generation, ulong From) _keyPhaseStart;
@@ -19,7 +19,7 @@ internal sealed class ConnectionPath(
     /// <summary>The path id. The handshake uses path 0.</summary>
     public uint Id { get; } = id;
 
-    public EncryptionLevelState Application { get; } = application;
+    public EncryptionLevelState ApplicationLevel { get; } = applicationLevel;
 
     public LossDetector Loss { get; } = loss;
 
@@ -53,7 +53,7 @@ internal sealed class ConnectionPath(
     public void MarkSuspect(TimeSpan now)
     {
         SuspectSince ??= now;
-        _firstPacketAfterSuspicion = Application.Space.NextPacketNumber;
+        _firstPacketAfterSuspicion = ApplicationLevel.Space.NextPacketNumber;
     }
 
     /// <summary>Handles an ACK frame whose largest packet number is <paramref name="largestAcknowledged"/>.</summary>
@@ -64,7 +64,7 @@ internal sealed class ConnectionPath(
         // Detect when the peer acknowledges a packet that used the new keys. The send path does not record the first such packet, to stay
         // fast. Use the next packet number instead: all packets from that number on use the new keys.
         if (_keyPhaseStart.Generation != keys.WriteGeneration)
-            _keyPhaseStart = (keys.WriteGeneration, Application.Space.NextPacketNumber);
+            _keyPhaseStart = (keys.WriteGeneration, ApplicationLevel.Space.NextPacketNumber);
         else if (largestAcknowledged >= _keyPhaseStart.From)
             keys.OnWritePhaseAcknowledged();
     }

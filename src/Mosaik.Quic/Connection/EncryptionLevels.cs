@@ -41,18 +41,18 @@ internal sealed class EncryptionLevels
         _isClient = isClient;
         _lossDetector = loss;
         _trace = trace;
-        Application = new EncryptionLevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], new CryptoStream(settings.Buffers));
+        ApplicationLevel = new EncryptionLevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], new CryptoStream(settings.Buffers));
         _levels =
         [
             new EncryptionLevelState(EncryptionLevel.Initial, loss[PacketSpaceId.Initial], new CryptoStream(settings.Buffers)),
             new EncryptionLevelState(EncryptionLevel.Handshake, loss[PacketSpaceId.Handshake], new CryptoStream(settings.Buffers)),
-            Application,
+            ApplicationLevel,
         ];
         OneRtt = new OneRttKeys(settings.TestOptions.KeyUpdateAfterPackets);
     }
 
     /// <summary>The 1-RTT level of the active path.</summary>
-    public EncryptionLevelState Application { get; private set; }
+    public EncryptionLevelState ApplicationLevel { get; private set; }
 
     /// <summary>Whether 1-RTT packets arrive on several paths, each with its own packet number space.</summary>
     public bool HasMultiplePaths { get; set; }
@@ -63,13 +63,13 @@ internal sealed class EncryptionLevels
     /// <summary>The levels, in the order in which packets are coalesced.</summary>
     public ReadOnlySpan<EncryptionLevelState> All => _levels;
 
-    public bool HasHandshakeData =>
+    public bool HasPendingHandshakeData =>
         this[EncryptionLevel.Initial].Crypto.HasPendingFrames || this[EncryptionLevel.Handshake].Crypto.HasPendingFrames;
 
     public EncryptionLevelState this[EncryptionLevel level] => _levels[(int)level];
 
     /// <summary>Switches to the 1-RTT level of a new active path.</summary>
-    public void SetApplicationLevel(EncryptionLevelState application) => _levels[(int)EncryptionLevel.OneRtt] = Application = application;
+    public void SetApplicationLevel(EncryptionLevelState application) => _levels[(int)EncryptionLevel.OneRtt] = ApplicationLevel = application;
 
     public bool HasWriteKeys(EncryptionLevelState state) => state.Level == EncryptionLevel.OneRtt ? OneRtt.CanWrite : state.WriteKeys is not null;
 
@@ -133,7 +133,7 @@ internal sealed class EncryptionLevels
         var result = !isApplication
             ? state.ReadKeys!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed   // null-checked above
             : HasMultiplePaths
-                ? OneRtt.TryOpenOnPath(packet.Now + _lossDetector.ThreeProbeTimeouts, phase, packet.ArrivalPath.Id, packet.Number, header, payload)
+                ? OneRtt.TryOpenMultipath(packet.Now + _lossDetector.ThreeProbeTimeouts, phase, packet.ArrivalPath.Id, packet.Number, header, payload)
                 : OneRtt.TryOpen(
                     packet.Now, _lossDetector.ThreeProbeTimeouts, phase, packet.Number, state.Space.NextPacketNumber,
                     header, payload, out packet.KeyGeneration);
@@ -156,7 +156,7 @@ internal sealed class EncryptionLevels
     {
         if (!OneRtt.NeedsUpdate)
             return true;
-        if (_lossDetector.IsHandshakeConfirmed && OneRtt.TryUpdate(Application.Space.NextPacketNumber))
+        if (_lossDetector.IsHandshakeConfirmed && OneRtt.TryUpdate(ApplicationLevel.Space.NextPacketNumber))
             _trace?.OnKeyUpdated(now, EncryptionLevel.OneRtt, write: true, OneRtt.WriteGeneration);
         return !OneRtt.IsExhausted;
     }

@@ -6,7 +6,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>A received packet. Each processing step fills in more of its fields.</summary>
-internal ref struct IncomingPacket(TimeSpan now, ConnectionPath arrivalPath, in PathAddress path, Ecn ecn, Span<byte> datagram, int datagramLength)
+internal ref struct IncomingPacket(TimeSpan now, ConnectionPath arrivalPath, in PathAddress address, Ecn ecn, Span<byte> datagram, int datagramLength)
 {
     public readonly TimeSpan Now = now;
 
@@ -14,7 +14,7 @@ internal ref struct IncomingPacket(TimeSpan now, ConnectionPath arrivalPath, in 
     public readonly ConnectionPath ArrivalPath = arrivalPath;
 
     /// <summary>The source and destination addresses.</summary>
-    public readonly PathAddress Path = path;
+    public readonly PathAddress Address = address;
 
     public readonly Ecn Ecn = ecn;
 
@@ -39,7 +39,7 @@ internal ref struct IncomingPacket(TimeSpan now, ConnectionPath arrivalPath, in 
     public EncryptionLevel Level;
 
     /// <summary>The packet number space, determined by the level and the path.</summary>
-    public PacketSpace Space = arrivalPath.Application.Space;
+    public PacketSpace Space = arrivalPath.ApplicationLevel.Space;
 
     /// <summary>The packet number. Set by decryption.</summary>
     public ulong Number;

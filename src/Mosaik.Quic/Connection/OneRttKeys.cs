@@ -136,7 +136,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     /// Decrypts a multipath payload. Packet numbers are per path and cannot distinguish the previous phase from the next, so both keys are
     /// tried.
     /// </summary>
-    public OpenResult TryOpenOnPath(
+    public OpenResult TryOpenMultipath(
         TimeSpan previousExpiry, bool phase, uint pathId, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
     {
         if (phase == ((ReadGeneration & 1) != 0))

@@ -10,7 +10,7 @@ namespace Mosaik.Quic.Connection;
 /// </summary>
 /// <remarks>
 /// <see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A server migrates
-/// whenever the client's address changes. A client migrates on request (<see cref="TryMigrate"/>), or when the server's packets arrive only
+/// whenever the client's address changes. A client migrates on request (<see cref="TryBeginMigration"/>), or when the server's packets arrive only
 /// from a new address (<see cref="ShouldProcess"/>).
 /// </remarks>
 internal sealed class PathAddressManager(
@@ -69,7 +69,7 @@ internal sealed class PathAddressManager(
     public bool TryAcceptDatagram(ref IncomingPacket packet)
     {
         var (now, path) = (packet.Now, Current);
-        if (packet.Path == path.Address)
+        if (packet.Address == path.Address)
         {
             path.OnDatagramReceived(packet.DatagramLength);
             if (!path.IsValidated)
@@ -81,12 +81,12 @@ internal sealed class PathAddressManager(
             }
             return true;
         }
-        if (_candidate is { ExpectsResponse: true } candidate && packet.Path == candidate.Address)
+        if (_candidate is { ExpectsResponse: true } candidate && packet.Address == candidate.Address)
         {
             candidate.OnDatagramReceived(packet.DatagramLength);
             return true;
         }
-        if (migration.IsPreviousAddress(packet.Path) && (!isClient || migration.HasJustMigrated(now)))
+        if (migration.IsPreviousAddress(packet.Address) && (!isClient || migration.HasJustMigrated(now)))
             return true;
         // An iroh (Rust) client sends its first packets to every known server address, so copies may arrive from any of the client's
         // addresses. The server processes the copies, but does not count them toward the allowance or reply to their source.
@@ -105,16 +105,16 @@ internal sealed class PathAddressManager(
     {
         if (!packet.IsFromUnknownAddress)
         {
-            if (_candidate is { IsRequested: false } obsoleteCandidate && packet.Path == Current.Address)
+            if (_candidate is { IsRequested: false } obsoleteCandidate && packet.Address == Current.Address)
                 AbandonCandidate(obsoleteCandidate);
             return true;
         }
         if (!isNewest || IsMigrating)
             return false;
-        if (_candidate is null || _candidate.Address != packet.Path)
+        if (_candidate is null || _candidate.Address != packet.Address)
         {
             // Omit the local address: a client lets the OS choose it.
-            var to = new PathAddress(packet.Path.Remote, null, packet.Path.DedicatedSocketId) { SharedSocketId = packet.Path.SharedSocketId };
+            var to = new PathAddress(packet.Address.Remote, null, packet.Address.DedicatedSocketId) { SharedSocketId = packet.Address.SharedSocketId };
             _candidate = new CandidatePath(to, isRequested: false);
             _candidate.BeginValidation(packet.Now + loss.ProbeTimeout, loss.ProbeTimeout);
         }
@@ -125,7 +125,7 @@ internal sealed class PathAddressManager(
     /// <summary>Marks the client's address as validated when a Handshake packet arrives from that address (RFC 9000 §8.1).</summary>
     public void OnHandshakePacket(in IncomingPacket packet)
     {
-        if (packet.Path != Current.Address || Current.IsValidated)
+        if (packet.Address != Current.Address || Current.IsValidated)
             return;
         Current.OnPeerAddressValidated();
         loss.SetAmplificationLimited(packet.Now, false);
@@ -138,30 +138,30 @@ internal sealed class PathAddressManager(
         if (hasNewId)
             _lastDestinationId = packet.Header.DestinationConnectionId;
         var previous = Current.Address;
-        if (isClient || packet.Path.IsSamePath(previous) || !loss.IsHandshakeConfirmed
-            || !migration.TryMigrate(packet.Now, packet.Path, loss.ProbeTimeout))
+        if (isClient || packet.Address.IsSamePath(previous) || !loss.IsHandshakeConfirmed
+            || !migration.TryFollowPeer(packet.Now, packet.Address, loss.ProbeTimeout))
         {
             return;
         }
         // If only our local address changed, TryAcceptDatagram has already credited this datagram.
-        if (packet.Path != previous)
+        if (packet.Address != previous)
             Current.OnDatagramReceived(packet.DatagramLength);
         OnPathChanged(packet.Now);
         // If the peer switched connection ids, switch too, so that observers cannot link the paths (§9.5).
         if (hasNewId)
-            ids.TryMigrate(previous.Remote, packet.Path.Remote);
+            ids.TryMigrate(previous.Remote, packet.Address.Remote);
     }
 
     /// <summary>Queues a PATH_RESPONSE to the challenge's source (RFC 9000 §8.2.2). Only the newest response is kept.</summary>
     public void OnPathChallenge(in IncomingPacket packet, ulong data)
     {
-        if (packet.Path.IsSamePath(Current.Address))
+        if (packet.Address.IsSamePath(Current.Address))
         {
             _pendingResponseData = data;
             return;
         }
         var maxSize = Math.Min(PathState.MinDatagramSize, PathState.AmplificationFactor * packet.DatagramLength);
-        _offPathResponse = (packet.Path, data, maxSize, packet.Header.DestinationConnectionId != _lastDestinationId);
+        _offPathResponse = (packet.Address, data, maxSize, packet.Header.DestinationConnectionId != _lastDestinationId);
     }
 
     public void OnPathResponse(TimeSpan now, ulong data)
@@ -177,7 +177,7 @@ internal sealed class PathAddressManager(
 
     /// <summary>Starts migrating to another server address and cancels any attempt in progress.</summary>
     /// <returns>False if the connection already uses that address.</returns>
-    public bool TryMigrate(in PathAddress to)
+    public bool TryBeginMigration(in PathAddress to)
     {
         _candidate = to.IsSamePath(Current.Address) ? null : new CandidatePath(to, isRequested: true);
         return IsMigrating;

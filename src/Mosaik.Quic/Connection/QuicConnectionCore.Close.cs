@@ -96,7 +96,7 @@ internal sealed partial class QuicConnectionCore
         // Respond on the path that the peer is using.
         if (packet.ArrivalPath != _activePath && packet.ArrivalPath is { IsValidated: true, CanSend: true })
             SetActivePath(packet.ArrivalPath);
-        if (packet.Path == Path)
+        if (packet.Address == Path)
             _addresses.Current.OnDatagramReceived(packet.DatagramLength);
         closeSender.OnDatagramReceived();
     }

@@ -59,7 +59,7 @@ internal sealed partial class QuicConnectionCore
         var loss = CreateLossDetector(state);
         loss.SetPeerAckDelay((int)peer.AckDelayExponent, TimeSpan.FromMilliseconds(peer.MaxAckDelayMilliseconds));
         loss.OnHandshakeConfirmed(TimeSpan.Zero);
-        var application = new EncryptionLevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], _levels.Application.Crypto);
+        var application = new EncryptionLevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], _levels.ApplicationLevel.Crypto);
         var path = AssemblePath(slot.Id, state, loss, slot.Ids, application);
         path.Addresses.EnableMigration(TimeSpan.Zero, peer);
         return path;
@@ -130,12 +130,12 @@ internal sealed partial class QuicConnectionCore
     private static bool PollStandby(TimeSpan now, ConnectionPath standby, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
-        var (space, path, builder) = (standby.Application.Space, standby.Addresses.Current, standby.Builder);
+        var (space, path, builder) = (standby.ApplicationLevel.Space, standby.Addresses.Current, standby.Builder);
         var needsPing = space.PendingProbeCount > 0 || standby.IsPingDue;
         var datagram = buffer[..(int)Math.Min(PathState.MinDatagramSize, path.SendAllowance)];
         standby.Loss.SetAmplificationLimited(now, standby.Addresses.IsAmplificationLimited);
         if (standby.Addresses.IsAmplificationLimited || !(needsPing || standby.Addresses.HasPendingFrames || space.Acks.IsDue(now))
-            || !builder.TryBeginPacket(datagram, standby.Application, standby.Ids.Remote.Current, out var payload))
+            || !builder.TryBeginPacket(datagram, standby.ApplicationLevel, standby.Ids.Remote.Current, out var payload))
         {
             return false;
         }
@@ -165,7 +165,7 @@ internal sealed partial class QuicConnectionCore
     private TimeSpan? GetKeepAliveDeadline(PathManager multipath, ConnectionPath path) =>
         _idleTimer.KeepAliveInterval > TimeSpan.Zero && multipath.OpenPathCount > 1 ? path.IdleSince + _idleTimer.KeepAliveInterval : null;
 
-    private void AddMultipathTimeouts(PathManager multipath, ref TimeSpan next)
+    private void KeepEarliestMultipathTimeout(PathManager multipath, ref TimeSpan next)
     {
         if (!IsHandshakeConfirmed)
             return;
@@ -180,7 +180,7 @@ internal sealed partial class QuicConnectionCore
             KeepEarliest(ref next, path.Loss.NextTimeout);
             KeepEarliest(ref next, path.Addresses.NextTimeout);
             if (!path.Addresses.IsAmplificationLimited)
-                KeepEarliest(ref next, path.Application.Space.Acks.Deadline);
+                KeepEarliest(ref next, path.ApplicationLevel.Space.Acks.Deadline);
         }
     }
 
@@ -199,7 +199,7 @@ internal sealed partial class QuicConnectionCore
                 _idleTimer.RequestPing();
             else
                 path.IsPingDue = true;
-            path.Application.Space.Sent.Trim();
+            path.ApplicationLevel.Space.Sent.Trim();
         }
     }
 }

@@ -38,7 +38,7 @@ internal sealed partial class QuicConnectionCore
             return;
         if (_multipath is not null)
             _multipath.BeginMigration(now, to);
-        else if (_addresses.TryMigrate(to) && IsHandshakeConfirmed)
+        else if (_addresses.TryBeginMigration(to) && IsHandshakeConfirmed)
             _addresses.EnableMigration(now, _handshake.PeerParameters);
         SignalWork();
         CheckInvariants();

@@ -108,7 +108,7 @@ internal sealed partial class QuicConnectionCore
     private bool HandleProtectedPacket(ref IncomingPacket packet, EncryptionLevel level)
     {
         packet.Level = level;
-        packet.Space = (level == EncryptionLevel.OneRtt ? packet.ArrivalPath.Application : _levels[level]).Space;
+        packet.Space = (level == EncryptionLevel.OneRtt ? packet.ArrivalPath.ApplicationLevel : _levels[level]).Space;
         if (packet.Header.HasSample && level != EncryptionLevel.OneRtt && _handshake.IsSourceIdMismatch(packet.Header))
         {
             Drop(packet, PacketDropReason.ConnectionIdMismatch);
@@ -196,7 +196,7 @@ internal sealed partial class QuicConnectionCore
         else if (State != ConnectionState.Handshaking || EarlyPacketCount == MaxEarlyPackets || (ulong)packet.Size > _settings.MaxUdpPayloadSize)
             Drop(packet, PacketDropReason.KeysUnavailable);
         else
-            (_earlyPackets ??= []).Add((packet.Path, packet.Ecn, packet.Bytes.ToArray(), packet.DatagramLength));
+            (_earlyPackets ??= []).Add((packet.Address, packet.Ecn, packet.Bytes.ToArray(), packet.DatagramLength));
     }
 
     /// <summary>Retries the buffered packets after keys were installed.</summary>

@@ -17,11 +17,11 @@ internal sealed partial class QuicConnectionCore
             KeepEarliest(ref next, OneRttKeys.PreviousKeysExpireAt);
             KeepEarliest(ref next, _addresses.NextTimeout);
             if (!_blockedByAmplification && OneRttKeys.CanWrite)
-                KeepEarliest(ref next, _levels.Application.Space.Acks.Deadline);
+                KeepEarliest(ref next, _levels.ApplicationLevel.Space.Acks.Deadline);
             if (_blockedByPacer)
                 KeepEarliest(ref next, _addresses.Current.Pacer.NextSendTime);
             if (_multipath is not null)
-                AddMultipathTimeouts(_multipath, ref next);
+                KeepEarliestMultipathTimeout(_multipath, ref next);
             return next == TimeSpan.MaxValue ? null : next;
         }
     }
@@ -58,7 +58,7 @@ internal sealed partial class QuicConnectionCore
             HandleMultipathTimers(now, _multipath);
         // An idle connection releases the memory that it needed at peak load.
         if (_idleTimer.TryScheduleKeepAlive(now))
-            _levels.Application.Space.Sent.Trim();
+            _levels.ApplicationLevel.Space.Sent.Trim();
     }
 
     private void HandlePathTimers(TimeSpan now, ConnectionPath path)

@@ -103,7 +103,7 @@ internal sealed partial class QuicConnectionCore
             var written = BuildDatagram(now, buffer.Slice(length, maxSize), canSendData);
             if (written == 0)
             {
-                _blockedByPacer = isPacingLimited && (HasApplicationFrames || _levels.HasHandshakeData);
+                _blockedByPacer = isPacingLimited && (HasApplicationFrames || _levels.HasPendingHandshakeData);
                 if (canSendData)
                     _loss.Congestion.RateEstimator?.OnAppLimited(_loss.Congestion.BytesInFlight);
                 break;
@@ -204,7 +204,7 @@ internal sealed partial class QuicConnectionCore
 
     private bool HasApplicationFrames =>
         _streams.HasPendingFrames || _idleTimer.IsPingPending || _handshake.HasPendingFrames || _datagrams is { HasPendingFrames: true }
-        || _ids.HasPendingFrames || _addresses.HasPendingFrames || _levels.Application.Crypto.HasPendingFrames
+        || _ids.HasPendingFrames || _addresses.HasPendingFrames || _levels.ApplicationLevel.Crypto.HasPendingFrames
         || _multipath is { HasPendingFrames: true } || _addressReports?.IsReportDue(Path.Remote) == true;
 
     private void WriteApplicationFrames(TimeSpan now, ref FrameWriter writer, ref SentFrameList frames, int maxDatagramSize)
@@ -216,8 +216,8 @@ internal sealed partial class QuicConnectionCore
         _ids.WriteFrames(ref writer, ref frames);
         _multipath?.WriteFrames(ref writer, ref frames);
         _addressReports?.WriteFrame(Path.Remote, ref writer, ref frames);
-        if (_levels.Application.Crypto.HasPendingFrames)
-            _levels.Application.Crypto.WriteFrames(ref writer, ref frames);
+        if (_levels.ApplicationLevel.Crypto.HasPendingFrames)
+            _levels.ApplicationLevel.Crypto.WriteFrames(ref writer, ref frames);
         _datagrams?.WriteFrames(ref writer, ref frames);
         // Send no stream data until the handshake has authenticated the peer.
         if (IsHandshakeComplete && _streams.HasPendingFrames)

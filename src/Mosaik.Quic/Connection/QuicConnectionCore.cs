@@ -60,8 +60,8 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _events = new ConnectionEventQueue(_streams);
         _idleTimer = new IdleTimer(settings, loss, now);
         var ids = new ConnectionIds(owner, this, IsClient ? handshake.OriginalDestination : ConnectionId.Empty);
-        LocalInitialId = ids.InitialLocalId;
-        SetActivePath(AssemblePath(0, initialPath, loss, ids, _levels.Application));
+        InitialLocalId = ids.InitialLocalId;
+        SetActivePath(AssemblePath(0, initialPath, loss, ids, _levels.ApplicationLevel));
         if (settings.DatagramQueueLength > 0)
             _datagrams = new DatagramExchange(settings.DatagramQueueLength, handshake, _activePath);
         _trace?.OnStarted(now, IsClient, path);
@@ -83,7 +83,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>
     /// Whether any packet has been authenticated. The endpoint discards a new server connection if this is false after the first datagram.
     /// </summary>
-    public bool HasReceivedAuthenticPacket => _handshake.HasReceivedFromPeer;
+    public bool HasReceivedAuthenticPacket => _handshake.HasReceivedAuthenticPacket;
 
     /// <summary>The authenticated key of the peer; empty before the handshake is complete.</summary>
     public ReadOnlyMemory<byte> PeerPublicKey => _handshake.PeerPublicKey;
@@ -97,7 +97,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>The destination id of the client's very first Initial.</summary>
     public ConnectionId OriginalDestination => _handshake.OriginalDestination;
 
-    public ConnectionId LocalInitialId { get; }
+    public ConnectionId InitialLocalId { get; }
 
     /// <summary>The local connection ids of the active path.</summary>
     public LocalConnectionIds LocalIds => _ids.Local;
@@ -216,7 +216,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _addresses = path.Addresses;
         _mtu = path.Mtu;
         _builder = path.Builder;
-        _levels.SetApplicationLevel(path.Application);
+        _levels.SetApplicationLevel(path.ApplicationLevel);
         _idleTimer.Loss = path.Loss;
         _datagrams?.Path = path;
     }

@@ -9,12 +9,12 @@ internal abstract class Aead : IDisposable
     internal const int TagLength = 16;
 
     /// <summary>Whether new keys use <see cref="AesGcmIntrinsics"/>. An application can opt out with an AppContext switch.</summary>
-    internal static bool UsesBuiltInAes =>
+    internal static bool UsesAesIntrinsics =>
         AesGcmIntrinsics.IsSupported && !(AppContext.TryGetSwitch("Mosaik.Quic.UsePlatformAesGcm", out var isEnabled) && isEnabled);
 
     /// <summary>Creates the best available implementation of the cipher suite.</summary>
     internal static Aead Create(CipherSuite suite, ReadOnlySpan<byte> key) =>
-        suite != CipherSuite.ChaCha20Poly1305Sha256 && UsesBuiltInAes
+        suite != CipherSuite.ChaCha20Poly1305Sha256 && UsesAesIntrinsics
             ? new AesGcmIntrinsics(key)
             : new PlatformAead(suite, key);
 

@@ -17,7 +17,7 @@ internal abstract class HeaderProtection : IDisposable
     {
         if (suite == CipherSuite.ChaCha20Poly1305Sha256)
             return new ChaCha20HeaderProtection(key);
-        return Aead.UsesBuiltInAes
+        return Aead.UsesAesIntrinsics
             ? new AesIntrinsicsHeaderProtection(key)
             : new AesTransformHeaderProtection(key);
     }

@@ -84,7 +84,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         return Driver.Start(new AcceptOperation(this, direction), cancellationToken);
     }
 
-    public void AllowStreams(QuicStreamDirection direction, int count) => Driver.EventLoop.Run(
+    public void RaiseStreamLimit(QuicStreamDirection direction, int count) => Driver.EventLoop.Run(
         static state => state.Core.RaiseStreamLimit(state.IsBidirectional, (ulong)state.Count),
         (Core, IsBidirectional: direction == QuicStreamDirection.Bidirectional, Count: count));
 

@@ -55,7 +55,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
             return;
         if (_pendingAccepts.TryDequeue(out var operation))
         {
-            core.OnAccepted(connection.Core);
+            core.ReleaseAcceptSlot(connection.Core);
             operation.SetResult(connection.Connection);
         }
         else
@@ -68,14 +68,14 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     /// Handles an ICMP "port unreachable" message. <paramref name="rejectedDatagram"/> is the start of the rejected datagram. This method is
     /// thread-safe.
     /// </summary>
-    public void OnPortClosed(ReadOnlySpan<byte> rejectedDatagram)
+    public void OnPortUnreachable(ReadOnlySpan<byte> rejectedDatagram)
     {
         // Only established connections are of interest. Their packets have a short header: a first byte below 0x80, followed by the
         // destination connection id.
         if (rejectedDatagram is not [< 0x80, .. var destination] || Volatile.Read(ref _queuedIcmpReportCount) >= MaxQueuedIcmpReports)
             return;
         Interlocked.Increment(ref _queuedIcmpReportCount);
-        driver.EventLoop.Run(static state => state.Self.ReportPortClosed(state.Destination), (Self: this, Destination: destination.ToArray()));
+        driver.EventLoop.Run(static state => state.Self.ReportPortUnreachable(state.Destination), (Self: this, Destination: destination.ToArray()));
     }
 
     public void OnClosed(ConnectionDriver connection, QuicCloseInfo info) =>
@@ -127,18 +127,18 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
 
     // ICMP is not authenticated, so accept a report only if it contains a current connection id, which an off-path attacker cannot guess
     // (RFC 9000 §14.2.1).
-    private void ReportPortClosed(byte[] destination)
+    private void ReportPortUnreachable(byte[] destination)
     {
         Interlocked.Decrement(ref _queuedIcmpReportCount);
         foreach (var connection in _connections)
         {
-            if (connection is { Connection.PortUnreachableCallback: { } onPortClosed, Core.RemoteIds.Current: { IsEmpty: false } currentId }
+            if (connection is { Connection.PortUnreachableCallback: { } onPortUnreachable, Core.RemoteIds.Current: { IsEmpty: false } currentId }
                 && ConnectionId.TryRead(destination, currentId.Length, out var id) && id == currentId)
-                onPortClosed();
+                onPortUnreachable();
         }
     }
 
-    private void OnAccepted(QuicConnectionCore connectionCore) => core.OnAccepted(connectionCore);
+    private void ReleaseAcceptSlot(QuicConnectionCore connectionCore) => core.ReleaseAcceptSlot(connectionCore);
 
     private sealed class AcceptOperation(EndpointConnections connections, QuicEndpointDriver driver)
         : DriverOperation<QuicConnection>(driver)
@@ -152,7 +152,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
             else if (connections._acceptQueue.First is { } first)
             {
                 connections._acceptQueue.RemoveFirst();
-                connections.OnAccepted(first.Value.Core);
+                connections.ReleaseAcceptSlot(first.Value.Core);
                 SetResult(first.Value.Connection);
             }
             else

@@ -64,7 +64,7 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
 
     public void OnDrained() => driver.EventLoop.RequestTurn();
 
-    public void OnPortClosed(ReadOnlySpan<byte> rejectedDatagram) => driver.Connections.OnPortClosed(rejectedDatagram);
+    public void OnPortUnreachable(ReadOnlySpan<byte> rejectedDatagram) => driver.Connections.OnPortUnreachable(rejectedDatagram);
 
     public void OnFailed(Exception exception) => driver.OnSocketFailed(this, exception);
 

@@ -154,7 +154,7 @@ internal sealed class EndpointSockets
     /// Schedules the replacement of a failed shared socket. Returns false if the replacement deadline has passed, in which case the
     /// endpoint must close.
     /// </summary>
-    public bool OnFailed(EndpointSocket entry, Exception exception, TimeSpan now)
+    public bool TryScheduleReopen(EndpointSocket entry, Exception exception, TimeSpan now)
     {
         if (entry.Failure is not null)
             return true;

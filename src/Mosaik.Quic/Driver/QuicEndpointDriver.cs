@@ -167,7 +167,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     {
         Log.ReceiveFailed(_logger, socket.LocalEndPoint, exception);
         EventLoop.Run(
-            static state => state.Driver.ReplaceSocket(state.Socket, state.Exception),
+            static state => state.Driver.RecoverFromSocketFailure(state.Socket, state.Exception),
             (Driver: this, Socket: socket, Exception: exception));
     }
 
@@ -284,7 +284,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     /// Replaces a failed shared socket. A side socket (for one remote address) is only closed. For a dedicated socket (for one connection),
     /// that connection is aborted.
     /// </summary>
-    private void ReplaceSocket(EndpointSocket socket, Exception exception)
+    private void RecoverFromSocketFailure(EndpointSocket socket, Exception exception)
     {
         if (socket.IsSideSocket)
             _sockets.SideSockets.Close(entry => entry == socket);
@@ -292,17 +292,17 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
             AbortConnectionOnSocket(socket.DedicatedSocketId);
         else if (_isStopped)
             return;
-        else if (_sockets.OnFailed(socket, exception, Now))
+        else if (_sockets.TryScheduleReopen(socket, exception, Now))
             EventLoop.RequestTurn();
         else
             OnSocketLost(socket, "the replacement sockets failed too.");
     }
 
-    private void AbortConnectionOnSocket(int dedicatedSocket)
+    private void AbortConnectionOnSocket(int dedicatedSocketId)
     {
         foreach (var core in _core.Connections)
         {
-            if (core.IsClient && core.Path.DedicatedSocketId == dedicatedSocket)
+            if (core.IsClient && core.Path.DedicatedSocketId == dedicatedSocketId)
             {
                 core.Abort(Now);
                 return;

@@ -5,7 +5,7 @@ internal sealed class EndpointStatistics
 {
     public ulong EmptyDatagrams;
 
-    public ulong ConnectionsAccepted;
+    public ulong IncomingHandshakesStarted;
 
     /// <summary>Initial packets dropped because too many handshakes were in progress.</summary>
     public ulong HandshakesDropped;

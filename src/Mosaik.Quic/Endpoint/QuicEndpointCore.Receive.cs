@@ -52,7 +52,7 @@ internal sealed partial class QuicEndpointCore
         connection = null;
         if (datagram.Length < StatelessResetToken.MinDatagramLength || _byResetToken.Count == 0)
             return false;
-        var key = _tokenTableHash.Compute(datagram[^StatelessResetToken.Length..]);
+        var key = _resetTokenHash.Compute(datagram[^StatelessResetToken.Length..]);
         if (!_byResetToken.TryGetValue(key, out var candidates))
             return false;
         // Iterate backward, because handling a reset can remove the connection from the list.
@@ -109,7 +109,7 @@ internal sealed partial class QuicEndpointCore
         ReadOnlySpan<byte> token = datagram.Slice(header.TokenRange.Offset, header.TokenRange.Length);
         var isValidated = TryRedeemToken(now, path, token);
         switch (RetryToken.Validate(
-            _retryKey, now, path.Remote, header.DestinationConnectionId, token, out var tokenDestination))
+            _addressValidationKey, now, path.Remote, header.DestinationConnectionId, token, out var tokenDestination))
         {
             case RetryTokenStatus.Valid:
                 originalDestination = tokenDestination;
@@ -151,7 +151,7 @@ internal sealed partial class QuicEndpointCore
         {
             // The packet decrypted but failed the basic header checks, so keep no state for it.
             connection.Discard(now);
-            _byId.Remove(connection.LocalInitialId.AsUInt64);
+            _byId.Remove(connection.InitialLocalId.AsUInt64);
             connection = null;
             return DatagramOutcome.Dropped;
         }
@@ -163,7 +163,7 @@ internal sealed partial class QuicEndpointCore
         UnfinishedHandshakeCount++;
         if (source is { } sourceKey)
             _handshakeCountBySource[sourceKey] = _handshakeCountBySource.GetValueOrDefault(sourceKey) + 1;
-        Statistics.ConnectionsAccepted++;
+        Statistics.IncomingHandshakesStarted++;
         return DatagramOutcome.Accepted;
     }
 

@@ -27,7 +27,7 @@ internal sealed partial class QuicEndpointCore
 
     private readonly Queue<(PathAddress Path, byte[] Bytes)> _replies = new();
     private TimeSpan? _lastResetAt;
-    private TimeSpan _negotiationRefilledAt;
+    private TimeSpan _negotiationBucketFullAt;
 
     /// <summary>Queues a datagram of another protocol, or drops it if the queue is full.</summary>
     public void SendNonQuic(in PathAddress path, byte[] datagram)
@@ -71,11 +71,11 @@ internal sealed partial class QuicEndpointCore
         TimeSpan now, in PathAddress path, ReadOnlySpan<byte> datagram, in PacketHeader header)
     {
         if (datagram.Length < PacketHeader.MinInitialDatagramSize || AcceptedAlpn.Count == 0 || _replies.Count >= MaxQueuedReplies
-            || _negotiationRefilledAt >= now + MaxNegotiationBurst * NegotiationInterval)
+            || _negotiationBucketFullAt >= now + MaxNegotiationBurst * NegotiationInterval)
         {
             return DatagramOutcome.Dropped;
         }
-        _negotiationRefilledAt = (_negotiationRefilledAt > now ? _negotiationRefilledAt : now) + NegotiationInterval;
+        _negotiationBucketFullAt = (_negotiationBucketFullAt > now ? _negotiationBucketFullAt : now) + NegotiationInterval;
         ReadOnlySpan<uint> versions = [PacketHeader.Version1];
         var destination = datagram.Slice(header.SourceIdRange.Offset, header.SourceIdRange.Length);
         var source = datagram.Slice(header.DestinationIdRange.Offset, header.DestinationIdRange.Length);
@@ -94,7 +94,7 @@ internal sealed partial class QuicEndpointCore
         var source = ConnectionId.FromUInt64(_random.NextUInt64());
         Span<byte> token = stackalloc byte[RetryToken.MaxLength];
         token = token[..RetryToken.Write(
-            _retryKey, now, path.Remote, header.DestinationConnectionId, source, token)];
+            _addressValidationKey, now, path.Remote, header.DestinationConnectionId, source, token)];
         const int BufferLength = 7 + 2 * ConnectionId.MaxLength + RetryToken.MaxLength + RetryIntegrityTag.Length;
         Span<byte> packet = stackalloc byte[BufferLength];
         var length = PacketHeaderWriter.WriteRetry(packet, header.SourceConnectionId, source, token);

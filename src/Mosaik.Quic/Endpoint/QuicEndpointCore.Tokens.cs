@@ -22,7 +22,7 @@ internal sealed partial class QuicEndpointCore
     private readonly Queue<ulong> _usedTokenOrder = new();
 
     byte[] IConnectionOwner.CreateAddressToken(TimeSpan now, in PathAddress client) =>
-        AddressToken.Create(_retryKey, now, client.Remote.Address, _random.NextUInt64());
+        AddressToken.Create(_addressValidationKey, now, client.Remote.Address, _random.NextUInt64());
 
     void IConnectionOwner.StoreAddressToken(QuicConnectionCore connection, ReadOnlySpan<byte> token)
     {
@@ -57,7 +57,7 @@ internal sealed partial class QuicEndpointCore
     /// <summary>Returns whether an Initial's token validates the client's address. Each token is accepted once.</summary>
     private bool TryRedeemToken(TimeSpan now, in PathAddress client, ReadOnlySpan<byte> token)
     {
-        if (token.IsEmpty || !AddressToken.IsValid(_retryKey, now, client.Remote.Address, token, out var tokenId) || !_usedTokens.Add(tokenId))
+        if (token.IsEmpty || !AddressToken.IsValid(_addressValidationKey, now, client.Remote.Address, token, out var tokenId) || !_usedTokens.Add(tokenId))
             return false;
         _usedTokenOrder.Enqueue(tokenId);
         if (_usedTokenOrder.Count > MaxUsedTokens)

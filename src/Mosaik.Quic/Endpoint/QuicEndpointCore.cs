@@ -17,7 +17,7 @@ namespace Mosaik.Quic.Endpoint;
 /// updated in the timer heap, so idle connections cost no CPU time.</para> <para>In each event loop iteration, call
 /// <see cref="HandleDatagram"/>, <see cref="HandleTimeouts"/> and any connection operations. Then call <see cref="PollTransmit"/> and
 /// <see cref="TryPollEvent"/> until both return false (events may produce more output), and wait until <see cref="NextTimeout"/>. Call
-/// <see cref="OnAccepted"/> when the application accepts a connection. Not thread-safe.</para>
+/// <see cref="ReleaseAcceptSlot"/> when the application accepts a connection. Not thread-safe.</para>
 /// </remarks>
 internal sealed partial class QuicEndpointCore : IConnectionOwner
 {
@@ -38,8 +38,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     // Reset tokens are looked up by a keyed hash, so that timing reveals nothing about stored tokens. After the lookup, the connection
     // compares the full token in constant time (RFC 9000 §10.3.1).
-    private readonly SipHash _tokenTableHash;
-    private readonly byte[] _retryKey = new byte[SecretLength];
+    private readonly SipHash _resetTokenHash;
+    private readonly byte[] _addressValidationKey = new byte[SecretLength];
     private bool _preferHandshake;
     private QuicConnectionCore? _lastSender;
     private ulong _lastConnectionNumber;
@@ -50,10 +50,10 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         _settings = settings;
         _random = settings.Connection.Random;
         AcceptedAlpn = settings.AcceptedAlpn;
-        Span<byte> tokenTableKey = stackalloc byte[SecretLength];
-        _random.Fill(tokenTableKey);
-        _tokenTableHash = new SipHash(tokenTableKey[..SipHash.Length]);
-        _random.Fill(_retryKey);
+        Span<byte> resetTokenHashKey = stackalloc byte[SecretLength];
+        _random.Fill(resetTokenHashKey);
+        _resetTokenHash = new SipHash(resetTokenHashKey[..SipHash.Length]);
+        _random.Fill(_addressValidationKey);
     }
 
     /// <summary>The protocols accepted in future handshakes, in order of preference. If empty, all new connections are dropped.</summary>
@@ -116,7 +116,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>
     /// Stops counting an incoming connection as awaiting accept, because the application accepted it or the endpoint is removing it.
     /// </summary>
-    public void OnAccepted(QuicConnectionCore connection)
+    public void ReleaseAcceptSlot(QuicConnectionCore connection)
     {
         // Update the handshake counters first. A waiting accept call can take the connection before OnWorkDone has updated them.
         UpdateHandshakeCounts(connection);
@@ -214,7 +214,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     void IConnectionOwner.AddPeerResetToken(QuicConnectionCore connection, in StatelessResetToken token)
     {
-        var key = _tokenTableHash.Compute(token.Bytes);
+        var key = _resetTokenHash.Compute(token.Bytes);
         if (!_byResetToken.TryGetValue(key, out var list))
             _byResetToken.Add(key, list = new List<QuicConnectionCore>(1));
         list.Add(connection);
@@ -222,7 +222,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     void IConnectionOwner.RemovePeerResetToken(QuicConnectionCore connection, in StatelessResetToken token)
     {
-        var key = _tokenTableHash.Compute(token.Bytes);
+        var key = _resetTokenHash.Compute(token.Bytes);
         if (!_byResetToken.TryGetValue(key, out var list))
             return;
         list.Remove(connection);
@@ -318,7 +318,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         connection.RetireIds();
         if (!connection.Bookkeeping.FirstDestination.IsEmpty)
             _byFirstDestination.Remove(connection.Bookkeeping.FirstDestination);
-        OnAccepted(connection);
+        ReleaseAcceptSlot(connection);
         connection.OnRemoved();
     }
 }

@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Paths;
 
 /// <summary>Switches the current path: a server follows its client's new address (RFC 9000 §9.3), and a client migrates actively.</summary>
 /// <remarks>
-/// <para>On a server, <see cref="TryMigrate"/> immediately switches to the source address of the newest non-probing packet and starts
+/// <para>On a server, <see cref="TryFollowPeer"/> immediately switches to the source address of the newest non-probing packet and starts
 /// validating that address. The anti-amplification limit applies until validation succeeds. The last validated path is kept as the
 /// fallback, even if the address changes again. The server returns to the fallback if validation fails or a newer packet arrives on the
 /// fallback path. If only the port changes, the RTT and congestion state are kept (RFC 9000 §9.4). Changes beyond
@@ -64,7 +64,7 @@ internal sealed class PathMigration(PathState initialPath, RandomSource random, 
     }
 
     /// <summary>Follows the source address of the newest non-probing packet. Returns true if the path changed.</summary>
-    public bool TryMigrate(TimeSpan now, in PathAddress to, TimeSpan probeTimeout)
+    public bool TryFollowPeer(TimeSpan now, in PathAddress to, TimeSpan probeTimeout)
     {
         if (to.IsSamePath(Current.Address) || !_changeLimiter.TryAcquire(now))
             return false;

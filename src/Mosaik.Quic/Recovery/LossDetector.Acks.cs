@@ -48,7 +48,7 @@ internal sealed partial class LossDetector
         if (packetSpace.ContainsUnsent(smallest, largest))
             return QuicError.ProtocolViolation;
 
-        if (packetSpace.Id == PacketSpaceId.Application && _spuriousLosses.Remove(smallest, largest))
+        if (packetSpace.Id == PacketSpaceId.Application && _spuriousLosses.OnRangeAcknowledged(smallest, largest))
         {
             Congestion.UndoReduction();
             Congestion.Ecn.OnLossesUndone();
@@ -199,7 +199,7 @@ internal sealed partial class LossDetector
             LostPacketCount++;
             _handler.OnFramesLost(packetSpace.Id, packet.Frames.AsSpan());
             packetSpace.Sent.Resolve(packetNumber, SentPacketState.Lost);
-            if (packetSpace.Sent.SkippedAcknowledgedPacket)
+            if (packetSpace.Sent.AdvancedPastAcknowledgedPacket)
                 packetSpace.LossRun.Reset();
         }
         if (lostBytes == 0)

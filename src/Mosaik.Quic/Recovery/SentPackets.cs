@@ -40,7 +40,7 @@ internal sealed class SentPackets
     /// Whether the last <see cref="Resolve"/> call advanced <see cref="FirstNumber"/> past an already acknowledged packet. Such a packet ends a
     /// run of consecutive losses in persistent congestion detection (RFC 9002 §7.6.2).
     /// </summary>
-    public bool SkippedAcknowledgedPacket { get; private set; }
+    public bool AdvancedPastAcknowledgedPacket { get; private set; }
 
     /// <summary>The record of a number in [<see cref="FirstNumber"/>, <see cref="EndNumber"/>).</summary>
     public ref SentPacket this[ulong packetNumber]
@@ -106,9 +106,9 @@ internal sealed class SentPackets
         Count--;
         if (slot.IsAckEliciting)
             AckElicitingCount--;
-        SkippedAcknowledgedPacket = false;
+        AdvancedPastAcknowledgedPacket = false;
         if (packetNumber == FirstNumber)
-            SkipResolved();
+            AdvancePastResolved();
     }
 
     public void Clear()
@@ -134,14 +134,14 @@ internal sealed class SentPackets
 
     private ref SentPacket GetSlot(ulong packetNumber) => ref _ring[packetNumber & ((ulong)_ring.Length - 1)];
 
-    private void SkipResolved()
+    private void AdvancePastResolved()
     {
         for (FirstNumber++; FirstNumber < EndNumber; FirstNumber++)
         {
             var state = GetSlot(FirstNumber).State;
             if (state == SentPacketState.Outstanding)
                 return;
-            SkippedAcknowledgedPacket |= state == SentPacketState.Acknowledged;
+            AdvancedPastAcknowledgedPacket |= state == SentPacketState.Acknowledged;
         }
     }
 

@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Recovery;
 /// reduction can be undone (RFC 9438 §4.9).
 /// </summary>
 /// <remarks>
-/// Call <see cref="Add"/> for each lost packet, then <see cref="EndBatch"/>. Call <see cref="Remove"/> for each acknowledged range.
+/// Call <see cref="Add"/> for each lost packet, then <see cref="EndBatch"/>. Call <see cref="OnRangeAcknowledged"/> for each acknowledged range.
 /// </remarks>
 internal sealed class SpuriousLossDetector
 {
@@ -45,7 +45,7 @@ internal sealed class SpuriousLossDetector
     public void Clear() => (_count, _batchCount) = (0, 0);
 
     /// <summary>Removes acknowledged packets. Returns true if this removed the last lost packet.</summary>
-    public bool Remove(ulong smallest, ulong largest)
+    public bool OnRangeAcknowledged(ulong smallest, ulong largest)
     {
         if (_count == 0 || _hasOverflowed)
             return false;

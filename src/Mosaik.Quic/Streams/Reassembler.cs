@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Streams;
 /// <para>In-order bytes are copied once, to the queue that the application reads. Out-of-order bytes are stored as sorted, disjoint
 /// <em>fragments</em>. Each fragment has a pooled array that doubles as it grows, which keeps memory within twice the payload. When a gap
 /// is filled, the following fragments move to the queue. Bytes for an offset that was already received are ignored, even if their content
-/// differs, so data never changes during a read.</para> <para>Adjacent fragments form one <em>range</em>. Exceeding <see cref="MaxRanges"/>
+/// differs, so data never changes during a read.</para> <para>Adjacent fragments form one <em>range</em>. Exceeding <see cref="BaseRangeLimit"/>
 /// ranges is an error; large windows have a higher limit. Adjacent fragments are merged when there are <see cref="MergeThreshold"/> more
 /// fragments than ranges, or when the fragments use more than twice their payload size plus a small constant. A peer can therefore send
 /// contiguous data in tiny frames without causing an error or unbounded memory use. The cost is one merge per 512 fragments.</para>
@@ -15,7 +15,7 @@ namespace Mosaik.Quic.Streams;
 internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 {
     /// <summary>The limit on out-of-order ranges for windows up to 1.25 MiB.</summary>
-    public const int MaxRanges = 1024;
+    public const int BaseRangeLimit = 1024;
 
     /// <summary>The number of excess adjacent fragments that triggers a merge.</summary>
     public const int MergeThreshold = 512;
@@ -28,7 +28,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>
     /// The upper limit on ranges, regardless of the window size. It bounds the cost of an insertion, which shifts all later fragments.
     /// </summary>
-    private const ulong AbsoluteMaxRanges = 16 * 1024;
+    private const ulong MaxRangeLimit = 16 * 1024;
 
     private const int MaxFragmentSize = ByteQueue.MaxBlockSize;
     private const int MaxSlackBytes = 16 * 1024;   // excess memory that does not justify a merge
@@ -100,7 +100,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         RangeCount = 0;
     }
 
-    private static int GetRangeLimit(ulong window) => (int)Math.Clamp(window / WindowBytesPerRange, MaxRanges, AbsoluteMaxRanges);
+    private static int GetRangeLimit(ulong window) => (int)Math.Clamp(window / WindowBytesPerRange, BaseRangeLimit, MaxRangeLimit);
 
     private bool InsertInOrder(ulong offset, ReadOnlySpan<byte> data)
     {

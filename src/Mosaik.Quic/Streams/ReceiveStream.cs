@@ -54,7 +54,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     /// <summary>True when a MAX_STREAM_DATA frame is due.</summary>
     public bool IsUpdateDue => State == ReceiveState.Receive && !IsStopped && _credit.IsUpdateDue;
 
-    public bool NeedsCredit => State == ReceiveState.Receive && !IsStopped;
+    public bool CanGrantCredit => State == ReceiveState.Receive && !IsStopped;
 
     /// <summary>Whether data or the end of the stream can be read.</summary>
     public bool IsReadable => _reassembler.ReadableBytes > 0

@@ -6,10 +6,10 @@ internal static class StreamLimits
     /// <summary>
     /// The default limit on a stream's unsent bytes. Writes block at the limit and resume when half of the bytes have been sent.
     /// </summary>
-    public const int MaxUnsentBytesPerStream = 256 * 1024;
+    public const int DefaultMaxUnsentBytesPerStream = 256 * 1024;
 
     /// <summary>The default limit on written, unacknowledged bytes across all streams.</summary>
-    public const int MaxUnacknowledgedBytes = 10_000_000;
+    public const int DefaultMaxUnacknowledgedBytes = 10_000_000;
 
     /// <summary>The maximum receive window, because positions within a window are 32-bit integers.</summary>
     public const ulong MaxWindow = 1 << 30;

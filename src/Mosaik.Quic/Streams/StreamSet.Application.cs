@@ -23,7 +23,7 @@ internal sealed partial class StreamSet
         if (acceptedBytes < data.Length)
         {
             sendStream.IsWriterWaiting = true;
-            RaiseWritable(stream);
+            WakeOrQueueWriter(stream);
         }
         return new StreamResult(StreamStatus.Open, acceptedBytes);
     }
@@ -31,7 +31,7 @@ internal sealed partial class StreamSet
     /// <summary>Raises the peer's limit of concurrent streams of one type. Never lowers it.</summary>
     public void RaiseStreamLimit(bool bidirectional, ulong count)
     {
-        _remoteStreams[GetTypeIndex(bidirectional)].RaiseMaxConcurrent(count);
+        _remoteStreamCounters[GetTypeIndex(bidirectional)].RaiseMaxConcurrent(count);
         _connectionFramesMayBeDue = true;
     }
 
@@ -120,7 +120,7 @@ internal sealed partial class StreamSet
     }
 
     /// <summary>Wakes a blocked writer, or queues it if the connection's send buffer is still too full.</summary>
-    private void RaiseWritable(StreamState stream)
+    private void WakeOrQueueWriter(StreamState stream)
     {
         var sendStream = stream.Send!;   // only sending streams have writers
         if (!sendStream.IsWriterWaiting || sendStream.UnsentBytes > _unsentLimit / 2)
@@ -144,7 +144,7 @@ internal sealed partial class StreamSet
         while (_unacknowledgedBytes <= _writeResumeThreshold && _blockedWriters.First is { } node)
         {
             _blockedWriters.Remove(node);
-            RaiseWritable(node.Value);
+            WakeOrQueueWriter(node.Value);
         }
     }
 }

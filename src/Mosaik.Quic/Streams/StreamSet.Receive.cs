@@ -10,7 +10,7 @@ internal sealed partial class StreamSet
         if (stream?.Receive is not { } receiveStream)
             return null;
         // Discarded data releases its connection credit immediately.
-        _connectionFramesMayBeDue |= !receiveStream.NeedsCredit || fin;
+        _connectionFramesMayBeDue |= !receiveStream.CanGrantCredit || fin;
         if (receiveStream.OnStream(offset, data, fin, ref _receiveCredit, out var hasNewData) is { } violation)
             return violation;
         if (hasNewData && !receiveStream.HasRaisedReadable)
@@ -95,7 +95,7 @@ internal sealed partial class StreamSet
     {
         if (limit > Wire.FrameReader.MaxStreamCount)
             return QuicError.FrameEncodingError;
-        var counter = _remoteStreams[GetTypeIndex(bidirectional)];
+        var counter = _remoteStreamCounters[GetTypeIndex(bidirectional)];
         if (counter.NextLimit > counter.Limit)
         {
             counter.IsUpdateForced = true;

@@ -24,8 +24,8 @@ internal sealed partial class StreamSet
     /// bidirectional, 1 is unidirectional.
     /// </summary>
     private bool AreConnectionFramesDue() => _connectionFramesMayBeDue = _dataBlockedPending || IsMaxDataDue
-        || _remoteStreams[0].IsUpdateDue || _remoteStreams[1].IsUpdateDue
-        || _localStreams[0].IsBlockedFramePending || _localStreams[1].IsBlockedFramePending;
+        || _remoteStreamCounters[0].IsUpdateDue || _remoteStreamCounters[1].IsUpdateDue
+        || _localStreamCounters[0].IsBlockedFramePending || _localStreamCounters[1].IsBlockedFramePending;
 
     private bool IsMaxDataDue => _maxDataLost || (!IsWithholdingCredit && _receiveCredit.IsUpdateDue);
 
@@ -94,11 +94,11 @@ internal sealed partial class StreamSet
                 _dataBlockedPending |= frame.Offset == _sendCredit.Limit && _newDataStreams.Count > 0 && _sendCredit.AvailableBytes == 0;
                 return;
             case SentFrameKind.MaxStreams:
-                _remoteStreams[frame.Id].IsUpdateForced |= frame.Offset == _remoteStreams[frame.Id].Limit;
+                _remoteStreamCounters[frame.Id].IsUpdateForced |= frame.Offset == _remoteStreamCounters[frame.Id].Limit;
                 return;
             case SentFrameKind.StreamsBlocked:
-                _localStreams[frame.Id].IsBlockedFramePending |=
-                    frame.Offset == _localStreams[frame.Id].Limit && _localStreams[frame.Id].HasBlockedOpen;
+                _localStreamCounters[frame.Id].IsBlockedFramePending |=
+                    frame.Offset == _localStreamCounters[frame.Id].Limit && _localStreamCounters[frame.Id].HasBlockedOpen;
                 return;
         }
         if (!TryFind(frame.Id, out var stream))
@@ -115,7 +115,7 @@ internal sealed partial class StreamSet
             case SentFrameKind.StopSending when stream.Receive is { State: ReceiveState.Receive, IsStopped: true }:
                 QueueControlFrame(stream, StreamControl.StopSending);
                 break;
-            case SentFrameKind.MaxStreamData when stream.Receive is { NeedsCredit: true } receiveStream
+            case SentFrameKind.MaxStreamData when stream.Receive is { CanGrantCredit: true } receiveStream
                 && receiveStream.Limit == frame.Offset:
                 QueueControlFrame(stream, StreamControl.MaxStreamData);
                 break;
@@ -148,13 +148,13 @@ internal sealed partial class StreamSet
         for (var typeIndex = 0; typeIndex < 2; typeIndex++)
         {
             var bidirectional = typeIndex == 0;
-            var remote = _remoteStreams[typeIndex];
+            var remote = _remoteStreamCounters[typeIndex];
             if (remote.IsUpdateDue && writer.TryWriteMaxStreams(bidirectional, remote.NextLimit))
             {
                 remote.OnLimitSent();
                 sentFrames.Add(new SentFrame(SentFrameKind.MaxStreams, (ulong)typeIndex, remote.Limit));
             }
-            var local = _localStreams[typeIndex];
+            var local = _localStreamCounters[typeIndex];
             if (local.IsBlockedFramePending && writer.TryWriteStreamsBlocked(bidirectional, local.Limit))
             {
                 local.IsBlockedFramePending = false;
@@ -229,7 +229,7 @@ internal sealed partial class StreamSet
             Unlink(stream.NewDataNode);
         Schedule(stream);
         if (newBytes > 0 && sendStream.IsWriterWaiting)
-            RaiseWritable(stream);
+            WakeOrQueueWriter(stream);
         return true;
     }
 

@@ -34,8 +34,8 @@ internal sealed partial class StreamSet : IDisposable
     private readonly ulong _maxConnectionWindow;
     private readonly Dictionary<ulong, StreamState> _streams = [];
     private readonly Queue<StreamEvent> _events = new();
-    private readonly LocalStreamCounter[] _localStreams = [new(), new()];   // indexed by GetTypeIndex
-    private readonly RemoteStreamCounter[] _remoteStreams;
+    private readonly LocalStreamCounter[] _localStreamCounters = [new(), new()];   // indexed by GetTypeIndex
+    private readonly RemoteStreamCounter[] _remoteStreamCounters;
     private TransportParameters? _peerParameters;
     private SendCredit _sendCredit;
     private ReceiveCredit _receiveCredit;
@@ -55,7 +55,7 @@ internal sealed partial class StreamSet : IDisposable
     /// </param>
     public StreamSet(
         bool isServer, TransportParameters local, BlockPool? pool = null,
-        int maxUnsentPerStream = StreamLimits.MaxUnsentBytesPerStream, int maxUnacknowledged = StreamLimits.MaxUnacknowledgedBytes,
+        int maxUnsentPerStream = StreamLimits.DefaultMaxUnsentBytesPerStream, int maxUnacknowledged = StreamLimits.DefaultMaxUnacknowledgedBytes,
         ulong maxStreamWindow = 0, ulong maxConnectionWindow = 0)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(maxUnsentPerStream);
@@ -71,7 +71,7 @@ internal sealed partial class StreamSet : IDisposable
         _maxStreamWindow = Math.Min(maxStreamWindow, StreamLimits.MaxWindow);
         _maxConnectionWindow = Math.Clamp(maxConnectionWindow, _receiveCredit.Window, StreamLimits.MaxWindow);
         _growthBudget = _maxConnectionWindow - _receiveCredit.Window;
-        _remoteStreams = [new(local.InitialMaxStreamsBidi), new(local.InitialMaxStreamsUni)];
+        _remoteStreamCounters = [new(local.InitialMaxStreamsBidi), new(local.InitialMaxStreamsUni)];
     }
 
     /// <summary>The total of received, unread bytes in all streams. Gaps before out-of-order data are included.</summary>
@@ -116,7 +116,7 @@ internal sealed partial class StreamSet : IDisposable
     public bool TryOpen(bool bidirectional, out StreamId id)
     {
         _connectionFramesMayBeDue = true;
-        var opened = _localStreams[GetTypeIndex(bidirectional)].TryOpen(out var index);
+        var opened = _localStreamCounters[GetTypeIndex(bidirectional)].TryOpen(out var index);
         id = opened ? StreamId.Create(index, _isServer, bidirectional) : default;
         if (opened)
             Add(id);
@@ -188,8 +188,8 @@ internal sealed partial class StreamSet : IDisposable
         if (!HalfExists(id, isForReceivingHalf))
             return QuicError.StreamStateError;
         if (IsLocal(id))
-            return id.Index >= _localStreams[GetTypeIndex(id.IsBidirectional)].OpenedCount ? QuicError.StreamStateError : null;
-        var counter = _remoteStreams[GetTypeIndex(id.IsBidirectional)];
+            return id.Index >= _localStreamCounters[GetTypeIndex(id.IsBidirectional)].OpenedCount ? QuicError.StreamStateError : null;
+        var counter = _remoteStreamCounters[GetTypeIndex(id.IsBidirectional)];
         if (id.Index >= counter.Limit)
             return QuicError.StreamLimitError;
         _connectionFramesMayBeDue = true;
@@ -242,13 +242,13 @@ internal sealed partial class StreamSet : IDisposable
         if (_cachedStream == stream)
             _cachedStream = null;
         if (!IsLocal(stream.Id))
-            _remoteStreams[GetTypeIndex(stream.Id.IsBidirectional)].FinishedCount++;
+            _remoteStreamCounters[GetTypeIndex(stream.Id.IsBidirectional)].FinishedCount++;
         _events.Enqueue(new StreamEvent(StreamEventKind.Finished, stream.Id));
     }
 
     private void RaiseLocalStreamLimit(bool bidirectional, ulong limit)
     {
-        if (_localStreams[GetTypeIndex(bidirectional)].RaiseLimit(limit))
+        if (_localStreamCounters[GetTypeIndex(bidirectional)].RaiseLimit(limit))
             _events.Enqueue(new StreamEvent(StreamEventKind.StreamsAvailable, StreamId.Create(0, serverInitiated: false, bidirectional)));
     }
 }

@@ -9,9 +9,9 @@ namespace Mosaik.Quic.Tls;
 /// </summary>
 internal sealed class CertifiedKey
 {
-    private const ushort P256 = 0x0403;
-    private const ushort P384 = 0x0503;
-    private const ushort RsaPss = 0x0804;
+    private const ushort EcdsaP256Scheme = 0x0403;
+    private const ushort EcdsaP384Scheme = 0x0503;
+    private const ushort RsaPssScheme = 0x0804;
 
     private readonly X509Certificate2 _certificate;
 
@@ -19,7 +19,7 @@ internal sealed class CertifiedKey
         (_certificate, Scheme, Chain) = (certificate, scheme, chain);
 
     /// <summary>The supported signature schemes: ECDSA on P-256 and P-384, and RSA-PSS with SHA-256.</summary>
-    public static ReadOnlySpan<ushort> Schemes => [P256, P384, RsaPss];
+    public static ReadOnlySpan<ushort> Schemes => [EcdsaP256Scheme, EcdsaP384Scheme, RsaPssScheme];
 
     public ushort Scheme { get; }
 
@@ -60,12 +60,12 @@ internal sealed class CertifiedKey
             ?? ecdsa!.SignData(data, GetHashAlgorithm(Scheme), DSASignatureFormat.Rfc3279DerSequence);    // not RSA, so ECDSA
     }
 
-    private static HashAlgorithmName GetHashAlgorithm(ushort scheme) => scheme == P384 ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;
+    private static HashAlgorithmName GetHashAlgorithm(ushort scheme) => scheme == EcdsaP384Scheme ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;
 
     private static ushort? GetScheme(X509Certificate2 certificate)
     {
         using var rsa = certificate.GetRSAPublicKey();
         using var ecdsa = certificate.GetECDsaPublicKey();
-        return rsa is not null ? RsaPss : ecdsa?.KeySize switch { 256 => P256, 384 => P384, _ => null };
+        return rsa is not null ? RsaPssScheme : ecdsa?.KeySize switch { 256 => EcdsaP256Scheme, 384 => EcdsaP384Scheme, _ => null };
     }
 }

@@ -32,7 +32,7 @@ internal sealed partial class TlsClientHandshake
         if (!TryReadHelloExtensions(extensions, isRetry, out var keyShare, out var cookie))
             return false;
         if (isRetry)
-            return HandleRetry(message, suite, keyShare, cookie);
+            return HandleHelloRetryRequest(message, suite, keyShare, cookie);
 
         CipherSuite = suite;
         if (!Transcript.IsHashSelected)
@@ -109,7 +109,7 @@ internal sealed partial class TlsClientHandshake
             offered ? TlsAlert.IllegalParameter : TlsAlert.UnsupportedExtension, $"extension {type} in {message}");
     }
 
-    private bool HandleRetry(
+    private bool HandleHelloRetryRequest(
         ReadOnlySpan<byte> message,
         CipherSuite suite,
         ReadOnlySpan<byte> keyShare,
@@ -251,7 +251,7 @@ internal sealed partial class TlsClientHandshake
 
     private bool HandleServerCertificateVerify(ReadOnlySpan<byte> message)
     {
-        if (!(UsesRawPublicKeys ? HandleCertificateVerify(message, isServer: true) : HandleX509CertificateVerify(message)))
+        if (!(UsesRawPublicKeys ? HandleCertificateVerify(message, signerIsServer: true) : HandleX509CertificateVerify(message)))
             return false;
         _state = State.Finished;
         return true;
@@ -266,7 +266,7 @@ internal sealed partial class TlsClientHandshake
         DeriveApplicationSecrets(schedule);
         var writer = new TlsWriter(256);
         if (UsesRawPublicKeys)
-            WriteAuthentication(writer, isServer: false, schedule.ClientHandshakeTraffic);
+            WriteAuthentication(writer, signerIsServer: false, schedule.ClientHandshakeTraffic);
         else
             WriteFinished(writer, schedule.ClientHandshakeTraffic);
         ReportTransportParameters(_peerParameters);

@@ -108,8 +108,8 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         writer.WriteByte(0); // no compression
         var extensions = writer.BeginVector(2);
         WriteServerName(writer);
-        WriteNegotiation(writer);
-        WriteKeyShare(writer, exchange);
+        WriteNegotiationExtensions(writer);
+        WriteCookieAndKeyShare(writer, exchange);
         writer.WriteExtension(ExtensionType.QuicTransportParameters, _settings.TransportParameters.Span);
         writer.End(extensions);
         writer.End(message);
@@ -128,7 +128,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         writer.End(extension);
     }
 
-    private void WriteNegotiation(TlsWriter writer)
+    private void WriteNegotiationExtensions(TlsWriter writer)
     {
         writer.WriteListExtension(ExtensionType.SupportedGroups, [.. _settings.Groups.Select(static group => (ushort)group)]);
         writer.WriteListExtension(ExtensionType.SignatureAlgorithms, UsesRawPublicKeys ? [TlsConstants.Ed25519Scheme] : CertifiedKey.Schemes);
@@ -149,7 +149,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         writer.End(extension);
     }
 
-    private void WriteKeyShare(TlsWriter writer, KeyExchange exchange)
+    private void WriteCookieAndKeyShare(TlsWriter writer, KeyExchange exchange)
     {
         if (_cookie is not null)
         {

@@ -8,7 +8,7 @@ namespace Mosaik.Quic.Tls;
 /// </content>
 internal abstract partial class TlsHandshakeCore
 {
-    private const int SignaturePadding = 64;
+    private const int SignaturePaddingLength = 64;
     private const byte SignaturePaddingByte = 0x20;
 
     private static ReadOnlySpan<byte> ServerContext => "TLS 1.3, server CertificateVerify"u8;
@@ -18,17 +18,17 @@ internal abstract partial class TlsHandshakeCore
     /// <summary>
     /// The maximum length of the content that CertificateVerify signs: padding, the 33-byte context, a zero byte and the hash.
     /// </summary>
-    internal const int MaxSignatureInputLength = SignaturePadding + 33 + 1 + TlsKeySchedule.MaxHashLength;
+    internal const int MaxSignatureInputLength = SignaturePaddingLength + 33 + 1 + TlsKeySchedule.MaxHashLength;
 
     /// <summary>Builds the content that CertificateVerify signs and returns the written part.</summary>
     internal static ReadOnlySpan<byte> BuildSignatureInput(
-        bool isServer,
+        bool signerIsServer,
         ReadOnlySpan<byte> transcriptHash,
         Span<byte> destination)
     {
-        var context = isServer ? ServerContext : ClientContext;
-        destination[..SignaturePadding].Fill(SignaturePaddingByte);
-        var length = SignaturePadding;
+        var context = signerIsServer ? ServerContext : ClientContext;
+        destination[..SignaturePaddingLength].Fill(SignaturePaddingByte);
+        var length = SignaturePaddingLength;
         context.CopyTo(destination[length..]);
         length += context.Length;
         destination[length++] = 0;
@@ -40,7 +40,7 @@ internal abstract partial class TlsHandshakeCore
     /// Writes our Certificate, CertificateVerify and Finished messages and adds them to the transcript. Uses the X.509 chain of
     /// <paramref name="certifiedKey"/> if given, and otherwise the raw public key.
     /// </summary>
-    private protected void WriteAuthentication(TlsWriter writer, bool isServer, ReadOnlySpan<byte> trafficSecret, CertifiedKey? certifiedKey = null)
+    private protected void WriteAuthentication(TlsWriter writer, bool signerIsServer, ReadOnlySpan<byte> trafficSecret, CertifiedKey? certifiedKey = null)
     {
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Certificate);
@@ -61,7 +61,7 @@ internal abstract partial class TlsHandshakeCore
         Transcript.Append(writer.GetWrittenSpan(start));
 
         start = writer.Length;
-        var signatureInput = BuildCurrentSignatureInput(isServer, stackalloc byte[MaxSignatureInputLength]);
+        var signatureInput = BuildCurrentSignatureInput(signerIsServer, stackalloc byte[MaxSignatureInputLength]);
         message = writer.BeginMessage(HandshakeType.CertificateVerify);
         writer.WriteUInt16(certifiedKey?.Scheme ?? TlsConstants.Ed25519Scheme);
         var signature = writer.BeginVector(2);
@@ -75,8 +75,8 @@ internal abstract partial class TlsHandshakeCore
         WriteFinished(writer, trafficSecret);
     }
 
-    private ReadOnlySpan<byte> BuildCurrentSignatureInput(bool isServer, Span<byte> destination) =>
-        destination[..BuildSignatureInput(isServer, Transcript.GetCurrentHash(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
+    private ReadOnlySpan<byte> BuildCurrentSignatureInput(bool signerIsServer, Span<byte> destination) =>
+        destination[..BuildSignatureInput(signerIsServer, Transcript.GetCurrentHash(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
 
     /// <summary>Writes the Finished message and adds it to the transcript.</summary>
     private protected void WriteFinished(TlsWriter writer, ReadOnlySpan<byte> trafficSecret)
@@ -125,14 +125,14 @@ internal abstract partial class TlsHandshakeCore
     }
 
     /// <summary>Verifies the peer's signature, which covers the transcript through the peer's Certificate message.</summary>
-    private protected bool HandleCertificateVerify(ReadOnlySpan<byte> message, bool isServer)
+    private protected bool HandleCertificateVerify(ReadOnlySpan<byte> message, bool signerIsServer)
     {
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
         if (!reader.TryReadUInt16(out var scheme) || !reader.TryReadVector16(out var signature) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
         if (scheme != TlsConstants.Ed25519Scheme)
             return Fail(TlsAlert.IllegalParameter, "CertificateVerify with a scheme other than Ed25519");
-        var signatureInput = BuildCurrentSignatureInput(isServer, stackalloc byte[MaxSignatureInputLength]);
+        var signatureInput = BuildCurrentSignatureInput(signerIsServer, stackalloc byte[MaxSignatureInputLength]);
         if (!Ed25519Strict.Verify(_peerKey, signatureInput, signature))
             return Fail(TlsAlert.DecryptError, "the signature of CertificateVerify is wrong");
         Transcript.Append(message);

@@ -33,7 +33,7 @@ internal abstract partial class TlsHandshakeCore
             return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
         if (!CertifiedKey.Schemes.Contains(scheme))
             return Fail(TlsAlert.IllegalParameter, "CertificateVerify with a scheme that was not offered");
-        if (!CertifiedKey.Verify(PeerCertificates[0], scheme, BuildCurrentSignatureInput(isServer: true, stackalloc byte[MaxSignatureInputLength]), signature))
+        if (!CertifiedKey.Verify(PeerCertificates[0], scheme, BuildCurrentSignatureInput(signerIsServer: true, stackalloc byte[MaxSignatureInputLength]), signature))
             return Fail(TlsAlert.DecryptError, "the CertificateVerify signature does not match the certificate");
         Transcript.Append(message);
         return true;

@@ -100,7 +100,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         WriteEncryptedExtensions(writer, alpn);
         if (_settings.Certificate is null)
             WriteCertificateRequest(writer);
-        WriteAuthentication(writer, isServer: true, schedule.ServerHandshakeTraffic, _settings.Certificate);
+        WriteAuthentication(writer, signerIsServer: true, schedule.ServerHandshakeTraffic, _settings.Certificate);
         DeriveApplicationSecrets(schedule);
         SendCrypto(EncryptionLevel.Handshake, writer.WrittenMemory);
         // The server may send 1-RTT packets immediately, but must not read any until the client is authenticated (RFC 9001 §5.7).
@@ -173,7 +173,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 
     private bool HandleClientCertificateVerify(ReadOnlySpan<byte> message)
     {
-        if (!HandleCertificateVerify(message, isServer: false))
+        if (!HandleCertificateVerify(message, signerIsServer: false))
             return false;
         _state = State.Finished;
         return true;

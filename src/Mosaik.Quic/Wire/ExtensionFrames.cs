@@ -31,7 +31,7 @@ internal static class ExtensionFrames
     public const ulong PathRetireConnectionId = 0x3e79;
     public const ulong MaxPathId = 0x3e7a;
     public const ulong PathsBlocked = 0x3e7b;
-    public const ulong PathIdsBlocked = 0x3e7c;
+    public const ulong PathConnectionIdsBlocked = 0x3e7c;
     public const ulong AddAddress = 0x3d7f90;
     public const ulong ReachOut = 0x3d7f92;
     public const ulong RemoveAddress = 0x3d7f94;
@@ -53,7 +53,7 @@ internal static class ExtensionFrames
         PathRetireConnectionId => (FrameType.RetireConnectionId, FrameExtensions.Multipath),
         MaxPathId => (FrameType.MaxPathId, FrameExtensions.Multipath),
         PathsBlocked => (FrameType.PathsBlocked, FrameExtensions.Multipath),
-        PathIdsBlocked => (FrameType.PathIdsBlocked, FrameExtensions.Multipath),
+        PathConnectionIdsBlocked => (FrameType.PathConnectionIdsBlocked, FrameExtensions.Multipath),
         AddAddress or AddAddress + 1 => (FrameType.AddAddress, FrameExtensions.NatTraversal),
         ReachOut or ReachOut + 1 => (FrameType.ReachOut, FrameExtensions.NatTraversal),
         RemoveAddress => (FrameType.RemoveAddress, FrameExtensions.NatTraversal),

@@ -39,7 +39,7 @@ internal enum FrameType : byte
     PathAvailable,
     MaxPathId,
     PathsBlocked,
-    PathIdsBlocked,
+    PathConnectionIdsBlocked,
     AddAddress,
     ReachOut,
     RemoveAddress,

@@ -13,12 +13,12 @@ internal ref struct AckRangeEnumerator(ulong largest, ulong firstLength, ReadOnl
 {
     private readonly ReadOnlySpan<byte> _ranges = ranges;
     private ulong _smallest;
-    private ulong _nextLargest = largest;
-    private ulong _nextLength = firstLength;
+    private ulong _largest = largest;
+    private ulong _length = firstLength;
     private int _position;
     private bool _isFirstRange = true;
 
-    public readonly PacketNumberRange Current => new(_smallest, _nextLargest);
+    public readonly PacketNumberRange Current => new(_smallest, _largest);
 
     /// <summary>Moves to the next older range.</summary>
     public bool MoveNext()
@@ -26,14 +26,14 @@ internal ref struct AckRangeEnumerator(ulong largest, ulong firstLength, ReadOnl
         if (!_isFirstRange)
         {
             if (_position >= _ranges.Length || !VarInt.TryRead(_ranges, ref _position, out var gap)
-                || !VarInt.TryRead(_ranges, ref _position, out _nextLength))
+                || !VarInt.TryRead(_ranges, ref _position, out _length))
             {
                 return false;
             }
-            _nextLargest = _smallest - gap - 2;   // RFC 9000 §19.3.1
+            _largest = _smallest - gap - 2;   // RFC 9000 §19.3.1
         }
         _isFirstRange = false;
-        _smallest = _nextLargest - _nextLength;
+        _smallest = _largest - _length;
         return true;
     }
 

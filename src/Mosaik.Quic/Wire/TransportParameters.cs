@@ -117,7 +117,7 @@ internal sealed record TransportParameters
     public byte[] Encode()
     {
         Span<byte> buffer = stackalloc byte[512];   // all known parameters at their longest stay below 300 bytes
-        var writer = new TransportParameterWriter(buffer);
+        var writer = new TransportParameterCodec(buffer);
         if (OriginalDestinationConnectionId is { } original)
             writer.WriteConnectionId(TransportParameterId.OriginalDestinationConnectionId, original);
         writer.WriteUnlessDefault(TransportParameterId.MaxIdleTimeout, MaxIdleTimeoutMilliseconds);
@@ -160,7 +160,7 @@ internal sealed record TransportParameters
         var position = 0;
         while (position < source.Length)
         {
-            var value = TransportParameterWriter.ReadNext(source, ref position, out var id);
+            var value = TransportParameterCodec.ReadNext(source, ref position, out var id);
             if (!parameters.TrySet(id, value))
             {
                 reason = "malformed value of a transport parameter";
@@ -299,14 +299,14 @@ internal sealed record TransportParameters
         var count = 0;
         for (var position = 0; position < source.Length; count++)
         {
-            if (!TransportParameterWriter.TrySkip(source, ref position, out _))
+            if (!TransportParameterCodec.TrySkip(source, ref position, out _))
                 return false;
         }
         // The allocation is bounded: a parameter takes at least two bytes, so the id array is at most four times the size of the input.
         var ids = count <= MaxStackAllocatedIds ? stackalloc ulong[MaxStackAllocatedIds] : new ulong[count];
         ids = ids[..count];
         for (int i = 0, position = 0; i < count; i++)
-            _ = TransportParameterWriter.TrySkip(source, ref position, out ids[i]);
+            _ = TransportParameterCodec.TrySkip(source, ref position, out ids[i]);
         ids.Sort();
         for (var i = 1; i < count; i++)
         {

@@ -54,7 +54,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
                 IdleTimeout = IdleTimeout,
                 KeepAliveInterval = TimeSpan.Zero,
                 TimeProvider = options.TimeProvider,
-                ConfigureConnectionSettings = settings => certificate is null ? settings : settings with { CertificateProvider = () => certificate.Key },
+                ConfigureConnectionSettings = settings => certificate is null ? settings : settings with { CertificateProvider = () => certificate.QuicCertificate },
             }));
         }
         catch (SocketException error)

@@ -60,7 +60,7 @@ internal sealed class RelayCertificate
     }
 
     /// <summary>The current certificate in the form that QUIC needs, or null if its key type is not supported.</summary>
-    public CertifiedKey? Key
+    public CertifiedKey? QuicCertificate
     {
         get
         {

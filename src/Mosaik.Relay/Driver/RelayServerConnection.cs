@@ -15,7 +15,7 @@ namespace Mosaik.Relay.Driver;
 internal sealed class RelayServerConnection(RelayServerDriver server, Socket socket, IPAddress address) : IRelayConnection, IAsyncDisposable
 {
     /// <summary>The timeout for each setup step: the TLS handshake, the first request and authentication.</summary>
-    private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan SetupStepTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// The idle timeout between HTTP requests. It is longer than the timeouts of common reverse proxies, so that the proxy closes the
@@ -67,7 +67,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
             var sslStream = new SslStream(_stream);
             _stream = sslStream;
             var options = new SslServerAuthenticationOptions { ServerCertificateContext = certificate.Current };
-            using var deadline = new LinkedTimeout(OpenTimeout, server.TimeProvider, shutdown);
+            using var deadline = new LinkedTimeout(SetupStepTimeout, server.TimeProvider, shutdown);
             await sslStream.AuthenticateAsServerAsync(options, deadline.Token).ConfigureAwait(false);
         }
 
@@ -75,7 +75,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
             return null;
         var webSocket = WebSocket.CreateFromStream(
             _stream, new WebSocketCreationOptions { IsServer = true, SubProtocol = protocol, KeepAliveInterval = TimeSpan.Zero });
-        using var handshake = new LinkedTimeout(OpenTimeout, server.TimeProvider, shutdown);
+        using var handshake = new LinkedTimeout(SetupStepTimeout, server.TimeProvider, shutdown);
         if (await AuthenticateAsync(webSocket, handshake.Token).ConfigureAwait(false) is { } id)
             return (webSocket, id, RelayHttpService.SupportsStatus(protocol));
         webSocket.Dispose();
@@ -89,7 +89,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         var buffer = ArrayPool<byte>.Shared.Rent(RelayHttpRequest.MaxLength);
         try
         {
-            var (length, requestTimeout) = (0, OpenTimeout);
+            var (length, requestTimeout) = (0, SetupStepTimeout);
             while (true)
             {
                 using var deadline = new LinkedTimeout(requestTimeout, server.TimeProvider, shutdown);
@@ -106,7 +106,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
                 if (response.IsWrongToken)
                     RelayServerLog.WrongToken(server.Logger, address);
                 var closeAfterResponse = request?.ClosesConnection != false && response.Protocol is null;
-                await _stream.WriteAsync(response.Write(closeAfterResponse, request?.Method != "HEAD"), deadline.Token).ConfigureAwait(false);
+                await _stream.WriteAsync(response.Serialize(closeAfterResponse, request?.Method != "HEAD"), deadline.Token).ConfigureAwait(false);
                 if (closeAfterResponse || response.Protocol is not null)
                     return response.Protocol;
                 requestTimeout = HttpIdleTimeout;

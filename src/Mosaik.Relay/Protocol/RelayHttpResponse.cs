@@ -17,8 +17,8 @@ internal sealed record RelayHttpResponse(string Status, string? Body = "", param
 
     /// <summary>Serializes the response.</summary>
     /// <param name="closeConnection">Whether to add <c>Connection: close</c>.</param>
-    /// <param name="hasBody">False for a response to HEAD, which includes only the body's length.</param>
-    public byte[] Write(bool closeConnection, bool hasBody)
+    /// <param name="includeBody">False for a response to HEAD, which includes only the body's length.</param>
+    public byte[] Serialize(bool closeConnection, bool includeBody)
     {
         var text = new StringBuilder("HTTP/1.1 ").Append(Status).Append("\r\n");
         foreach (var (name, value) in Headers)
@@ -27,6 +27,6 @@ internal sealed record RelayHttpResponse(string Status, string? Body = "", param
             text.Append(CultureInfo.InvariantCulture, $"Content-Length: {Encoding.UTF8.GetByteCount(Body)}\r\n");
         if (closeConnection)
             text.Append("Connection: close\r\n");
-        return Encoding.UTF8.GetBytes(text.Append("\r\n").Append(hasBody ? Body : null).ToString());
+        return Encoding.UTF8.GetBytes(text.Append("\r\n").Append(includeBody ? Body : null).ToString());
     }
 }

@@ -17,10 +17,10 @@ internal static class StunBinding
 
     public const int RequestLength = HeaderLength;
 
-    public const int MaxResponseLength = HeaderLength + (2 * AttributeHeaderLength) + (2 * MaxUnknownAttributes) + ReasonLength;
+    public const int MaxResponseLength = HeaderLength + (2 * AttributeHeaderLength) + (2 * MaxUnknownAttributes) + ErrorCodeValueLength;
 
     private const int HeaderLength = 20, AttributeHeaderLength = 4, TransactionIdOffset = 8;
-    private const int MaxUnknownAttributes = 8, ReasonLength = 4 + 20;
+    private const int MaxUnknownAttributes = 8, ErrorCodeValueLength = 4 + 20;
     private const ushort BindingRequest = 0x0001, BindingSuccess = 0x0101, BindingError = 0x0111;
     private const ushort XorMappedAddress = 0x0020, ErrorCode = 0x0009, UnknownAttributes = 0x000a, FirstOptionalAttribute = 0x8000;
     private const byte FamilyV4 = 1, FamilyV6 = 2;
@@ -78,9 +78,9 @@ internal static class StunBinding
     {
         var reason = "Attribute is unknown"u8; // 20 bytes need no padding
         var errorCode = buffer[HeaderLength..];
-        var unknownAttributes = errorCode[(AttributeHeaderLength + ReasonLength)..];
+        var unknownAttributes = errorCode[(AttributeHeaderLength + ErrorCodeValueLength)..];
         BinaryPrimitives.WriteUInt16BigEndian(errorCode, ErrorCode);
-        BinaryPrimitives.WriteUInt16BigEndian(errorCode[2..], ReasonLength);
+        BinaryPrimitives.WriteUInt16BigEndian(errorCode[2..], ErrorCodeValueLength);
         BinaryPrimitives.WriteUInt32BigEndian(errorCode[4..], (4 << 8) | 20); // error 420: class 4, number 20
         reason.CopyTo(errorCode[8..]);
         BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes, UnknownAttributes);
@@ -89,7 +89,7 @@ internal static class StunBinding
             BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[(AttributeHeaderLength + (2 * i))..], unknownTypes[i]);
         var paddedLength = ((2 * unknownTypes.Length) + 3) & ~3;
         unknownAttributes.Slice(AttributeHeaderLength + (2 * unknownTypes.Length), paddedLength - (2 * unknownTypes.Length)).Clear();
-        var length = (2 * AttributeHeaderLength) + ReasonLength + paddedLength;
+        var length = (2 * AttributeHeaderLength) + ErrorCodeValueLength + paddedLength;
         WriteHeader(buffer, BindingError, length, transactionId);
         return HeaderLength + length;
     }

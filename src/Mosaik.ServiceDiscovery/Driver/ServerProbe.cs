@@ -11,9 +11,9 @@ namespace Mosaik.ServiceDiscovery.Driver;
 /// </summary>
 /// <param name="network">This node.</param>
 /// <param name="peer">The server's node.</param>
-/// <param name="onChanged">Called when <see cref="IsAlive"/> changes.</param>
+/// <param name="onAliveChanged">Called when <see cref="IsAlive"/> changes.</param>
 /// <param name="logger">The logger.</param>
-internal sealed partial class ServerProbe(Network network, PeerId peer, Action onChanged, ILogger logger)
+internal sealed partial class ServerProbe(Network network, PeerId peer, Action onAliveChanged, ILogger logger)
 {
     /// <summary>The heartbeat protocol, in which the server echoes one byte.</summary>
     public static readonly ProtocolDefinition<byte, byte> HeartbeatProtocol = new("/mosaik.net/services/1") { MaxMessageBytes = 16 };
@@ -97,7 +97,7 @@ internal sealed partial class ServerProbe(Network network, PeerId peer, Action o
             LogExcluded(logger, peer, reason);
         else if (wasAlive is not null)
             LogIncluded(logger, peer);
-        onChanged();
+        onAliveChanged();
     }
 
     [LoggerMessage(7601, LogLevel.Information, "Server {Peer:N} is excluded from service discovery: {Reason}", EventName = "LogLeftOut")]

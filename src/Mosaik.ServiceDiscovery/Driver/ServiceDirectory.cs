@@ -30,7 +30,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
     private readonly ILogger _logger;
     private readonly long _startedAt = TimeProvider.System.GetTimestamp();
     private CancellationTokenSource _changeSource = new();
-    private bool _isStarting = true;
+    private bool _isAwaitingFirstPeer = true;
 
     public ServiceDirectory(IServiceProvider provider, ILoggerFactory loggers)
     {
@@ -80,8 +80,8 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         bool hasChanged;
         lock (_lock)
         {
-            hasChanged = _isStarting && update.Catalog.PeersCount > 0;
-            _isStarting &= !hasChanged;
+            hasChanged = _isAwaitingFirstPeer && update.Catalog.PeersCount > 0;
+            _isAwaitingFirstPeer &= !hasChanged;
             foreach (var id in update.Added.Concat(update.Updated).Concat(update.Removed).Append(update.Catalog.LocalId))
             {
                 var peer = update.Catalog.Get(id);
@@ -115,9 +115,9 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         var name = query.EndpointName is { } endpoint ? $"_{endpoint}.{query.ServiceName}" : query.ServiceName;
         while (true)
         {
-            var (servers, isStarting, change) = FindAndProbeServers(name);
+            var (servers, isAwaitingFirstPeer, change) = FindAndProbeServers(name);
             var liveServers = Array.FindAll(servers, static s => s.IsAlive == true);
-            var timeout = isStarting && servers.Length == 0 ? JoinTimeout - TimeProvider.System.GetElapsedTime(_startedAt)
+            var timeout = isAwaitingFirstPeer && servers.Length == 0 ? JoinTimeout - TimeProvider.System.GetElapsedTime(_startedAt)
                 : liveServers.Length == 0 && servers.Any(static s => s.IsAlive is null) ? ServerProbe.ResponseTimeout
                 : TimeSpan.Zero;
             if (timeout <= TimeSpan.Zero)
@@ -148,7 +148,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
                 _tasks.Add(server.ProbeAsync(new ServerProbe(_network, server.Peer.Id, OnChanged, _logger), _stopping.Token));
             }
 
-            return (servers, _isStarting, _changeSource.Token);
+            return (servers, _isAwaitingFirstPeer, _changeSource.Token);
         }
     }
 

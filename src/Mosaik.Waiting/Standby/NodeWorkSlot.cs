@@ -52,7 +52,7 @@ internal sealed class NodeWorkSlot : IThreadPoolWorkItem
     /// Called periodically by <see cref="StarvationMonitor"/>. Returns the number of check intervals for which the current work has been
     /// waiting, or null if the monitor should stop watching the slot.
     /// </summary>
-    public int? CheckWaitTime()
+    public int? UpdateIntervalsWaited()
     {
         if (Volatile.Read(ref _work) is null)
         {

@@ -104,15 +104,15 @@ internal static class StarvationMonitor
     {
         for (var count = NewSlots.Count; count > 0 && NewSlots.TryDequeue(out var slot); count--)
             WatchedSlots.Add(slot);
-        var (retainedCount, longestWait) = (0, 0);
+        var (retainedCount, maxWait) = (0, 0);
         for (var i = 0; i < WatchedSlots.Count; i++)
         {
-            if (WatchedSlots[i].CheckWaitTime() is { } checks)
-                (WatchedSlots[retainedCount++], longestWait) = (WatchedSlots[i], Math.Max(longestWait, checks));
+            if (WatchedSlots[i].UpdateIntervalsWaited() is { } checks)
+                (WatchedSlots[retainedCount++], maxWait) = (WatchedSlots[i], Math.Max(maxWait, checks));
         }
 
         WatchedSlots.RemoveRange(retainedCount, WatchedSlots.Count - retainedCount);
-        return longestWait;
+        return maxWait;
     }
 
     /// <summary>

@@ -35,13 +35,13 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
 
     private readonly NetworkCollections _collections;
     private readonly CacheDriver _driver;
-    private readonly TimeSpan _lifetime;
+    private readonly TimeSpan _defaultLifetime;
     private readonly PostcardConverter<TKey> _keyConverter = CanonicalCodec<TKey>.Instance.Converter;
     private readonly ValueCodec<TValue> _valueCodec;
     private int _disposed;
 
     internal Cache(NetworkCollections collections, CacheDriver driver, TimeSpan lifetime) =>
-        (_collections, _driver, _lifetime, _valueCodec) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Values); // type checked on opening
+        (_collections, _driver, _defaultLifetime, _valueCodec) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Codec); // type checked on opening
 
     /// <summary>Gets the name of the cache.</summary>
     public string Name => _driver.Name;
@@ -253,7 +253,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     }
 
     private Expiry CreateExpiry(TimeSpan? lifetime, TimeSpan? slidingLifetime) => new(
-        ClampLifetime(lifetime ?? _lifetime, nameof(lifetime)),
+        ClampLifetime(lifetime ?? _defaultLifetime, nameof(lifetime)),
         slidingLifetime is { } sliding ? ClampLifetime(sliding, nameof(slidingLifetime)) : TimeSpan.Zero);
 
     [SkipLocalsInit]

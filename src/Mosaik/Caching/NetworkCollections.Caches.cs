@@ -59,7 +59,7 @@ public sealed partial class NetworkCollections
                 driver = new CacheDriver(name, channel, options, CanonicalCodec<TKey>.Instance.Converter, valueCodec, mismatch, _streams, _context, _logger);
                 _caches.Add(channel, driver);
             }
-            else if (driver.Values.Type != typeof(TValue))
+            else if (driver.Codec.Type != typeof(TValue))
             {
                 throw new MosaikConfigurationException(
                     typeof(TValue).GetDisplayName(), "has the same wire name as the type that the cache is already open with, but "

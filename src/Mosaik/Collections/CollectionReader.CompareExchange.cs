@@ -9,7 +9,7 @@ namespace Mosaik.Collections;
 public abstract partial class CollectionReader
 {
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private protected static async ValueTask<bool> GetOutcomeAsync(ValueTask<ReplyAt<bool>> exchange) => await exchange.ConfigureAwait(false);
+    private protected static async ValueTask<bool> GetReplyAsync(ValueTask<ReplyAt<bool>> exchange) => await exchange.ConfigureAwait(false);
 
     /// <summary>
     /// Returns the revision of a compare-exchange. The revision is known even if the reply with the comparison's result was lost.

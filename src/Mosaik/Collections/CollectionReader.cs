@@ -82,7 +82,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected DecodedValueCache DecodedCache => _handle.Collections.DecodedCache;
 
     /// <inheritdoc cref="ReadBarrier.RoundCount"/>
-    internal long ReadBarrierRoundCount => Instance.Barrier.RoundCount;
+    internal long ReadBarrierRoundCount => Instance.ReadBarrier.RoundCount;
 
     /// <summary>Returns the layout (schema) of the types that the other members use, or null if it is unknown. The CLI uses it.</summary>
     internal ValueTask<Postcard.Layouts.Layout?> GetPeerLayoutAsync() => Instance.Group.GetPeerLayoutAsync();
@@ -135,9 +135,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
-        if (Instance.Gate is { IsOpen: false } gate)
+        if (Instance.MigrationGate is { IsOpen: false } gate)
             await gate.RunWhenOpenAsync(default(Unit), static () => new ValueTask<Unit>(default(Unit)), _handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
-        await Instance.Barrier.WaitAsync(_handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
+        await Instance.ReadBarrier.WaitAsync(_handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
         return State;
     }
 
@@ -158,11 +158,11 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// <summary>Submits a conditional write and returns whether it took effect.</summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
-        GetOutcomeAsync(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));
+        GetReplyAsync(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));
 
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
-        GetOutcomeAsync(ExecuteWithReplyAsync(Encode(encode, codec, arguments), arguments, cancellationToken));
+        GetReplyAsync(ExecuteWithReplyAsync(Encode(encode, codec, arguments), arguments, cancellationToken));
 
     /// <summary>Submits a batch as one write. An empty batch is not submitted.</summary>
     private protected ValueTask<Revision> SubmitManyAsync<T>(
@@ -232,7 +232,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     private ValueTask<T> SubmitAfterMigrationAsync<TArguments, T>(
         ReadOnlyMemory<byte> command, TArguments arguments, Func<byte[], ReadOnlyMemory<byte>, RetrySettings, CancellationToken, ValueTask<T>> submit, RetrySettings retry, CancellationToken cancellationToken) =>
-        Instance.Gate!.RunWhenOpenAsync(arguments, () => submit([], command, retry, cancellationToken), retry.Timeout, cancellationToken); // set while migrating
+        Instance.MigrationGate!.RunWhenOpenAsync(arguments, () => submit([], command, retry, cancellationToken), retry.Timeout, cancellationToken); // set while migrating
 
     private ReadOnlyMemory<byte> Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
         EncodeAndValidate(static (args, encode) => encode(args), encode, arguments);

@@ -147,11 +147,11 @@ public sealed partial class Map<TKey, TValue>
     /// <summary>Returns the stored bytes of the value (part 1 of the item), because re-encoding a value may produce different bytes.</summary>
     private byte[]? FindEncodedValue(TKey key) => StoredItemReader.TryFind(Instance.State.Items, key, out var item) ? item.GetPart(1).ToArray() : null;
 
-    private ValueTask<bool> CompareExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? isWithdrawn)
+    private ValueTask<bool> CompareExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? shouldCancelResend)
     {
         byte[] command = [];
         return SubmitConditionalAsync(
             k => command = MapCommands<TKey, TValue>.EncodeCompareExchange(k, expected, replacement, Codec), key, CancellationToken.None,
-            isWithdrawn is null ? null : () => [isWithdrawn() ? MapCommands<TKey, TValue>.EncodeRemoveMany([]) : command]);
+            shouldCancelResend is null ? null : () => [shouldCancelResend() ? MapCommands<TKey, TValue>.EncodeRemoveMany([]) : command]);
     }
 }

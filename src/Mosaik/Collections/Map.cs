@@ -111,7 +111,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
     public ValueTask<bool> TryCompareExchangeAsync(
         TKey key, Optional<TValue> expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        GetOutcomeAsync(CompareExchangeCoreAsync(key, expected, replacement, cancellationToken));
+        GetReplyAsync(CompareExchangeCoreAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>Removes all items.</summary>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>

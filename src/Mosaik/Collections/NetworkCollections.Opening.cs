@@ -143,7 +143,7 @@ public sealed partial class NetworkCollections
     public PriorityQueue<TPriority, TKey, TValue> PriorityQueue<TPriority, TKey, TValue>(
         StoreId store, ulong capacity = ulong.MaxValue, CollectionOptions? options = null)
         where TPriority : notnull
-        where TKey : notnull => new(OpenQueue<TPriority, TKey, TValue>(store, capacity, options, isWriter: true), capacity);
+        where TKey : notnull => new(OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, options, isWriter: true), capacity);
 
     /// <summary>
     /// Opens a priority queue for reading only. The node replicates it, and becomes leader only when no writer can.
@@ -152,7 +152,7 @@ public sealed partial class NetworkCollections
     public PriorityQueueReader<TPriority, TKey, TValue> PriorityQueueReader<TPriority, TKey, TValue>(
         StoreId store, ulong capacity = ulong.MaxValue, CollectionOptions? options = null)
         where TPriority : notnull
-        where TKey : notnull => new(OpenQueue<TPriority, TKey, TValue>(store, capacity, options, isWriter: false), capacity);
+        where TKey : notnull => new(OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, options, isWriter: false), capacity);
 
     private Driver.CollectionHandleContext OpenMap<TKey, TValue>(StoreId store, CollectionOptions? options, bool isWriter)
     {
@@ -160,7 +160,7 @@ public sealed partial class NetworkCollections
         var valueCodec = CreateValueCodec<TValue>(store, options?.Format);
         return Open(
             CollectionKind.Map, store, options, isWriter,
-            () => new MapCore(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer), [typeof(TKey), typeof(TValue)], valueCodec, [CreateKeyRole<TKey>("key")],
+            () => new MapCore(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer), [typeof(TKey), typeof(TValue)], valueCodec, [DescribeKeyType<TKey>("key")],
             MigrationPlan.Create<KeyValuePair<TKey, TValue>>(entry => MapCommands<TKey, TValue>.EncodeSet(entry, valueCodec), MapCommands<TKey, TValue>.EncodeClear));
     }
 
@@ -179,7 +179,7 @@ public sealed partial class NetworkCollections
             "must not be set for a set: its elements are keys, which always use postcard. Use a map to store values in another format");
         ValidateKeyType<T>(nameof(T));
         return Open(
-            CollectionKind.Set, store, options, isWriter, static () => new SetCore(CanonicalCodec<T>.Instance), [typeof(T)], valueCodec: null, [CreateKeyRole<T>("element")],
+            CollectionKind.Set, store, options, isWriter, static () => new SetCore(CanonicalCodec<T>.Instance), [typeof(T)], valueCodec: null, [DescribeKeyType<T>("element")],
             MigrationPlan.Create<T>(SetCommands<T>.EncodeAdd, SetCommands<T>.EncodeClear) with { IgnoresDuplicates = true });
     }
 
@@ -199,7 +199,7 @@ public sealed partial class NetworkCollections
             MigrationPlan.Create<T>(value => OnceCommands<T>.EncodeWrite(value, valueCodec), encodeClear: null));
     }
 
-    private Driver.CollectionHandleContext OpenQueue<TPriority, TKey, TValue>(
+    private Driver.CollectionHandleContext OpenPriorityQueue<TPriority, TKey, TValue>(
         StoreId store, ulong capacity, CollectionOptions? options, bool isWriter)
     {
         if (capacity == 0)
@@ -210,12 +210,12 @@ public sealed partial class NetworkCollections
         return Open(
             CollectionKind.PriorityQueue with { Capacity = capacity }, store, options, isWriter,
             () => new QueueCore(priorityOrdering, CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer, capacity),
-            [typeof(TPriority), typeof(TKey), typeof(TValue)], valueCodec, [CreateKeyRole<TPriority>("priority"), CreateKeyRole<TKey>("key")],
+            [typeof(TPriority), typeof(TKey), typeof(TValue)], valueCodec, [DescribeKeyType<TPriority>("priority"), DescribeKeyType<TKey>("key")],
             MigrationPlan.Create<PriorityEntry<TPriority, TKey, TValue>>(
                 entry => QueueCommands<TPriority, TKey, TValue>.EncodeSet(entry, valueCodec), QueueCommands<TPriority, TKey, TValue>.EncodeClear));
     }
 
-    private static (string, LayoutUse, PostcardConverter) CreateKeyRole<T>(string role) => (role, LayoutUse.Key, CanonicalCodec<T>.Instance.Converter);
+    private static (string, LayoutUse, PostcardConverter) DescribeKeyType<T>(string role) => (role, LayoutUse.Key, CanonicalCodec<T>.Instance.Converter);
 
     private static GroupLayouts? CreateLayouts((string, LayoutUse, PostcardConverter)[] keyRoles, ValueCodec? valueCodec) =>
         (valueCodec is null ? Layout.CreateForCompositeTypes(keyRoles) : valueCodec.CreateLayout(keyRoles)) is { } layout ? new(layout) : null;

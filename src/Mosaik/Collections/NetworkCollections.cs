@@ -60,7 +60,7 @@ public sealed partial class NetworkCollections
     /// </summary>
     /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
     internal (ItemRenderer Table, CollectionState State, bool IsOnline)? Browse(StoreId store) =>
-        Services.GetInstances<CollectionInstance>().Where(collection => collection.StoreId == store).MaxBy(static collection => collection.Gate is not null) is { } instance
+        Services.GetInstances<CollectionInstance>().Where(collection => collection.StoreId == store).MaxBy(static collection => collection.MigrationGate is not null) is { } instance
             ? (instance.Renderer.Value, instance.ReadState(), instance.Group.IsOnline)
             : null;
 
@@ -108,15 +108,15 @@ public sealed partial class NetworkCollections
                 CreateCore = createCore,
                 RejectsEarlyReads = _context.Policy.RejectsEarlyReads && !options.AllowsEarlyReads,
                 Renderer = new(() => new([.. typeNames.Select((name, i) => (kind.Roles[i], name, i < keyRoles.Length ? keyRoles[i].Converter : valueCodec?.Converter))])),
-                Gate = migrationHandles is null ? null : new MigrationGate(store, _context),
+                MigrationGate = migrationHandles is null ? null : new MigrationGate(store, _context),
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
             };
             instance.Merger = new Merger(instance, _context, _logger);
-            instance.Barrier = new ReadBarrier(instance, _context);
+            instance.ReadBarrier = new ReadBarrier(instance, _context);
             instance.AdjustWriterCount(preference, 1);
             IStateMachine<byte[], Unit, Unit, bool>? machine = instance.CustomStateMachine = createMachine?.Invoke(instance, signature);
             machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // no custom machine, so createCore is set
-            instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, groupOptions with { Layouts = CreateLayouts(keyRoles, valueCodec), Service = instance });
+            instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, groupOptions with { Layouts = CreateLayouts(keyRoles, valueCodec), OwningService = instance });
             instance.Warnings = new OfflineWarnings(instance, _logger, _context);
             instance.Merger.Start();
             instance.CustomStateMachine?.Start();

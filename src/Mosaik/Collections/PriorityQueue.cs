@@ -89,7 +89,7 @@ public sealed class PriorityQueue<TPriority, TKey, TValue> : PriorityQueueReader
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryCompareExchangeValueAsync(
         TKey key, TValue expected, Optional<TValue> replacement, CancellationToken cancellationToken = default) =>
-        GetOutcomeAsync(CompareExchangeCoreAsync(key, expected, replacement, cancellationToken));
+        GetReplyAsync(CompareExchangeCoreAsync(key, expected, replacement, cancellationToken));
 
     /// <summary>Removes a key if it exists.</summary>
     /// <param name="key">The key.</param>

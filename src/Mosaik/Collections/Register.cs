@@ -50,7 +50,7 @@ public sealed class Register<T> : RegisterReader<T>
     /// <inheritdoc cref="Map{TKey, TValue}.TryCompareExchangeAsync" path="/exception"/>
     public ValueTask<bool> TryCompareExchangeAsync(
         Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken = default) =>
-        GetOutcomeAsync(CompareExchangeCoreAsync(expected, replacement, cancellationToken));
+        GetReplyAsync(CompareExchangeCoreAsync(expected, replacement, cancellationToken));
 
     /// <summary>Removes the value.</summary>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>

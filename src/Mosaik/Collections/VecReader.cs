@@ -85,5 +85,5 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
     private VecSnapshot<T> GetSnapshot(CollectionState state) =>
-        state.GetOrCreateView(Codec, static (s, values) => new VecSnapshot<T>(s, values));
+        state.GetOrCreateView(Codec, static (s, codec) => new VecSnapshot<T>(s, codec));
 }

@@ -258,7 +258,7 @@ public sealed class NetworkDiscovery
             entry = entry.RemoveGroups(now, removedGroup);
         if (newGroup is { } addedGroup && oldGroup != newGroup)
             entry = entry.AddGroups(now, addedGroup);
-        return definitions is null ? entry.RemoveTicketsOf(now, Descriptions.GroupDefinitions) : entry.ReplaceTicket(now, definitions);
+        return definitions is null ? entry.RemoveTicketsOf(now, Descriptions.GroupDefinitionsClass) : entry.ReplaceTicket(now, definitions);
     });
 
     /// <summary>

@@ -28,42 +28,42 @@ public sealed partial class PeerEntry
     /// <param name="tags">The tags to add.</param>
     /// <returns>The new entry, or this entry if it already has all the tags.</returns>
     public PeerEntry AddTags(DateTimeOffset now, params ReadOnlySpan<Tag> tags) =>
-        UpdateIdList(_layout.Tags, tags, static id => id, isAdded: true, now);
+        UpdateIdList(_layout.Tags, tags, static id => id, isAdding: true, now);
 
     /// <summary>Returns a copy of this entry with the given tags removed.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="tags">The tags to remove.</param>
     /// <returns>The new entry, or this entry if it has none of the tags.</returns>
     public PeerEntry RemoveTags(DateTimeOffset now, params ReadOnlySpan<Tag> tags) =>
-        UpdateIdList(_layout.Tags, tags, static id => id, isAdded: false, now);
+        UpdateIdList(_layout.Tags, tags, static id => id, isAdding: false, now);
 
     /// <summary>Returns a copy of this entry with the given produced streams added.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="streams">The streams.</param>
     /// <returns>The new entry, or this entry if it already has all the streams.</returns>
     public PeerEntry AddStreams(DateTimeOffset now, params ReadOnlySpan<StreamId> streams) =>
-        UpdateIdList(_layout.Streams, streams, static id => id, isAdded: true, now);
+        UpdateIdList(_layout.Streams, streams, static id => id, isAdding: true, now);
 
     /// <summary>Returns a copy of this entry with the given produced streams removed.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="streams">The streams.</param>
     /// <returns>The new entry, or this entry if it has none of the streams.</returns>
     public PeerEntry RemoveStreams(DateTimeOffset now, params ReadOnlySpan<StreamId> streams) =>
-        UpdateIdList(_layout.Streams, streams, static id => id, isAdded: false, now);
+        UpdateIdList(_layout.Streams, streams, static id => id, isAdding: false, now);
 
     /// <summary>Returns a copy of this entry with the given groups added.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="groups">The groups.</param>
     /// <returns>The new entry, or this entry if it already has all the groups.</returns>
     public PeerEntry AddGroups(DateTimeOffset now, params ReadOnlySpan<GroupId> groups) =>
-        UpdateIdList(_layout.Groups, groups, static id => id, isAdded: true, now);
+        UpdateIdList(_layout.Groups, groups, static id => id, isAdding: true, now);
 
     /// <summary>Returns a copy of this entry with the given groups removed.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="groups">The groups.</param>
     /// <returns>The new entry, or this entry if it has none of the groups.</returns>
     public PeerEntry RemoveGroups(DateTimeOffset now, params ReadOnlySpan<GroupId> groups) =>
-        UpdateIdList(_layout.Groups, groups, static id => id, isAdded: false, now);
+        UpdateIdList(_layout.Groups, groups, static id => id, isAdding: false, now);
 
     /// <summary>Returns a copy of this entry with a ticket added.</summary>
     /// <param name="now">The current time.</param>
@@ -107,14 +107,14 @@ public sealed partial class PeerEntry
     }
 
     /// <summary>Adds or removes ids by splicing the encoded bytes, which avoids decoding an entry that may list thousands of streams.</summary>
-    private PeerEntry UpdateIdList<T>(PeerEntryLayout.IdSpan list, ReadOnlySpan<T> items, Func<T, UniqueId> getId, bool isAdded, DateTimeOffset now)
+    private PeerEntry UpdateIdList<T>(PeerEntryLayout.IdSpan list, ReadOnlySpan<T> items, Func<T, UniqueId> getId, bool isAdding, DateTimeOffset now)
     {
         var bytes = _bytes.Span;
         SortedSet<UniqueId>? changes = null;
         foreach (var item in items)
         {
             var id = getId(item);
-            if (list.Find(bytes, id.AsSpan()) < 0 == isAdded)
+            if (list.Find(bytes, id.AsSpan()) < 0 == isAdding)
                 (changes ??= []).Add(id);
         }
         if (changes is null)
@@ -123,16 +123,16 @@ public sealed partial class PeerEntry
         writer.WriteRaw(bytes[.._layout.VersionStart]);
         GetNextVersion(now).Write(ref writer);
         writer.WriteRaw(bytes[_layout.AddressStart..list.CountStart]);
-        writer.WriteCount(list.Count + (isAdded ? changes.Count : -changes.Count));
+        writer.WriteCount(list.Count + (isAdding ? changes.Count : -changes.Count));
         var copiedUpTo = list.Start;
         foreach (var id in changes)
         {
             var index = list.Find(bytes, id.AsSpan());
-            var offset = list.Start + ((isAdded ? ~index : index) * UniqueId.Length);
+            var offset = list.Start + ((isAdding ? ~index : index) * UniqueId.Length);
             writer.WriteRaw(bytes[copiedUpTo..offset]);
-            if (isAdded)
+            if (isAdding)
                 writer.WriteRaw(id.AsSpan());
-            copiedUpTo = isAdded ? offset : offset + UniqueId.Length;
+            copiedUpTo = isAdding ? offset : offset + UniqueId.Length;
         }
         writer.WriteRaw(bytes[copiedUpTo..]);
         return FromCanonicalBytes(writer.ToArrayAndDispose());

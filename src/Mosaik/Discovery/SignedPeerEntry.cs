@@ -56,7 +56,7 @@ public sealed class SignedPeerEntry : IEquatable<SignedPeerEntry>
     {
         entry = null;
         return ParsedPeerEntry.TryRead(bytes, out var parsed)
-            ? parsed.TryVerify(verifier, out entry)
+            ? parsed.Verify(verifier, out entry)
             : EntryFault.Malformed;
     }
 

@@ -11,18 +11,18 @@ internal interface IDisk
     string Path { get; }
 
     /// <summary>Returns the file names in ordinal order.</summary>
-    IReadOnlyList<string> List();
+    IReadOnlyList<string> ListFiles();
 
     /// <summary>Returns the subdirectory names in ordinal order.</summary>
-    IReadOnlyList<string> ListFolders();
+    IReadOnlyList<string> ListDirectories();
 
     /// <summary>Locks the directory until the result is disposed or the process exits. Returns null if it is already locked.</summary>
     IDisposable? TryLock();
 
-    bool IsFull(IOException error);
+    bool IsDiskFullError(IOException error);
 
     /// <summary>Opens a subdirectory, and creates it if it is missing.</summary>
-    IDisk Open(string folder);
+    IDisk OpenDirectory(string directory);
 
     /// <summary>Opens a file that exists.</summary>
     /// <exception cref="FileNotFoundException">The file does not exist.</exception>

@@ -42,7 +42,7 @@ public partial class Group<TCommand, TQuery, TResult>
         ThrowIfDisposed();
         if (Options.AgreesOnTime)
             encodedCommands = Array.ConvertAll(encodedCommands, static command => new ReadOnlyMemory<byte>([.. new byte[Protocol.AgreedClock.TimestampLength], .. command.Span]));
-        var call = Submit(new CommandCall(encodedCommands, encodedCommands.Sum(static command => (long)command.Length), SubmitMode.AppendedCall, Scheduler) { LeaderTerm = term });
+        var call = Submit(new CommandCall(encodedCommands, encodedCommands.Sum(static command => (long)command.Length), SubmitMode.WaitForCommit, Scheduler) { LeaderTerm = term });
         return WithTracing(call, AwaitRangeAsync([], call, cancellationToken));
     }
 
@@ -58,19 +58,19 @@ public partial class Group<TCommand, TQuery, TResult>
     }
 
     /// <inheritdoc cref="Backups.Driver.GroupBackup.IsMigrationPending"/>
-    internal void DeferBackupWhile(Func<bool> isIncomplete)
+    internal void DeferBackupWhile(Func<bool> isMigrationPending)
     {
-        _driver.Backup?.IsMigrationPending = isIncomplete;
+        _driver.Backup?.IsMigrationPending = isMigrationPending;
         _driver.Backup?.Rollback.IsMigrationTarget = true;
     }
 
     /// <summary>Keeps the group's current state when an operator restores the running cluster to an earlier time.</summary>
     internal void ExcludeFromRollback() => _driver.Backup?.Rollback.IsExcluded = true;
 
-    /// <inheritdoc cref="Mosaik.Groups.Driver.Calls.SealHolders.AddHolders"/>
-    internal void AddSealHolders(int delta)
+    /// <inheritdoc cref="Mosaik.Groups.Driver.Calls.SealHolders.AdjustCount"/>
+    internal void AdjustSealHolderCount(int delta)
     {
-        _driver.SealHolders.AddHolders(delta);
+        _driver.SealHolders.AdjustCount(delta);
         Loop.Wake();
     }
 }

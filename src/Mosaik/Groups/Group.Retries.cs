@@ -61,7 +61,7 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <param name="cancellationToken">Cancels the wait and further retries. The command may still be executed.</param>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/returns|/exception"/>
     public ValueTask<LogIndex> ExecuteAsync(TCommand command, CallOptions options, CancellationToken cancellationToken = default) =>
-        SubmitSingleAsync(command, SubmitMode.AppendedCall, RetrySettings.FromOptions(options), cancellationToken);
+        SubmitSingleAsync(command, SubmitMode.WaitForCommit, RetrySettings.FromOptions(options), cancellationToken);
 
     /// <summary>Executes commands as one contiguous batch, and retries the batch if there is no leader or the leader changes.</summary>
     /// <param name="commands">The commands. There must be at least one.</param>
@@ -69,7 +69,7 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <param name="cancellationToken">Cancels the wait and further retries. The commands may still be executed.</param>
     /// <inheritdoc cref="ExecuteManyAsync(IEnumerable{TCommand}, CancellationToken)" path="/returns|/exception"/>
     public ValueTask<LogRange> ExecuteManyAsync(IEnumerable<TCommand> commands, CallOptions options, CancellationToken cancellationToken = default) =>
-        AwaitRangeAsync(ToNonEmptyArray(commands), SubmitMode.AppendedCall, RetrySettings.FromOptions(options), cancellationToken);
+        AwaitRangeAsync(ToNonEmptyArray(commands), SubmitMode.WaitForCommit, RetrySettings.FromOptions(options), cancellationToken);
 
     /// <summary>
     /// Runs a query, and waits for a leader if necessary. A strong query is retried across leader changes. A weak query waits only if this
@@ -110,14 +110,14 @@ public partial class Group<TCommand, TQuery, TResult>
         var retry = RetrySettings.FromOptions(options) with { Policy = RetryPolicy.Idempotent };
         var deduplicationTable = _instance.Machine.Deduplication ?? throw new InvalidOperationException(
             $"Calls are deduplicated only if all members set GroupOptions.{nameof(GroupOptions.RepeatableCalls)} to true.");
-        var waiter = deduplicationTable.AddWaiter(id ?? UniqueId.Random(_groups.Context.Random));
+        var deduplicatedCall = deduplicationTable.AddWaiter(id ?? UniqueId.Random(_groups.Context.Random));
         try
         {
-            var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.AppendedCall, retry, waiter, cancellationToken);
+            var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.WaitForCommit, retry, deduplicatedCall, cancellationToken);
             var result = await WithTracing(call, call.Result.WaitAsync(cancellationToken)).ConfigureAwait(false);
 
             // An attempt that seemed to fail may have been applied.
-            if (waiter.Result is { } appliedCommand)
+            if (deduplicatedCall.Result is { } appliedCommand)
                 return (appliedCommand.Index, appliedCommand);
             if (!result.IsSuccess)
                 ThrowIfDisposed();
@@ -127,7 +127,7 @@ public partial class Group<TCommand, TQuery, TResult>
         }
         finally
         {
-            deduplicationTable.RemoveWaiter(waiter);
+            deduplicationTable.RemoveWaiter(deduplicatedCall);
         }
     }
 
@@ -135,6 +135,6 @@ public partial class Group<TCommand, TQuery, TResult>
     /// Creates a function that returns the reason that blocks a retry, or null. While the call waits, the handle may be disposed (reported
     /// as NoLeader), or a member may be downgraded to a release that cannot decode the commands.
     /// </summary>
-    private Func<OfflineReason?> CreateRetryVeto(TCommand[] commands) =>
-        () => Volatile.Read(ref _disposed) != 0 ? OfflineReason.NoLeader : FindPendingUpgrade(commands)?.Reason;
+    private Func<OfflineReason?> CreateRetryBlockerCheck(TCommand[] commands) =>
+        () => Volatile.Read(ref _disposed) != 0 ? OfflineReason.NoLeader : GetUpgradePendingError(commands)?.Reason;
 }

@@ -26,7 +26,7 @@ public partial class Group<TCommand, TQuery, TResult>
     {
         ThrowIfDisposed();
         ArgumentOutOfRangeException.ThrowIfLessThan(level, 1);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(level, _instance.Machine.MaxLevel);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(level, _instance.Machine.MaxFeatureLevel);
         if (level > Math.Max(1, Status.Core.ActiveLevel))
             await RequestLevelAsync(level, cancellationToken).ConfigureAwait(false);
     }
@@ -46,7 +46,7 @@ public partial class Group<TCommand, TQuery, TResult>
     /// Returns an exception if some member cannot fully decode the commands, or null if all members can. Such commands must not be
     /// committed: a member that fails to decode a command stops, and a member that ignores part of a command diverges.
     /// </summary>
-    private GroupOfflineException<TCommand>? FindPendingUpgrade(ReadOnlySpan<TCommand> commands)
+    private GroupOfflineException<TCommand>? GetUpgradePendingError(ReadOnlySpan<TCommand> commands)
     {
         if (_driver.Context.Layouts is not { Members: { HasUndecodableCommands: true } members })
             return null;
@@ -96,7 +96,7 @@ public partial class Group<TCommand, TQuery, TResult>
             throw new GroupOfflineException<TCommand>(Id, [], OfflineOutcome.NotSubmitted, reason, null, detail);
     }
 
-    private MosaikDecodeException? FindQueryConflict() => Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict
+    private MosaikDecodeException? GetQueryConflictError() => Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict
         ? new MosaikDecodeException($"the leader {leader:N} cannot answer strong queries of this node, because {conflict}", 0)
         : null;
 }

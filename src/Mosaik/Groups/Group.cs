@@ -81,7 +81,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     public LogIndex Committed => Status.Committed.Index;
 
     /// <summary>Gets the position of the last entry in this node's log.</summary>
-    public LogCursor LogPosition => Status.Log;
+    public LogCursor LogPosition => Status.LogPosition;
 
     /// <summary>Gets whether the group is running, has diverged or has stopped on this node.</summary>
     public GroupState State => Status.State;
@@ -122,7 +122,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <summary>The loop that owns the state machine.</summary>
     internal GroupLoop Loop => _driver.Loop;
 
-    internal GroupsContext Node => _groups.Context;
+    internal GroupsContext NodeContext => _groups.Context;
 
     internal Quotas.Driver.GroupQuota Quota => _driver.Quota;
 
@@ -141,7 +141,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <param name="cancellationToken">Cancels the wait and further retries. The command may still be executed.</param>
     internal ValueTask<LogIndex> ExecuteEncodedAsync(TCommand command, ReadOnlyMemory<byte> encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
-        var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.AppendedCall, Scheduler), retry, cancellationToken);
+        var call = Submit(new CommandCall([encoded], encoded.Length, SubmitMode.WaitForCommit, Scheduler), retry, cancellationToken);
         return WithTracing(call, AwaitIndexAsync(command, call, cancellationToken));
     }
 
@@ -149,10 +149,10 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     internal ValueTask<LogIndex> ExecuteEncodedWhileOpenAsync(TCommand command, byte[] encoded, CallOptions options)
     {
         ThrowIfDisposed();
-        var call = new CommandCall([encoded], encoded.Length, SubmitMode.AppendedCall, Scheduler);
+        var call = new CommandCall([encoded], encoded.Length, SubmitMode.WaitForCommit, Scheduler);
         if (options.Timeout != TimeSpan.Zero)
             call.EnableRetries(RetrySettings.FromOptions(options), _groups.Context.Now, deduplicatedCall: null, CancellationToken.None);
-        call.Retry?.GetRetryBlocker = CreateRetryVeto([]);
+        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck([]);
         return WithTracing(Submit(call), AwaitIndexAsync(command, call, CancellationToken.None));
     }
 
@@ -175,7 +175,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// The serialized command exceeds <see cref="GroupOptions.MaxCommandBytes"/>.
     /// </exception>
     public ValueTask<LogIndex> ExecuteAsync(TCommand command, CancellationToken cancellationToken = default) =>
-        SubmitSingleAsync(command, SubmitMode.AppendedCall, retry: default, cancellationToken);
+        SubmitSingleAsync(command, SubmitMode.WaitForCommit, retry: default, cancellationToken);
 
     /// <summary>
     /// Executes commands as one contiguous batch. The task completes when the last command is committed and applied on
@@ -187,7 +187,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogRange> ExecuteManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
-        AwaitRangeAsync(ToNonEmptyArray(commands), SubmitMode.AppendedCall, retry: default, cancellationToken);
+        AwaitRangeAsync(ToNonEmptyArray(commands), SubmitMode.WaitForCommit, retry: default, cancellationToken);
 
     /// <summary>
     /// Submits a command without waiting for the commit. The task completes when the leader has appended the command to
@@ -198,7 +198,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <returns>The log index of the command.</returns>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogIndex> FeedAsync(TCommand command, CancellationToken cancellationToken = default) =>
-        SubmitSingleAsync(command, SubmitMode.Feed, retry: default, cancellationToken);
+        SubmitSingleAsync(command, SubmitMode.WaitForAppend, retry: default, cancellationToken);
 
     /// <summary>
     /// Submits commands as one contiguous batch without waiting for the commit. The task completes when the leader has
@@ -210,7 +210,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <exception cref="ArgumentException"><paramref name="commands"/> is empty.</exception>
     /// <inheritdoc cref="ExecuteAsync(TCommand, CancellationToken)" path="/exception"/>
     public ValueTask<LogRange> FeedManyAsync(IEnumerable<TCommand> commands, CancellationToken cancellationToken = default) =>
-        AwaitRangeAsync(ToNonEmptyArray(commands), SubmitMode.Feed, retry: default, cancellationToken);
+        AwaitRangeAsync(ToNonEmptyArray(commands), SubmitMode.WaitForAppend, retry: default, cancellationToken);
 
     /// <summary>Runs a query against the group's state.</summary>
     /// <param name="query">The query.</param>
@@ -240,7 +240,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
                 () => machine.Query(query),
                 () => new GroupQueryOfflineException<TQuery>(Id, query, OfflineReason.NotYetOnline, MissingVoters),
                 Scheduler);
-            _driver.Calls.Add(localQuery);
+            _driver.CallQueue.Add(localQuery);
             return localQuery.Result.WaitAsync(cancellationToken);
         }
 
@@ -254,7 +254,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <param name="cancellationToken">Cancels the enumeration.</param>
     /// <returns>The rollbacks. The sequence can be enumerated only once.</returns>
     public IAsyncEnumerable<Divergence<TCommand>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        _driver.Divergences.ReadAsync(Decode, cancellationToken);
+        _driver.Divergences.ReadAsync(DecodeDivergence, cancellationToken);
 
     /// <summary>
     /// Closes the handle. Disposing the node's last handle leaves the group, usually within milliseconds.
@@ -309,8 +309,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         var call = CreateCall(encoded, totalBytes, mode);
         if (retry.Timeout != TimeSpan.Zero)
             call.EnableRetries(retry, _groups.Context.Now, deduplicatedCall, cancellationToken);
-        call.Retry?.GetRetryBlocker = CreateRetryVeto(commands.ToArray());
-        if (FindPendingUpgrade(commands) is not { } upgradeError)
+        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands.ToArray());
+        if (GetUpgradePendingError(commands) is not { } upgradeError)
             return Submit(call);
         call.Fail(upgradeError);
         return call;
@@ -330,14 +330,14 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (Tracing.IsEnabled && Options.IsTraced)
         {
             call.Trace = CallTrace.Start(
-                call.Mode == SubmitMode.AppendedCall ? "execute" : "feed",
+                call.Mode == SubmitMode.WaitForCommit ? "execute" : "feed",
                 _driver.MachineType,
                 _groups.Context.NetworkId,
                 Id,
                 call.CommandCount);
         }
 
-        _driver.Calls.Add(call);
+        _driver.CallQueue.Add(call);
         return call;
     }
 
@@ -371,14 +371,14 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
 
     private ValueTask<QueryResultAt<TResult>> QueryLeaderAsync(TQuery query, RetrySettings? retry, CancellationToken cancellationToken)
     {
-        if (FindQueryConflict() is { } conflict)
+        if (GetQueryConflictError() is { } conflict)
             return ValueTask.FromException<QueryResultAt<TResult>>(conflict);
         var bytes = new ArrayBufferWriter<byte>();
         CommandEncoder.Encode(_instance.Machine.QueryCodec, query, bytes);
         var call = new StrongQueryCall(bytes.WrittenMemory, _groups.Context.Scheduler);
         if (retry is { } settings)
             call.EnableRetries(settings, _groups.Context.Now, cancellationToken);
-        _driver.Calls.Add(call);
+        _driver.CallQueue.Add(call);
         return AwaitQueryResultAsync(query, call, cancellationToken);
     }
 
@@ -386,7 +386,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         TQuery query, StrongQueryCall call, CancellationToken cancellationToken)
     {
         var response = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
-        if (FindQueryConflict() is { } conflict)
+        if (GetQueryConflictError() is { } conflict)
             throw conflict; // a leader with incompatible types took over during the call
         if (response.Outcome == QueryOutcome.Failed)
             throw response.Error ?? new InvalidOperationException("The query failed.");
@@ -398,7 +398,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
             : throw new MosaikDecodeException($"the query result is not a valid {typeof(TResult).GetDisplayName()}", 0);
     }
 
-    private Divergence<TCommand> Decode(RaftDivergence divergence, long missedCount)
+    private Divergence<TCommand> DecodeDivergence(RaftDivergence divergence, long missedCount)
     {
         var lostCommands = new List<TCommand>();
         foreach (var entry in divergence.RolledBackEntries)
@@ -422,14 +422,14 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// so, no acknowledged write is lost even when all voters stop. This is always false with
     /// <see cref="Safety.Available"/>.
     /// </summary>
-    public bool IsDurable => Status.Core.IsDurable;
+    public bool IsDurable => Status.Core.AreAllVotersDurable;
 
     /// <summary>
     /// Gets a diagnostic message (not a list of members) that explains why the group has no quorum or is suspended, such as "1 of 3 voters
     /// are reachable, 2 are needed". It is null if enough voters are reachable. With <see cref="Safety.Available"/> it is null unless the
     /// group is suspended.
     /// </summary>
-    public string? MissingVoters => MissingVotersText.Describe(Status.Core);
+    public string? MissingVoters => UnavailabilityText.Describe(Status.Core);
 
     /// <summary>
     /// Gets whether this node has come online and finished joining. With <see cref="Safety.Majority(int)"/>, joining is finished when the

@@ -16,7 +16,7 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
     private readonly ObservedValue<Snapshot> _snapshot;
 
     internal GroupBonds(TaskScheduler scheduler, TimeProvider time) =>
-        _snapshot = new ObservedValue<Snapshot>(new Snapshot([], 0), scheduler) { Time = time };
+        _snapshot = new ObservedValue<Snapshot>(new Snapshot([], 0), scheduler) { Clock = time };
 
     /// <inheritdoc/>
     public int Count => _snapshot.Current.Bonds.Length;

@@ -82,7 +82,7 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
         async (isInverted, token) =>
             await value.WaitAsync(v => predicate(v) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false),
         isInverted: false,
-        value.Time);
+        value.Clock);
 
     /// <summary>Throws if an unmet condition can no longer be met, and otherwise returns false.</summary>
     internal static bool ThrowIfUnreachable<T>(Func<T, Exception?>? getFailure, T value) => getFailure?.Invoke(value) is { } error ? throw error : false;
@@ -102,6 +102,6 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
                     Volatile.Write(ref lastSeenCount, getCount(matchingValue));
             },
             isInverted: false,
-            value.Time);
+            value.Clock);
     }
 }

@@ -76,5 +76,5 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
         () => predicate(value.Current),
         async token => selector(
             await value.WaitAsync(v => predicate(v) || GroupCondition.ThrowIfUnreachable(getFailure, v), token).ConfigureAwait(false)),
-        value.Time);
+        value.Clock);
 }

@@ -179,7 +179,7 @@ public sealed record GroupOptions : ReplicationOptions
     /// The data type instance (such as a lock service) that owns the group, or null. The value is opaque here and is used only by higher
     /// layers.
     /// </summary>
-    internal object? Service { get; init; }
+    internal object? OwningService { get; init; }
 
     /// <summary>
     /// Whether commands create tracing spans. A work queue disables this, because it traces individual jobs rather than its internal

@@ -92,7 +92,7 @@ public sealed class GroupWhen
 
     /// <summary>Returns a watcher for changes of the last index of this node's log after this call.</summary>
     /// <returns>The watcher.</returns>
-    public PositionWatcher Log() => new(Status, static s => s.Log.Index, static s => s.LogChangeCount, static s => s.LogRollbackCount, GetDivergenceError);
+    public PositionWatcher Log() => new(Status, static s => s.LogPosition.Index, static s => s.LogChangeCount, static s => s.LogRollbackCount, GetDivergenceError);
 
     private GroupCondition CreateCondition(Func<GroupStatus, bool> predicate) => GroupCondition.Create(Status, predicate);
 

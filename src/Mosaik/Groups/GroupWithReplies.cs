@@ -63,7 +63,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync(TCommand, CallOptions, CancellationToken)" path="/summary|/param|/exception"/>
     public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CallOptions options, CancellationToken cancellationToken = default)
     {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.AppendedCall, RetrySettings.FromOptions(options), deduplicatedCall: null, cancellationToken);
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.WaitForCommit, RetrySettings.FromOptions(options), deduplicatedCall: null, cancellationToken);
         return WithTracing(call, AwaitReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken));
     }
 
@@ -73,7 +73,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         IEnumerable<TCommand> commands, CallOptions options, CancellationToken cancellationToken = default)
     {
         var array = ToNonEmptyArray(commands);
-        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.AppendedCall, RetrySettings.FromOptions(options), deduplicatedCall: null, cancellationToken);
+        var call = (ReplyCall<TReply>)Submit(array, SubmitMode.WaitForCommit, RetrySettings.FromOptions(options), deduplicatedCall: null, cancellationToken);
         return WithTracing(call, AwaitRepliesAsync(array, call, cancellationToken));
     }
 
@@ -97,7 +97,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     }
 
     private protected override CommandCall CreateCall(ReadOnlyMemory<byte>[] encoded, long bytes, SubmitMode mode) =>
-        mode == SubmitMode.AppendedCall ? new ReplyCall<TReply>(encoded, bytes, Scheduler) : base.CreateCall(encoded, bytes, mode);
+        mode == SubmitMode.WaitForCommit ? new ReplyCall<TReply>(encoded, bytes, Scheduler) : base.CreateCall(encoded, bytes, mode);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ReplyAt<TReply>> AwaitReplyAsync(

@@ -27,14 +27,14 @@ public sealed class NetworkGroups
     private readonly Lock _lock = new();
     private readonly Dictionary<GroupId, GroupInstance> _groups = [];
     private readonly List<Task> _leaveTasks = [];
-    private readonly WireNameResolver _names;
+    private readonly WireNameResolver _wireNames;
     private bool _isStopped;
 
     internal NetworkGroups(GroupsContext context)
     {
         Context = context;
         FirstJoined = new Completion(context.Scheduler);
-        _names = new WireNameResolver(context.Logger);
+        _wireNames = new WireNameResolver(context.Logger);
     }
 
     /// <summary>
@@ -237,10 +237,10 @@ public sealed class NetworkGroups
     /// key and signature (the state machine's version id). Other groups are in the same family if they differ only in the safety mode, the
     /// secret, the format or the state machine's class name.
     /// </summary>
-    private static UniqueId GetFamilyId(GroupKey key, GroupId namelessId, UniqueId signature, GroupOptions options) =>
+    private static UniqueId GetFamilyId(GroupKey key, GroupId idWithoutMachineName, UniqueId signature, GroupOptions options) =>
         options.Collection is not null ? GroupDefinition.GetCollectionFamily(GroupKey.FromName(key.Secret, options.Secret))
         : options.IsHosted ? key.Secret.Hashed().Derive("hosted").Derive(signature)
-        : namelessId.Derive("group");
+        : idWithoutMachineName.Derive("group");
 
     private static string GetLabel<TCommand, TQuery, TResult>(StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options) =>
         options.Label ?? (adapter.Format.IsPostcard ? adapter.MachineType.Name : $"{adapter.MachineType.Name} ({adapter.Format})");
@@ -279,14 +279,14 @@ public sealed class NetworkGroups
                 nameof(machine.StateSync),
                 $"is {sync?.GetType().Name ?? "null"}, but must be {nameof(LogReplaySync)} or {nameof(SnapshotSync)}");
         if (adapter.Format.IsPostcard)
-            _names.Resolve(machine.GetType());
+            _wireNames.Resolve(machine.GetType());
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
         GroupId ComputeBaseId(GroupKey groupKey, string? machineName, IEnumerable<ITicketValidator> tickets) => GroupIdentity.ComputeId(
             groupKey, options.Consensus, signature, TransferStore.GetSignature(machine, MachineFormat.WithMachineName(sync, machineName)), tickets, Safety.Available);
         var family = GetFamilyId(originalKey, ComputeBaseId(originalKey, "", options.IsIdentifiedByKey ? [] : options.Tickets), machine.Signature, options);
-        var definition = new GroupDefinition(ComputeBaseId(key, adapter.Format.WireName, options.Tickets), family, options.Safety, GroupFile.DescriptionOf(GetLabel(adapter, options)))
+        var definition = new GroupDefinition(ComputeBaseId(key, adapter.Format.WireName, options.Tickets), family, options.Safety, GroupFile.RemoveCollectionId(GetLabel(adapter, options)))
         {
             AllowsEmptyStart = options.AllowEmptyStart,
             FamilyWithoutSecret = options is { Collection: not null, Secret: not null } ? GroupDefinition.GetCollectionFamily(originalKey) : default(UniqueId?),
@@ -297,7 +297,7 @@ public sealed class NetworkGroups
                 throw new NetworkClosedException();
             if (_groups.TryGetValue(definition.Id, out var existing))
                 return AcquireExisting(existing, adapter, options);
-            var instance = RegisterAndCreate(definition, options, listing => Create(key, listing, machine, adapter, options, sync));
+            var instance = RegisterAndCreate(definition, options, registration => Create(key, registration, machine, adapter, options, sync));
             _groups[definition.Id] = instance;
             instance.HandleCount = 1;
             instance.Readiness = new GroupReadiness(Context, instance);
@@ -324,14 +324,14 @@ public sealed class NetworkGroups
     /// <summary>Validates and adjusts the options that depend on this node's id and data directory.</summary>
     private GroupOptions ApplyNodeConstraints(GroupOptions options)
     {
-        if (options.IsStored == true && Context.Data is null)
+        if (options.IsStored == true && Context.DataDirectory is null)
             throw new MosaikConfigurationException(nameof(options.IsStored),
                 "is true, so NetworkOptions.DataDirectory must be set");
         if (options.Safety is not Safety.StrictProfile)
             return options;
         if (!options.Safety.AllowsVoter(Context.LocalId))
             return options with { Role = GroupRole.Learner };
-        return Context.Data is not null && options.IsStored != false ? options : throw new MosaikConfigurationException(
+        return Context.DataDirectory is not null && options.IsStored != false ? options : throw new MosaikConfigurationException(
             nameof(options.Safety), "is Strict and lists this node as a voter, so the group must be persisted: set "
                 + "NetworkOptions.DataDirectory");
     }
@@ -343,17 +343,17 @@ public sealed class NetworkGroups
     private T RegisterAndCreate<T>(GroupDefinition definition, GroupOptions options, Func<OpenGroupRegistration, T> create)
         where T : GroupInstance
     {
-        var first = DefinitionDriver.CreateInitialAnnouncement(definition, options, isStored: options.IsStored != false && Context.Data is not null);
-        var listing = Context.Definitions.Add(definition, first);
+        var first = DefinitionDriver.CreateInitialAnnouncement(definition, options, isStored: options.IsStored != false && Context.DataDirectory is not null);
+        var registration = Context.Definitions.Add(definition, first);
         try
         {
-            var instance = create(listing);
-            listing.Driver = instance.Driver;
+            var instance = create(registration);
+            registration.Driver = instance.Driver;
             return instance;
         }
         catch
         {
-            Context.Definitions.Remove(listing);
+            Context.Definitions.Remove(registration);
             throw;
         }
     }
@@ -379,22 +379,22 @@ public sealed class NetworkGroups
 
     private GroupInstance<TCommand, TQuery, TResult> Create<TCommand, TQuery, TResult>(
         GroupKey key,
-        OpenGroupRegistration listing,
+        OpenGroupRegistration registration,
         IStateMachine<TCommand, TQuery, TResult> machine,
         StateMachineAdapter<TCommand, TQuery, TResult> adapter,
         GroupOptions options,
         IStateSync sync)
     {
-        var id = listing.Definition.Id;
+        var id = registration.Definition.Id;
         if ((options.Collection is { } collection ? collection.Name : options.Name ?? machine.GetType().Name.Split('`')[0]) is { } name)
             RecentNames.Add(id, name);
-        var context = new GroupContext(Context, key, listing.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
+        var context = new GroupContext(Context, key, registration.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
             RequiresPeerExtensions = machine.RequiresExtendedPeers,
             Label = GetLabel(adapter, options),
 
             // This id detects that a changed key would leave existing data behind. A stateless group has no data to lose.
-            Identity = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
+            HostedId = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
         };
         context.Layouts = LayoutGuard.Create(context, options.Layouts ?? GroupLayouts.Create(adapter.CommandCodec, adapter.QueryCodec, adapter.ResultCodec));
         adapter.Attach(context);
@@ -407,15 +407,15 @@ public sealed class NetworkGroups
             : (sync as ISyncSchemeSource)?.CreateScheme();
         context.RetainsSyncMessages = scheme?.RetainsMessages ?? true;
         adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.DeduplicationCapacity, context.Loop) : null;
-        context.Clocks = options.AgreesOnTime ? new ClockSampler(context, machine as IWallClockStateMachine) : null;
-        adapter.Time = context.Clocks?.Time;
+        context.ClockSampler = options.AgreesOnTime ? new ClockSampler(context, machine as IWallClockStateMachine) : null;
+        adapter.Time = context.ClockSampler?.Time;
         adapter.Watchdog = context.ApplyWatchdog;
         var log = options.LogStore ?? new InMemoryLogStore();
-        var data = options.IsStored == false ? null : Context.Data;
-        var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = data is not null && context.RequiresQuorum, MaxLevel = adapter.MaxLevel };
-        var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, scheme), listing, data, OnFailed);
+        var dataDirectory = options.IsStored == false ? null : Context.DataDirectory;
+        var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = dataDirectory is not null && context.RequiresQuorum, MaxLevel = adapter.MaxFeatureLevel };
+        var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, scheme), registration, dataDirectory, OnFailed);
         adapter.Traces = driver.Traces;
-        return new GroupInstance<TCommand, TQuery, TResult>(driver, listing, options, adapter);
+        return new GroupInstance<TCommand, TQuery, TResult>(driver, registration, options, adapter);
     }
 
     private static RaftSettings CreateRaftSettings(GroupContext context, LogReplaySync? replay)
@@ -427,8 +427,8 @@ public sealed class NetworkGroups
             Incarnation = context.Incarnation,
             InitialVoterCount = options.Safety.VoterCount,
             DesiredVoters = options.Safety.VoterCount,
-            Zone = context.Node.Profile.Zone,
-            Name = context.Node.Profile.Name,
+            Zone = context.NodeContext.Profile.Zone,
+            Name = context.NodeContext.Profile.Name,
             PreservesQuorumOnShutdown = options.QuorumHoldTime is not null,
             AllowBootstrap = options.AllowBootstrap,
             RejoinTimeout = options.RejoinTimeout,
@@ -437,9 +437,9 @@ public sealed class NetworkGroups
             MayQuiesce = true,
             Heap = new()
             {
-                MaxBufferBytes = context.Node.Memory.MaxCatchUpBufferBytes,
-                MaxRetainedBytes = context.Node.Memory.MaxRetainedLogBytes,
-                IsTooFullForSnapshot = context.Node.Memory.IsTooFullForSnapshot,
+                MaxBufferBytes = context.NodeContext.Memory.MaxCatchUpBufferBytes,
+                MaxRetainedBytes = context.NodeContext.Memory.MaxRetainedLogBytes,
+                IsTooFullForSnapshot = context.NodeContext.Memory.IsTooFullForSnapshot,
             },
             ElectionTimeout = consensus.ElectionTimeout,
             FallbackElectionTimeout = consensus.FallbackElectionTimeout,

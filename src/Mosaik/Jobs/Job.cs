@@ -17,8 +17,8 @@ public sealed class Job<T>
     internal Job(JobExecution execution, T value)
     {
         var body = new JobBody(execution.Job.Body);
-        (_execution, Value, Id, Key) = (execution, value, JobBody.DecodeHeader(body.Id), JobBody.DecodeHeader(body.Key));
-        (Number, Attempt, FencingToken) = (execution.Job.Number, execution.Job.CountAttempts() + 1, execution.Attempt.Assignment.FencingToken);
+        (_execution, Value, Id, Key) = (execution, value, JobBody.ToStringOrNull(body.Id), JobBody.ToStringOrNull(body.Key));
+        (Number, Attempt, FencingToken) = (execution.Job.Number, execution.Job.CountFailedAttempts() + 1, execution.Attempt.Assignment.FencingToken);
     }
 
     /// <summary>Gets the payload.</summary>
@@ -36,7 +36,7 @@ public sealed class Job<T>
     /// <summary>Gets the job's <see cref="JobOptions.Headers"/>. The dictionary is empty if the job has no headers.</summary>
     public IReadOnlyDictionary<string, string> Headers
     {
-        get => field ??= _execution is null ? ReadOnlyDictionary<string, string>.Empty : new JobBody(_execution.Job.Body).ReadHeaders();
+        get => field ??= _execution is null ? ReadOnlyDictionary<string, string>.Empty : new JobBody(_execution.Job.Body).ReadCustomHeaders();
         init;
     }
 

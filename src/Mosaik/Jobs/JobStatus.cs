@@ -12,7 +12,7 @@ public sealed class JobStatus
     internal JobStatus(JobState state, string group, StoredJob job, string? node, string? error)
     {
         (State, ConsumerGroup, Number, Node, _body, _error, _time) = (state, group, job.Number, node, job.Body, error, job.DueAt);
-        Attempts = job.CountAttempts() + (state == JobState.Running ? 1 : 0);
+        Attempts = job.CountFailedAttempts() + (state == JobState.Running ? 1 : 0);
     }
 
     internal JobStatus(IdEntry entry) =>
@@ -28,13 +28,13 @@ public sealed class JobStatus
     public string? ConsumerGroup { get; }
 
     /// <summary>Gets the job's <see cref="JobOptions.Id"/>, or null.</summary>
-    public string? Id => JobBody.DecodeHeader(new JobBody(_body).Id);
+    public string? Id => JobBody.ToStringOrNull(new JobBody(_body).Id);
 
     /// <summary>Gets the job's <see cref="JobOptions.Key"/>, or null.</summary>
-    public string? Key => JobBody.DecodeHeader(new JobBody(_body).Key);
+    public string? Key => JobBody.ToStringOrNull(new JobBody(_body).Key);
 
     /// <summary>Gets the job's <see cref="JobOptions.Headers"/>.</summary>
-    public IReadOnlyDictionary<string, string> Headers => field ??= new JobBody(_body).ReadHeaders();
+    public IReadOnlyDictionary<string, string> Headers => field ??= new JobBody(_body).ReadCustomHeaders();
 
     /// <summary>Gets the number of attempts, including a running or successful attempt.</summary>
     public int Attempts { get; }

@@ -56,10 +56,10 @@ public sealed class NetworkJobs
         QueueInstance Create(GroupOptions group)
         {
             RequireSameOptions(!OpenQueues.Exists(queue => queue.Name == identity.Name));
-            if (options is { IsStored: null, Role: GroupRole.Voter } && _services.Groups.Context.Data is null)
+            if (options is { IsStored: null, Role: GroupRole.Voter } && _services.Groups.Context.DataDirectory is null)
                 JobsLog.NotStored(_logger, identity.Name);
             var (queue, layout) = (new QueueInstance(definition, payloadCodec), payloadCodec?.CreateLayout([]));
-            group = group with { IsTraced = false, Layouts = layout is null ? null : new GroupLayouts(layout), Collection = (identity.Name, options.Secret is null), Service = queue };
+            group = group with { IsTraced = false, Layouts = layout is null ? null : new GroupLayouts(layout), Collection = (identity.Name, options.Secret is null), OwningService = queue };
             queue.Driver = new JobDriver(_services.Groups, identity, options, group, _logger) { PayloadFormatter = JsonTranscoder.Create(identity.Type, "value", layout) };
             return queue;
         }

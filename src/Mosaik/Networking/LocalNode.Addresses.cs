@@ -94,7 +94,7 @@ public sealed partial class LocalNode
             _address = address;
             if (endPointsChanged)
             {
-                _dialThrottle.OnAddressChanged();
+                _dialThrottle.OnLocalAddressChanged();
                 pendingDials = [.. _pendingDials];
             }
 
@@ -103,7 +103,7 @@ public sealed partial class LocalNode
 
         NetworkLog.AddressesChanged(_context.Logger, string.Join(", ", address.Addresses));
         foreach (var dial in pendingDials)
-            dial.OnAddressChanged();
+            dial.OnLocalAddressChanged();
         AddressChanged?.Invoke(address);
     }
 

@@ -132,7 +132,7 @@ public sealed partial class LocalNode
     /// <summary>
     /// Returns the delays, from the start of a connect call, at which to start additional attempts to an unresponsive peer. Usually empty.
     /// </summary>
-    internal Func<PeerId, IReadOnlyList<TimeSpan>> HedgeDelays { get; set; } = static _ => [];
+    internal Func<PeerId, IReadOnlyList<TimeSpan>> HedgeDelayProvider { get; set; } = static _ => [];
 
     /// <summary>The monotonic time since the node was created. The address book uses this clock.</summary>
     internal TimeSpan Now => _context.TimeProvider.GetElapsedTime(_epoch);
@@ -357,7 +357,7 @@ public sealed partial class LocalNode
             _pendingDials.Add(dial);
         try
         {
-            return await dial.RunAsync(HedgeDelays(peer), () => _dialThrottle.TryReserveAdditional(peer), token).ConfigureAwait(false);
+            return await dial.RunAsync(HedgeDelayProvider(peer), () => _dialThrottle.TryReserveAdditional(peer), token).ConfigureAwait(false);
         }
         finally
         {

@@ -46,7 +46,7 @@ public sealed partial class Broadcast<T> : ILingeringBroadcast
 
     void ILingeringBroadcast.StopLingering() => StopLingering();
 
-    void ILingeringBroadcast.Release()
+    void ILingeringBroadcast.CloseProducer()
     {
         StopLingering();
         _sender.Complete();

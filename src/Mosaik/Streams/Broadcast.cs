@@ -33,7 +33,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         NetworkStreams streams, StreamContext context, string name, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch)
     {
         (Name, _context, _streams) = (name, context, streams);
-        streams.ReleaseDisposedBroadcast(stream);
+        streams.CloseDisposedBroadcast(stream);
         _router = new BroadcastRouter(context, options.HasTopics);
         _participants = new BroadcastParticipants(context, stream, new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));
         _sender = new BroadcastSender<T>(streams, context, stream, codec, options, _router, _participants);
@@ -115,7 +115,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         _context.Discovery.Driver.Readiness.Remove(_readiness);
         _isDisposed = true;
         await LingerAsync(MaxLingerTime).ConfigureAwait(false);
-        ((ILingeringBroadcast)this).Release();
+        ((ILingeringBroadcast)this).CloseProducer();
         _streams.RemoveBroadcast(StreamId, this);
         await _listener.DisposeAsync().ConfigureAwait(false);
         await _sender.Producer.DisposeAsync().ConfigureAwait(false);

@@ -85,13 +85,13 @@ public sealed partial class NetworkStreams
     }
 
     /// <summary>Closes a disposed broadcast that is still waiting for peers to connect, so that a new broadcast can use its name.</summary>
-    internal void ReleaseDisposedBroadcast(StreamId stream)
+    internal void CloseDisposedBroadcast(StreamId stream)
     {
         ILingeringBroadcast? previous;
         lock (_lock)
             previous = _broadcasts.GetValueOrDefault(stream);
         if (previous is { IsDisposed: true })
-            previous.Release();
+            previous.CloseProducer();
     }
 
     /// <summary>Delays a graceful shutdown, so that peers that are still connecting can receive recent broadcast messages.</summary>

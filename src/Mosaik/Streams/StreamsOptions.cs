@@ -52,14 +52,14 @@ public sealed record StreamsOptions
     public void Validate()
     {
         OptionCheck.Require(MaxDatumBytes >= 1, nameof(MaxDatumBytes), "must be at least 1 byte");
-        RequirePositive(HandshakeTimeout, nameof(HandshakeTimeout));
-        RequirePositive(StartTimeout, nameof(StartTimeout));
-        RequirePositive(ConnectTimeout, nameof(ConnectTimeout));
+        RequireValidTimeout(HandshakeTimeout, nameof(HandshakeTimeout));
+        RequireValidTimeout(StartTimeout, nameof(StartTimeout));
+        RequireValidTimeout(ConnectTimeout, nameof(ConnectTimeout));
         OptionCheck.Require(DrainTimeout >= TimeSpan.Zero && DrainTimeout <= MaxTimeout, nameof(DrainTimeout),
             "must be between zero and one day");
     }
 
-    private static void RequirePositive(TimeSpan value, string property)
+    private static void RequireValidTimeout(TimeSpan value, string property)
     {
         OptionCheck.RequirePositive(value, property);
         OptionCheck.Require(value <= MaxTimeout, property, "must not be longer than one day");

@@ -37,7 +37,7 @@ public sealed partial class NetworkCollections
             row => new TableCommand.Copy(codec.EncodeSet(codec.EncodeSortKey(row.Key), row.Key, row.Value, default)).Encode(), static _ => new TableCommand.Clear().Encode(),
             (row, expiresAt) => new TableCommand.CopyExpiring(codec.EncodeSet(codec.EncodeSortKey(row.Key), row.Key, row.Value, RowLifetime.Until(expiresAt))).Encode());
         return new(Open(
-            TableKind.Instance, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.ValueCodec, [CreateKeyRole<TKey>("key")], plan,
+            TableKind.Instance, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.ValueCodec, [DescribeKeyType<TKey>("key")], plan,
             (instance, signature) => new TableMachine(signature, new TableDriver(instance, Services, _logger))));
     }
 }

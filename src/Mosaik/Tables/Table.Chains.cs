@@ -38,12 +38,12 @@ public sealed partial class Table<TKey, TValue>
     {
         cancellationToken.ThrowIfCancellationRequested();
         var chain = TransactionChain.Start(state, headWaiter.Key, proposal, Math.Min(_maxCommandBytes, TableWriter.MaxBatchBytes));
-        var followers = chain is null ? [] : _driver.Contention.GetChainCandidates(headWaiter)
+        var chainedWaiters = chain is null ? [] : _driver.Contention.GetChainCandidates(headWaiter)
             .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } nextProposal && chain.TryAdd(nextProposal)).ToList();
-        if (chain is null || followers.Count == 0)
+        if (chain is null || chainedWaiters.Count == 0)
             return CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken);
 
-        ContentionManager.Waiter[] callers = [headWaiter, .. followers];
+        ContentionManager.Waiter[] callers = [headWaiter, .. chainedWaiters];
         chain.IsWithdrawn = () => Array.Exists(callers, static caller => caller.IsCanceled);
 
         // The queue must not advance before the outcome is known, even if the first caller cancels. A chained transaction could otherwise
@@ -58,14 +58,14 @@ public sealed partial class Table<TKey, TValue>
             try
             {
                 outcome.TrySetResult(await CommitAllOrFirstAsync().ConfigureAwait(false));
-                for (var i = 0; i < followers.Count && chain.GetRevision(i + 1) is { } revision; i++)
-                    followers[i].Turn.TrySetResult(revision);
+                for (var i = 0; i < chainedWaiters.Count && chain.GetRevision(i + 1) is { } revision; i++)
+                    chainedWaiters[i].Turn.TrySetResult(revision);
             }
             catch (Exception error)
             {
                 outcome.TrySetException(error);
                 if (error is not (CollectionOfflineException { Outcome: OfflineOutcome.NotSubmitted } or QuotaExceededException or ObjectDisposedException))
-                    followers.ForEach(follower => follower.Turn.TrySetException(error));
+                    chainedWaiters.ForEach(chainedWaiter => chainedWaiter.Turn.TrySetException(error));
             }
             finally
             {
@@ -93,7 +93,7 @@ public sealed partial class Table<TKey, TValue>
                 // The estimate for a chain counts the hot row once per transaction, so the first transaction alone may still fit.
             }
 
-            followers.Clear();
+            chainedWaiters.Clear();
             return await CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken).ConfigureAwait(false);
         }
     }

@@ -92,7 +92,7 @@ public sealed partial class Table<TKey, TValue>
             // If the table is unavailable, submit an empty write instead of using the read barrier. The call then waits or fails exactly as
             // a real write would.
             if (Instance.Group.IsOnline && !Instance.IsMigrating)
-                await Instance.Barrier.WaitAsync(GetRemainingTime(), cancellationToken).ConfigureAwait(false);
+                await Instance.ReadBarrier.WaitAsync(GetRemainingTime(), cancellationToken).ConfigureAwait(false);
             else
                 await CommitAsync(new Proposal([], []), GetRemainingTime(), cancellationToken).ConfigureAwait(false);
             isCurrent = true;
@@ -125,7 +125,7 @@ public sealed partial class Table<TKey, TValue>
         if (!queueAddress.Contains('@', StringComparison.Ordinal))
             throw new ArgumentException("Several queues can have one name. Pass the address NAME@ID from the status finding outbox-stuck.", nameof(queueAddress));
         ThrowIfDisposed();
-        await Instance.Barrier.WaitAsync(_writeTimeout, cancellationToken).ConfigureAwait(false);
+        await Instance.ReadBarrier.WaitAsync(_writeTimeout, cancellationToken).ConfigureAwait(false);
         return await _driver.Outbox.DiscardAsync(queueAddress, cancellationToken).ConfigureAwait(false);
     }
 

@@ -32,7 +32,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         : base(handle)
     {
         const int BatchHeaderBytes = 64;
-        _driver = ((TableMachine)Instance.CustomStateMachine!).Owner; // always set for a table
+        _driver = ((TableMachine)Instance.CustomStateMachine!).Driver; // always set for a table
         (_context, _writeTimeout) = (handle.Collections.Context, handle.Options.WriteTimeout);
         _maxCommandBytes = Math.Min(handle.Options.MaxCommandBytes, RaftWire.MaxCommandBytes - BatchHeaderBytes);
         Codec = new RowCodec<TKey, TValue>(StoreId, GetValueCodec<TValue>());
@@ -40,7 +40,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 
     internal RowCodec<TKey, TValue> Codec { get; }
 
-    private long WallTime => Instance.Group.Time.QuorumTime;
+    private long WallTime => Instance.Group.Time.QuorumTimeMs;
 
     /// <summary>Returns all rows of this node's replica, for several reads of one state. The call copies nothing.</summary>
     /// <returns>The snapshot.</returns>
@@ -215,7 +215,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         // Catch up first. A checkpoint from another member may be ahead of this replica, which would look like a restore from backup and
         // cause an unnecessary reset.
         await When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
-        await Instance.Barrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken).ConfigureAwait(false);
+        await Instance.ReadBarrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken).ConfigureAwait(false);
         await foreach (var (previousState, currentState) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
             var state = TableState.FromPublishedState(currentState);
@@ -252,7 +252,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
-        return Instance.Gate is { IsOpen: false } gate ? gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken) : Submit();
+        return Instance.MigrationGate is { IsOpen: false } gate ? gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken) : Submit();
 
         ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
             TableCore.EstimateGrowth(proposal),

@@ -101,7 +101,7 @@ public sealed class ConformanceTests
         await cluster.FillAsync(WithTickets, Ticket);
         var other = await cluster.StartAsync(WithTickets);
         await cluster.StayOfflineAsync(other);
-        Assert.True(other.Status.Log.Index.IsZero && !other.IsReady);
+        Assert.True(other.Status.LogPosition.Index.IsZero && !other.IsReady);
         other.Node.Discovery.AddTicket(Ticket);
         await cluster.ExpectAsync(hasItem: true, other);
     });
@@ -145,13 +145,13 @@ public sealed class ConformanceTests
 
         // 'mosaik group restore' takes these steps after it has unpacked the files.
         var (source, id) = (members[0], members[0].Group.GroupId);
-        var files = source.Disk.Root.Open(DataFolder.GroupsName).Open($"{id}");
-        var folder = new GroupFolder(files, id, Assert.IsType<GroupFile>(GroupFile.Read(files)), members.Length);
+        var files = source.Disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).OpenDirectory($"{id}");
+        var folder = new GroupDirectory(files, id, Assert.IsType<GroupFile>(GroupFile.Read(files)), members.Length);
         var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, cluster.Random, new SegmentSizes());
         using (journal.Files)
         {
             folder.StartHistory(journal, isRestore: true, cluster.Random, cluster.World.Time.GetUtcNow());
-            GroupFolder.Recover(journal, source.Key.PeerId);
+            GroupDirectory.Recover(journal, source.Key.PeerId);
         }
 
         await cluster.ExpectAsync(hasItem: true, await cluster.StartAsync(restartOf: source), await cluster.StartAsync(), await cluster.StartAsync());

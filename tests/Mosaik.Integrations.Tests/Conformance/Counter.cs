@@ -30,7 +30,7 @@ internal sealed class Counter(ServiceRegistry services, Counter.Instance instanc
         private long _value;
 
         public Instance(ServiceDefinition definition, NetworkGroups groups, GroupOptions options)
-            : base(definition) => Group = groups.Join(GroupKey.FromName(StoreId), this, options with { Service = this });
+            : base(definition) => Group = groups.Join(GroupKey.FromName(StoreId), this, options with { OwningService = this });
 
         public Group<long, Unit, long> Group { get; }
 

@@ -12,7 +12,7 @@ public sealed class LoadedTableTests
         var (own, others) = (new LockTableCore(holder), new LockTableCore(new LockSessionCore(2, lease)));
         var claim = holder.Open("a", canWait: true, this);
         var command = Assert.Single(holder.TakeCommands());
-        own.Apply(command, microseconds: 100);
+        own.Apply(command, nowMicroseconds: 100);
         holder.Advance();
         Assert.Equal(ClaimPhase.Held, claim.Phase);
 

@@ -30,7 +30,7 @@ public sealed class CubicTests
         Assert.Equal(320 * Mss, c.MaxWindow);
         now += TimeSpan.FromMilliseconds(1);
         CongestionTests.Round(c, now, rtt);
-        Assert.Equal(Math.Cbrt(96 / 0.4), c.OriginSeconds, 6);      // 6.2145 s
+        Assert.Equal(Math.Cbrt(96 / 0.4), c.SecondsToMaxWindow, 6);      // 6.2145 s
     }
 
     [Fact]
@@ -167,7 +167,7 @@ public sealed class CubicTests
             now = CongestionTests.Round(c, now, rtt);
         var entered = c.Window;
         now = CongestionTests.Round(c, now, rtt);
-        Assert.Equal(0, c.OriginSeconds);
+        Assert.Equal(0, c.SecondsToMaxWindow);
         Assert.InRange(c.MaxWindow, 56 * Mss, entered);
     }
 }

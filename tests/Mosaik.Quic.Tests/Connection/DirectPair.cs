@@ -86,7 +86,7 @@ internal sealed class DirectPair : IDisposable
             if (e.Kind == ConnectionEventKind.Connected && !core.IsClient)
             {
                 Accepted = core;
-                from.OnAccepted(core);
+                from.ReleaseAcceptSlot(core);
             }
             OnEvent?.Invoke(core, e);
         }

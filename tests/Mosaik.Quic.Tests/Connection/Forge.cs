@@ -27,7 +27,7 @@ internal static class Forge
         var layout = level == EncryptionLevel.OneRtt
             ? PacketHeaderWriter.WriteShort(
                 packet, from.Core.RemoteIds.Current, phase ?? from.Core.OneRttKeys.WritePhase, packetNumber, 4)
-            : PacketHeaderWriter.WriteLong(packet, state.PacketType, from.Core.RemoteIds.Current, from.Core.LocalInitialId,
+            : PacketHeaderWriter.WriteLong(packet, state.PacketType, from.Core.RemoteIds.Current, from.Core.InitialLocalId,
                 default, 2, packetNumber, 4);
         packet[0] |= reservedBits;
         payload.CopyTo(packet.AsSpan(layout.HeaderLength));

@@ -315,7 +315,7 @@ public sealed class HandshakeTests
         var peer = client.Connect(server);
         world.RunUntil(() => peer.Confirmed);
         Assert.Single(server.Peers);
-        Assert.Equal(1UL, server.Core.Statistics.ConnectionsAccepted);
+        Assert.Equal(1UL, server.Core.Statistics.IncomingHandshakesStarted);
         Assert.Equal(0, toSecond);
         Assert.True(server.Peers[0].Core.Statistics.DuplicatePackets > 0);
         Assert.Equal(client.Address, server.Peers[0].Core.Path.Remote);
@@ -406,7 +406,7 @@ public sealed class HandshakeTests
         {
             var early = new byte[i < 50 ? 60_000 : 100];
             early[0] = 0x40;
-            core.LocalInitialId.CopyTo(early.AsSpan(1));
+            core.InitialLocalId.CopyTo(early.AsSpan(1));
             server.Receive(new Datagram(client.Address, server.Address, early));
         }
         Assert.Equal(8, core.EarlyPacketCount);

@@ -248,7 +248,7 @@ public sealed class HostileTests
         // The Handshake packet can no longer be decrypted and is skipped. The short-header packet after it has a different connection id.
         var datagram = new byte[60 + good.Length];
         var layout = PacketHeaderWriter.WriteLong(datagram, PacketType.Handshake,
-            ConnectionId.FromUInt64(peer.Core.LocalIds[0].AsUInt64), client.Core.LocalInitialId, default, 2, 1, 4);
+            ConnectionId.FromUInt64(peer.Core.LocalIds[0].AsUInt64), client.Core.InitialLocalId, default, 2, 1, 4);
         PacketHeaderWriter.PatchLength(datagram, layout, 60);
         good.CopyTo(datagram.AsSpan(60));
         datagram[61] ^= 0xff;

@@ -31,7 +31,7 @@ public sealed class NoqLikePeerTests
         RunEcho(world, noq, ours);
         Assert.True(copies > 0);
         Assert.Single(ours.Peers);
-        Assert.Equal(1UL, ours.Core.Statistics.ConnectionsAccepted);
+        Assert.Equal(1UL, ours.Core.Statistics.IncomingHandshakesStarted);
         // If a copy arrived first, the server replied to that address and migrated when the copies stopped.
         Assert.InRange(ours.Peers[0].Core.Statistics.Migrations, 0UL, 1UL);
     }

@@ -157,7 +157,7 @@ public sealed class PathTests
     {
         var first = new PathState(new PathAddress(IPEndPoint.Parse("10.0.0.1:1")), isValidated: false, RandomSource.Cryptographic, new(), new Cubic());
         var migration = new PathMigration(first, RandomSource.Cryptographic, static size => new Cubic(size));
-        Assert.True(migration.TryMigrate(TimeSpan.Zero, new PathAddress(IPEndPoint.Parse("10.0.0.2:1")), TimeSpan.FromSeconds(1)));
+        Assert.True(migration.TryFollowPeer(TimeSpan.Zero, new PathAddress(IPEndPoint.Parse("10.0.0.2:1")), TimeSpan.FromSeconds(1)));
         Assert.False(migration.TryTakeFallbackChallenge(out _, out _));
     }
 

@@ -48,7 +48,7 @@ public sealed class ClosedPortTests
             {
                 byte[] quoted = [0x40, .. connection.Core.RemoteIds.Current.ToArray().AsSpan(0, length)];
                 quoted[^1] ^= flip;
-                driver.Connections.OnPortClosed(quoted);
+                driver.Connections.OnPortUnreachable(quoted);
                 driver.EventLoop.Run(static done => done.SetResult(), handled);
             },
             connection.Driver);

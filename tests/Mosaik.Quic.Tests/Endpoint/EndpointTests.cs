@@ -485,7 +485,7 @@ public sealed class EndpointTests
         // The limit covers the keys and the BCL's exception for a wrong tag. A connection would allocate 12 KB.
         Assert.InRange(Allocated(100) / 100, 0, 6_000);
         Assert.Equal(0, server.Core.ConnectionCount);
-        Assert.Equal(0UL, server.Core.Statistics.ConnectionsAccepted);
+        Assert.Equal(0UL, server.Core.Statistics.IncomingHandshakesStarted);
     }
 
     [Fact]
@@ -500,7 +500,7 @@ public sealed class EndpointTests
         var second = client.Connect(server);
         world.RunUntil(() => second.Closed, 5);
         Assert.Equal(new QuicCloseInfo(QuicCloseKind.Transport, true, (ulong)QuicError.ConnectionRefused, ""), second.CloseInfo);
-        server.Core.OnAccepted(server.Peers[0].Core);
+        server.Core.ReleaseAcceptSlot(server.Peers[0].Core);
         var third = client.Connect(server);
         world.RunUntil(() => third.Confirmed, 5);
     }
@@ -608,7 +608,7 @@ public sealed class EndpointTests
     private static byte[] Negotiation(Peer peer, ReadOnlySpan<uint> versions)
     {
         var packet = new byte[200];
-        var length = PacketHeaderWriter.WriteVersionNegotiation(packet, 0, peer.Core.LocalInitialId.ToArray(),
+        var length = PacketHeaderWriter.WriteVersionNegotiation(packet, 0, peer.Core.InitialLocalId.ToArray(),
             peer.Core.OriginalDestination.ToArray(), versions);
         return packet[..length];
     }
@@ -617,7 +617,7 @@ public sealed class EndpointTests
     {
         var packet = new byte[200];
         var length = PacketHeaderWriter.WriteRetry(
-            packet, peer.Core.LocalInitialId, ConnectionId.FromUInt64(source), "token"u8);
+            packet, peer.Core.InitialLocalId, ConnectionId.FromUInt64(source), "token"u8);
         RetryIntegrityTag.Compute(
             peer.Core.OriginalDestination.ToArray(), packet.AsSpan(0, length), packet.AsSpan(length, RetryIntegrityTag.Length));
         if (!goodTag)

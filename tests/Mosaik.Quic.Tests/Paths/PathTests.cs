@@ -135,8 +135,8 @@ public sealed class PathTests
     {
         var migration = Migration();
         var old = migration.Current;
-        Assert.False(migration.TryMigrate(T0, Address(1000), Ms(300)));
-        Assert.True(migration.TryMigrate(T0, Address(1000, "203.0.113.9"), Ms(300)));
+        Assert.False(migration.TryFollowPeer(T0, Address(1000), Ms(300)));
+        Assert.True(migration.TryFollowPeer(T0, Address(1000, "203.0.113.9"), Ms(300)));
         var current = migration.Current;
         Assert.Equal(Address(1000, "203.0.113.9"), current.Address);
         Assert.Same(old, migration.Fallback);
@@ -155,7 +155,7 @@ public sealed class PathTests
     {
         var migration = Migration();
         var old = migration.Current;
-        Assert.True(migration.TryMigrate(T0, Address(2000), Ms(300)));
+        Assert.True(migration.TryFollowPeer(T0, Address(2000), Ms(300)));
         Assert.Same(old.Rtt, migration.Current.Rtt);
         Assert.Same(old.Congestion, migration.Current.Congestion);
         Assert.False(migration.Current.IsValidated);
@@ -166,7 +166,7 @@ public sealed class PathTests
     {
         var migration = Migration();
         var old = migration.Current;
-        migration.TryMigrate(T0, Address(2000), Ms(300));
+        migration.TryFollowPeer(T0, Address(2000), Ms(300));
         Assert.False(migration.OnTimeout(T0 + Ms(999)));
         Assert.True(migration.OnTimeout(T0 + Ms(2997)));
         Assert.Same(old, migration.Current);
@@ -179,8 +179,8 @@ public sealed class PathTests
     {
         var migration = Migration();
         var old = migration.Current;
-        migration.TryMigrate(T0, Address(2000), Ms(300));
-        Assert.True(migration.TryMigrate(T0, Address(1000), Ms(300)));
+        migration.TryFollowPeer(T0, Address(2000), Ms(300));
+        Assert.True(migration.TryFollowPeer(T0, Address(1000), Ms(300)));
         Assert.Same(old, migration.Current);
     }
 
@@ -189,8 +189,8 @@ public sealed class PathTests
     {
         var migration = Migration();
         var proved = migration.Current;
-        Assert.True(migration.TryMigrate(T0, Address(2000), Ms(300)));
-        Assert.True(migration.TryMigrate(T0 + Ms(500), Address(3000), Ms(300)));
+        Assert.True(migration.TryFollowPeer(T0, Address(2000), Ms(300)));
+        Assert.True(migration.TryFollowPeer(T0 + Ms(500), Address(3000), Ms(300)));
         Assert.Equal(Address(3000), migration.Current.Address);
         Assert.True(migration.Current.HasPendingChallenge);
         Assert.Same(proved, migration.Fallback);
@@ -203,7 +203,7 @@ public sealed class PathTests
     {
         var migration = Migration();
         Assert.False(migration.TryTakeFallbackChallenge(out _, out _));
-        migration.TryMigrate(T0, Address(2000), Ms(300));
+        migration.TryFollowPeer(T0, Address(2000), Ms(300));
         Assert.True(migration.TryTakeFallbackChallenge(out var to, out _));
         Assert.Equal(Address(1000), to);
         Assert.False(migration.TryTakeFallbackChallenge(out _, out _));
@@ -218,7 +218,7 @@ public sealed class PathTests
     public void A_response_to_a_small_challenge_validates_the_address_but_not_the_mtu()
     {
         var migration = Migration();
-        migration.TryMigrate(T0, Address(2000), Ms(300));
+        migration.TryFollowPeer(T0, Address(2000), Ms(300));
         migration.Current.TryTakeChallenge(isFullSize: false, out var small);
         Assert.True(migration.OnPathResponse(small));
         Assert.True(migration.Current.IsValidated);
@@ -234,8 +234,8 @@ public sealed class PathTests
     {
         var migration = Migration();
         for (var i = 0; i < 4; i++)
-            Assert.True(migration.TryMigrate(T0, Address(i % 2 == 0 ? 2000 : 1000), Ms(300)));
-        Assert.False(migration.TryMigrate(T0 + Ms(999), Address(2000), Ms(300)));
-        Assert.True(migration.TryMigrate(T0 + Ms(1000), Address(2000), Ms(300)));
+            Assert.True(migration.TryFollowPeer(T0, Address(i % 2 == 0 ? 2000 : 1000), Ms(300)));
+        Assert.False(migration.TryFollowPeer(T0 + Ms(999), Address(2000), Ms(300)));
+        Assert.True(migration.TryFollowPeer(T0 + Ms(1000), Address(2000), Ms(300)));
     }
 }

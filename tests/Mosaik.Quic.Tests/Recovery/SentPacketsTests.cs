@@ -57,9 +57,9 @@ public sealed class SentPacketsTests
         Assert.False(sent.IsOutstanding(2));
         sent.Resolve(0, SentPacketState.Lost);
         Assert.Equal(3ul, sent.FirstNumber);
-        Assert.True(sent.SkippedAcknowledgedPacket);
+        Assert.True(sent.AdvancedPastAcknowledgedPacket);
         sent.Resolve(3, SentPacketState.Lost);
-        Assert.False(sent.SkippedAcknowledgedPacket);
+        Assert.False(sent.AdvancedPastAcknowledgedPacket);
         Assert.Equal(2, sent.Count);
         Assert.Throws<ArgumentOutOfRangeException>(() => sent.Resolve(3, SentPacketState.Lost));
         sent.Resolve(5, SentPacketState.Acknowledged);
@@ -79,7 +79,7 @@ public sealed class SentPacketsTests
         Assert.False(sent.IsOutstanding(5));
         sent.Resolve(1, SentPacketState.Acknowledged);
         Assert.Equal(4ul, sent.FirstNumber);
-        Assert.False(sent.SkippedAcknowledgedPacket);
+        Assert.False(sent.AdvancedPastAcknowledgedPacket);
         sent.Resolve(4, SentPacketState.Acknowledged);
         Assert.Equal(0, sent.Count);
         Add(sent, 1_000_000);

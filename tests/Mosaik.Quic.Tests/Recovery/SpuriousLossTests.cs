@@ -46,27 +46,27 @@ public sealed class SpuriousLossTests
     public void A_reduction_is_undone_only_if_every_lost_packet_is_acknowledged()
     {
         var losses = new SpuriousLossDetector();
-        Assert.False(losses.Remove(0, 100));
+        Assert.False(losses.OnRangeAcknowledged(0, 100));
         losses.Add(1);
         losses.Add(3);
         losses.EndBatch(causedReduction: true);
         losses.Add(2);
         losses.EndBatch(causedReduction: false);        // sent before the reduction
-        Assert.False(losses.Remove(2, 3));
-        Assert.False(losses.Remove(2, 3));
-        Assert.True(losses.Remove(0, 1));
-        Assert.False(losses.Remove(0, 1));
+        Assert.False(losses.OnRangeAcknowledged(2, 3));
+        Assert.False(losses.OnRangeAcknowledged(2, 3));
+        Assert.True(losses.OnRangeAcknowledged(0, 1));
+        Assert.False(losses.OnRangeAcknowledged(0, 1));
         losses.Add(8);
         losses.EndBatch(causedReduction: true);
         losses.Add(9);
         losses.EndBatch(causedReduction: true);         // only the newest reduction can be undone
-        Assert.True(losses.Remove(9, 9));
+        Assert.True(losses.OnRangeAcknowledged(9, 9));
         for (ulong n = 0; n <= SpuriousLossDetector.Capacity; n++)
             losses.Add(n);
         losses.EndBatch(causedReduction: true);
-        Assert.False(losses.Remove(0, 1000));
+        Assert.False(losses.OnRangeAcknowledged(0, 1000));
         losses.Add(7);
         losses.EndBatch(causedReduction: true);
-        Assert.True(losses.Remove(0, 1000));
+        Assert.True(losses.OnRangeAcknowledged(0, 1000));
     }
 }

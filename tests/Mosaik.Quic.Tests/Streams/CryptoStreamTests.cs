@@ -73,7 +73,7 @@ public sealed class CryptoStreamTests
     public void Too_many_disjoint_ranges_are_a_protocol_violation()
     {
         using var stream = new CryptoStream(new BlockPool());
-        for (ulong i = 0; i < Reassembler.MaxRanges; i++)
+        for (ulong i = 0; i < Reassembler.BaseRangeLimit; i++)
             Assert.Null(stream.OnCrypto((2 * i) + 1, [1]));
         Assert.Equal(QuicError.ProtocolViolation, stream.OnCrypto(9999, [1]));
     }

@@ -60,10 +60,10 @@ public sealed class ReassemblerTests
     public void Takes_1024_disjoint_ranges_and_refuses_the_next()
     {
         var reassembler = new Reassembler(new BlockPool());
-        for (var i = 0; i < Reassembler.MaxRanges; i++)
+        for (var i = 0; i < Reassembler.BaseRangeLimit; i++)
             Assert.True(reassembler.TryInsert((ulong)(2 * i) + 1, [1]));
-        Assert.Equal(Reassembler.MaxRanges, reassembler.RangeCount);
-        Assert.True(reassembler.AllocatedBytes <= (16 * Reassembler.MaxRanges) + (16 * 1024));
+        Assert.Equal(Reassembler.BaseRangeLimit, reassembler.RangeCount);
+        Assert.True(reassembler.AllocatedBytes <= (16 * Reassembler.BaseRangeLimit) + (16 * 1024));
         Assert.True(reassembler.TryInsert(3, [1]));   // a duplicate adds no range
         Assert.False(reassembler.TryInsert(5000, [1]));
     }

@@ -104,7 +104,7 @@ public sealed class StreamSetTests
     public void Too_many_disjoint_ranges_are_a_protocol_violation()
     {
         using var server = new StreamSet(isServer: true, TransportParametersTests.Profile());
-        for (ulong i = 0; i < Reassembler.MaxRanges; i++)
+        for (ulong i = 0; i < Reassembler.BaseRangeLimit; i++)
             Assert.Null(server.OnStream(0, (2 * i) + 1, [1], false));
         Assert.Equal(QuicError.ProtocolViolation, server.OnStream(0, 9999, [1], false));
     }
@@ -363,7 +363,7 @@ public sealed class StreamSetTests
         using var client = new StreamSet(isServer: false, TransportParametersTests.Profile());
         client.ApplyPeerParameters(TransportParametersTests.Profile());
         client.TryOpen(true, out var id);
-        Assert.Equal(StreamLimits.MaxUnsentBytesPerStream, client.Write(id, new byte[1_000_000]).Count);
+        Assert.Equal(StreamLimits.DefaultMaxUnsentBytesPerStream, client.Write(id, new byte[1_000_000]).Count);
         Assert.Equal(0, client.Write(id, new byte[1]).Count);
         var packets = 0;
         while (!client.TryPollEvent(out _))
@@ -389,12 +389,12 @@ public sealed class StreamSetTests
         {
             client.TryOpen(true, out var id);
             ids.Add(id);
-            var accepted = client.Write(id, new byte[StreamLimits.MaxUnsentBytesPerStream]).Count;
-            Assert.True(accepted <= StreamLimits.MaxUnsentBytesPerStream);
+            var accepted = client.Write(id, new byte[StreamLimits.DefaultMaxUnsentBytesPerStream]).Count;
+            Assert.True(accepted <= StreamLimits.DefaultMaxUnsentBytesPerStream);
             while (client.HasPendingFrames)
                 sent.AddRange(Sent(client, 60_000));
         }
-        Assert.Equal((ulong)StreamLimits.MaxUnacknowledgedBytes, client.UnacknowledgedBytes);
+        Assert.Equal((ulong)StreamLimits.DefaultMaxUnacknowledgedBytes, client.UnacknowledgedBytes);
         Assert.Empty(Events(client));
         foreach (var frame in sent)
             client.OnAcknowledged(frame);

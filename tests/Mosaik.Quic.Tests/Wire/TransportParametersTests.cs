@@ -203,7 +203,7 @@ public sealed class TransportParametersTests
     {
         for (var position = 0; position < block.Length;)
         {
-            Assert.True(TransportParameterWriter.TrySkip(block, ref position, out var id));
+            Assert.True(TransportParameterCodec.TrySkip(block, ref position, out var id));
             if (id == wanted)
                 return true;
         }
@@ -227,7 +227,7 @@ public sealed class TransportParametersTests
         };
         for (var position = 0; position < block.Length;)
         {
-            var value = TransportParameterWriter.ReadNext(block, ref position, out var id);
+            var value = TransportParameterCodec.ReadNext(block, ref position, out var id);
             if (expected.TryGetValue(id, out var number))
             {
                 Assert.True(VarInt.TryRead(value, out var actual, out _));

@@ -70,5 +70,5 @@ internal sealed class BackupPod
     public bool IsUnreadyBecause(string text) => Node.CheckReadiness() is { IsReady: false } readiness && readiness.Reasons.Any(reason => reason.Contains(text, StringComparison.Ordinal));
 
     public override string ToString() =>
-        $"{Address} {Node.Local.Id:S} leader {Status.Leader:S} log {Status.Log} {Node.CheckReadiness()} {string.Concat(Backup?.GetStatus([Driver]).Groups ?? [])}";
+        $"{Address} {Node.Local.Id:S} leader {Status.Leader:S} log {Status.LastLogEntry} {Node.CheckReadiness()} {string.Concat(Backup?.GetStatus([Driver]).Groups ?? [])}";
 }

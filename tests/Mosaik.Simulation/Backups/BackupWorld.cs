@@ -79,7 +79,7 @@ internal sealed class BackupWorld : NodeWorld
             Peers = [$"dns:service:{Port}"],
             HostLookup = (_, _) => Task.FromResult<IPAddress[]>([.. cluster.Select(static pod => pod.Address).Append(address).Distinct()]),
             PortProbe = (at, _) => Task.FromResult(Transports.FindTransport(at) is null),
-            Disk = disk?.Mount(isEmpty: false, Time) ?? new DiskSetup(),
+            Disk = disk?.Mount(isEmpty: false, Time) ?? new DiskOverrides(),
             AdjustBackup = settings => settings with { Limits = Limits, Retention = Retention, StoreFactory = url => url.Host == "main" ? Store : OtherStore },
         }, []);
         cluster.Add(new BackupPod(node, address, disk, Kind));
@@ -148,7 +148,7 @@ internal sealed class BackupWorld : NodeWorld
     {
         var cluster = await StartClusterAsync(count);
         await UntilAsync(() => cluster.Exists(static pod => pod.Status.IsOnline), 60, invariant, "the restored group is online", TimeSpan.FromMilliseconds(3));
-        Require(2 * cluster.Count(static pod => !pod.Status.Log.Index.IsZero) > Settings.Replicas, "no replica is ready before a quorum has the data", "a minority has it");
+        Require(2 * cluster.Count(static pod => !pod.Status.LastLogEntry.Index.IsZero) > Settings.Replicas, "no replica is ready before a quorum has the data", "a minority has it");
         await ExpectReadyAsync(cluster);
         RequireState(cluster, expected, invariant);
         return cluster;

@@ -25,7 +25,7 @@ internal sealed class RestorePointOracle(BackupWorld world, List<uint> history)
     {
         var (store, group) = (intact.Copy(), (await CreateReader(intact).ListAsync(default)).Single());
         var time = PickTime(world.Random.Pick(group.Ranges));
-        var (point, expected) = await RestoreAsync(store, group.Folder, time);
+        var (point, expected) = await RestoreAsync(store, group.GroupDirectory, time);
         var (snapshot, manifest) = point.Snapshot.GetValueOrDefault();
         var name = world.Random.Pick<string>(
             [snapshot.ManifestName, snapshot.GetChunkName(world.Random.NextBelow(manifest.ChunkCount)), .. point.Logs.Select(log => log.Format(snapshot.Epoch))]);
@@ -40,7 +40,7 @@ internal sealed class RestorePointOracle(BackupWorld world, List<uint> history)
         await CheckRangesAsync(store, verified);
         try
         {
-            var (_, numbers) = await RestoreAsync(store, group.Folder, time);
+            var (_, numbers) = await RestoreAsync(store, group.GroupDirectory, time);
             world.Require(numbers.SequenceEqual(expected), NamesTime, $"the damage to {name} changes the result");
         }
         catch (BackupException error)
@@ -48,7 +48,7 @@ internal sealed class RestorePointOracle(BackupWorld world, List<uint> history)
             world.Require(verified.Problems.Count > 0, NamesTime, $"the verification misses the damage to {name}");
             world.Require(error.LastUsableTime is not null || snapshot == point.Index.Snapshots[0], NamesTime, error.Message);
             if (error.LastUsableTime is { } usable)
-                await RestoreAsync(store, group.Folder, usable);
+                await RestoreAsync(store, group.GroupDirectory, usable);
         }
     }
 
@@ -61,7 +61,7 @@ internal sealed class RestorePointOracle(BackupWorld world, List<uint> history)
     private async Task CheckRangesAsync(SimulatedStore store, BackedUpGroup group)
     {
         foreach (var time in group.Ranges.SelectMany(range => (DateTimeOffset[])[range.From, PickTime(range), range.To]))
-            await RestoreAsync(store, group.Folder, time);
+            await RestoreAsync(store, group.GroupDirectory, time);
     }
 
     private async Task<(RestorePoint Point, List<uint> Numbers)> RestoreAsync(SimulatedStore store, string folder, DateTimeOffset time)

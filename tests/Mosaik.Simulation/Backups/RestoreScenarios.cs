@@ -323,7 +323,7 @@ internal static class RestoreScenarios
 
         static void Copy(IDisk from, IDisk to)
         {
-            foreach (var name in from.List())
+            foreach (var name in from.ListFiles())
             {
                 using IDiskFile source = from.OpenFile(name), target = to.CreateFile(name);
                 var bytes = new byte[source.Length];
@@ -331,8 +331,8 @@ internal static class RestoreScenarios
                 target.Write(0, bytes);
             }
 
-            foreach (var folder in from.ListFolders())
-                Copy(from.Open(folder), to.Open(folder));
+            foreach (var folder in from.ListDirectories())
+                Copy(from.OpenDirectory(folder), to.OpenDirectory(folder));
         }
     }
 

@@ -18,22 +18,22 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
     public long Used => _names.Values.Sum(file => file.Length);
 
     /// <inheritdoc/>
-    public IReadOnlyList<string> List() => [.. _names.Keys.Order(StringComparer.Ordinal)];
+    public IReadOnlyList<string> ListFiles() => [.. _names.Keys.Order(StringComparer.Ordinal)];
 
     /// <inheritdoc/>
-    public IReadOnlyList<string> ListFolders() => [.. _folders.Keys.Order(StringComparer.Ordinal)];
+    public IReadOnlyList<string> ListDirectories() => [.. _folders.Keys.Order(StringComparer.Ordinal)];
 
     /// <inheritdoc/>
     public IDisposable? TryLock() => new MemoryStream(); // worlds start one process at a time
 
     /// <inheritdoc/>
-    public bool IsFull(IOException error) => error.Message == FakeDisk.NoSpaceMessage;
+    public bool IsDiskFullError(IOException error) => error.Message == FakeDisk.NoSpaceMessage;
 
     /// <inheritdoc/>
-    public IDisk Open(string folder)
+    public IDisk OpenDirectory(string directory)
     {
-        if (!_folders.TryGetValue(folder, out var found))
-            _folders.Add(folder, found = disk.Add($"{path}/{folder}"));
+        if (!_folders.TryGetValue(directory, out var found))
+            _folders.Add(directory, found = disk.Add($"{path}/{directory}"));
         return found;
     }
 

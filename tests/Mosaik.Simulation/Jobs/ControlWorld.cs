@@ -92,7 +92,7 @@ internal sealed class ControlWorld(ulong seed, RunOptions options) : LogWorld(se
         Table.Apply(command, time);
         if (isNew)
             _model.Follow(command, Table);
-        Check(IsUpgraded || Table.Level == 1, "an upgrade alone activates no level", command);
+        Check(IsUpgraded || Table.FeatureLevel == 1, "an upgrade alone activates no level", command);
         Check(command.AdmissionSettings.MaxBytes <= _admission.MaxBytes + Math.Max(_admission.MaxBytes / 4, 2 * LargestJobBytes), "the reserve is bounded", command.AdmissionSettings);
     }
 
@@ -177,7 +177,7 @@ internal sealed class ControlWorld(ulong seed, RunOptions options) : LogWorld(se
                 Expect("a crashed worker's lease expires", $"{attempt.FencingToken}", Patience + TimeSpan.FromMilliseconds(presence.LeaseMs * 2));
             else if (!owner.Handlers.TryGetValue(attempt.FencingToken, out var handler))
                 Expect("an assigned job starts", $"{attempt.FencingToken}", Patience);
-            else if (!handler.IsCanceled && _model.Jobs.Exists(job => job.Attempt?.FencingToken == attempt.FencingToken && job.IsCanceled))
+            else if (!handler.IsHandlerCanceled && _model.Jobs.Exists(job => job.Attempt?.FencingToken == attempt.FencingToken && job.IsCanceled))
                 Expect("a canceled handler is signaled", $"{attempt.FencingToken}", Patience);
         }
 

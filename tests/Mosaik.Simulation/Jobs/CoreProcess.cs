@@ -33,7 +33,7 @@ internal sealed class CoreProcess : SessionProcess, IJobProcess
     {
         foreach (var attempt in effects.SettledAttempts)
         {
-            if (attempt is { IsAccepted: true, Settlement.Outcome: Outcome.Completed, Execution: Run run })
+            if (attempt is { IsSettlementAccepted: true, Settlement.Outcome: Outcome.Completed, Execution: Run run })
                 _world.Ledger.OnConfirmed(run);
         }
 
@@ -55,7 +55,7 @@ internal sealed class CoreProcess : SessionProcess, IJobProcess
         attempt.Execution = run;
         _world.Loop.Record(Index, "starts", (ulong)held.Job.Number);
         _world.Ledger.OnStarted(run);
-        var number = held.Job.CountAttempts() + 1;
+        var number = held.Job.CountFailedAttempts() + 1;
         var outcome = random.OneIn(20) ? Outcome.Declined : number > run.Job.Failures ? Outcome.Completed : number < JobLedger.MaxAttempts ? Outcome.Retry : Outcome.DeadLetter;
         if (_world.Ledger.Crashes(run))
             After(default, () => _world.Crash(this));

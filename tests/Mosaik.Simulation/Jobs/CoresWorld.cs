@@ -55,7 +55,7 @@ internal sealed class CoresWorld : LogWorld
         }
 
         Ledger.CheckEnd([.. JobReports.GetDeadLetters(Table, null, int.MaxValue).Select(static row => (row.ConsumerGroup!, BitConverter.ToInt32(row.Payload), (row.LastError ?? "").Length > 0))]);
-        Check(Table.Level == 1, "an upgrade alone activates no level", Table.Level);
+        Check(Table.FeatureLevel == 1, "an upgrade alone activates no level", Table.FeatureLevel);
         Finish();
     }
 }

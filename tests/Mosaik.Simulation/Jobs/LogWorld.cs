@@ -49,7 +49,7 @@ internal abstract class LogWorld
         foreach (var attempt in table.Processes.SelectMany(static holder => holder.RunningJobs.Values))
             digest = unchecked((digest * 31) + (attempt.FencingToken * attempt.Job.Number) + (long)attempt.Session);
         foreach (var group in table.Groups)
-            digest = unchecked((digest * 31) + group.WaitingCount + (group.Delayed << 8) + (group.DeadLetters.Count << 16) + (group.Totals.CompletedCount << 24));
+            digest = unchecked((digest * 31) + group.WaitingCount + (group.Delayed << 8) + (group.DeadLetters.Count << 16) + (group.Counters.CompletedCount << 24));
         return digest;
     }
 
@@ -76,9 +76,9 @@ internal abstract class LogWorld
     public int Append(JobCommand command)
     {
         Check(command.IsValid(), "a session sends valid commands", command);
-        var (time, enqueued) = (Time, Table.Groups.Sum(static group => group.Totals.EnqueuedCount));
+        var (time, enqueued) = (Time, Table.Groups.Sum(static group => group.Counters.EnqueuedCount));
         Apply(command, time);
-        if (Table.Groups.Sum(static group => group.Totals.EnqueuedCount) > enqueued && command.Expirations is [])
+        if (Table.Groups.Sum(static group => group.Counters.EnqueuedCount) > enqueued && command.Expirations is [])
             Check(Table.Bytes - Table.Receipts.Bytes <= command.AdmissionSettings.MaxBytes, "the queue is bounded", Table.Bytes);
         Log.Add((command, time, DigestOf(Table)));
         foreach (var process in Processes)

@@ -90,7 +90,7 @@ internal sealed class QueueModel
     private void Enqueue(NewJob added, JobDetails details, int result, QueueReplicaCore table)
     {
         var body = new JobBody(added.Body);
-        var (id, key) = (JobBody.DecodeHeader(body.Id), JobBody.DecodeHeader(body.Key));
+        var (id, key) = (JobBody.ToStringOrNull(body.Id), JobBody.ToStringOrNull(body.Key));
         var isDuplicate = id is not null && _ids.ContainsKey(id) && !_canceledIds.Contains(id)
             && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && Jobs.Exists(job => job.Id == id && !job.IsDead)));
         Check((result == JobReply.Ignored) == (isDuplicate || added.ScheduleOccurrence is not null), "exactly the duplicates are ignored", details);

@@ -16,7 +16,7 @@ internal sealed class JournalWorld
     private const int Starts = 6;
 
     private static readonly GroupId Group = GroupId.From("journal");
-    private static readonly SegmentSizes Sizes = new(5 * JournalBlock.Size, 12 * JournalBlock.Size) { LargeBatch = JournalBlock.Size };
+    private static readonly SegmentSizes Sizes = new(5 * JournalBlock.Size, 12 * JournalBlock.Size) { LargeBatchBytes = JournalBlock.Size };
 
     private readonly EventLoop _loop;
     private readonly RandomSource _plan;
@@ -72,7 +72,7 @@ internal sealed class JournalWorld
         }
         catch (JournalDamagedException e)
         {
-            throw new InvariantViolationException("starts after every power cut", $"{e.Message}: {string.Join(' ', _disk.Root.List())}");
+            throw new InvariantViolationException("starts after every power cut", $"{e.Message}: {string.Join(' ', _disk.Root.ListFiles())}");
         }
         catch (IOException)
         {
@@ -186,7 +186,7 @@ internal sealed class JournalWorld
             foreach (var piece in memory.Pieces(at))
                 state.Write(piece);
             state.Complete();
-            files.Checkpoint(
+            files.WriteCheckpoint(
                 state, cursor, LogIndex.Zero, rest, new Term(memory.Term), memory.Vote, new LogIndex((ulong)memory.Committed)).ForEach(files.Disk.Delete);
         });
     }
@@ -225,7 +225,7 @@ internal sealed class JournalWorld
         // An idle journal ends with an empty batch, so only that batch can be mistaken for a torn write.
         var last = _written[_flushed];
         files.Write(new JournalBatch(), new Term(last.Term), last.Vote, new LogIndex((ulong)last.Committed));
-        var end = files.End;
+        var end = files.EndPosition;
         if (_disk.Flip((name, block) => name != end.Name || block < end.Block) is not { } where)
             return false;
         _loop.Faults.Count(FaultKind.BitFlip);

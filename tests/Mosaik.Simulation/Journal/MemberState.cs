@@ -14,7 +14,7 @@ internal sealed record MemberState(ulong Term, GroupMember? Vote, IReadOnlyList<
     public static MemberState Of(RestoredLog restored, ILogStore log)
     {
         List<(ulong, ulong)> entries = [];
-        foreach (var piece in restored.Snapshot?.Pieces ?? [])
+        foreach (var piece in restored.Snapshot?.Chunks ?? [])
         {
             for (var at = 0; at < piece.Length; at += EntryLength)
                 entries.Add((Number(piece.Span[at..]), Number(piece.Span[(at + sizeof(ulong))..])));

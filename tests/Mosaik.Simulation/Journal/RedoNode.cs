@@ -35,7 +35,7 @@ internal sealed class RedoNode
     /// <summary>Whether a release without a redo log refuses the directory.</summary>
     public bool IsFenced => TextFile.ReadText(_disk.Root, "node")?.StartsWith("format: 1\n", StringComparison.Ordinal) != true;
 
-    private IDisk Groups => _disk.Root.Open(DataFolder.GroupsName);
+    private IDisk Groups => _disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName);
 
     public void Start(bool isEarlierRelease) => RunUnlessDiskFails(() =>
     {
@@ -106,7 +106,7 @@ internal sealed class RedoNode
     {
         (member.Writer, member.IsWriting) = (null, false);
         _flusher.Detach(member.Id);
-        var journal = new GroupFolder(Groups.Open($"{member.Id}"), member.Id, new GroupFile("redo", "available", "test"), voters: 0)
+        var journal = new GroupDirectory(Groups.OpenDirectory($"{member.Id}"), member.Id, new GroupFile("redo", "available", "test"), initialVoterCount: 0)
             .Open(new InMemoryLogStore(), mayQuarantine: false, _random, Limits.Segments);
         var count = (int)journal.Log.Last.Index.Value;
         var isIntact = count >= member.Acknowledged && count <= member.Entries.Count && journal.HardState.Term.Value == (ulong)count;
@@ -136,10 +136,10 @@ internal sealed class RedoNode
         JournalJob.Batch batch = new JournalJob.Append(changes, HardState.Empty with { Term = last.Term });
         if (_random.NextBelow(15) == 0)
         {
-            writer.Execute(new JournalJob.WritePieces([], IsLast: true));
+            writer.Execute(new JournalJob.WriteChunks([], IsLast: true));
             var suffix = new JournalBatch();
             suffix.StartAfterSnapshot(last);
-            batch = new JournalJob.Checkpoint(changes, batch.HardState, new SnapshotPoint(last, null, IsConsistent: true), suffix, IsEntries: false);
+            batch = new JournalJob.Checkpoint(changes, batch.HardState, new SnapshotPoint(last, null, IsConsistent: true), suffix, ContainsLogEntries: false);
         }
 
         member.IsWriting = true;

@@ -19,9 +19,9 @@ internal sealed record DisksPlan(int Nodes, int Voters, int Members, int? Tail, 
     internal JournalLimits Limits => new()
     {
         // Nearly all batches are one block, so half of the plans reserve their segments, and the others fill them with zeros.
-        Segments = new(5 * JournalBlock.Size, 12 * JournalBlock.Size) { LargeBatch = Faults % 2 == 0 ? JournalBlock.Size / 2 : int.MaxValue },
+        Segments = new(5 * JournalBlock.Size, 12 * JournalBlock.Size) { LargeBatchBytes = Faults % 2 == 0 ? JournalBlock.Size / 2 : int.MaxValue },
         SnapshotAfterBytes = SaveAfterBlocks * JournalBlock.Size,
-        BacklogBytes = 200,
+        MaxBacklogBytes = 200,
         SnapshotRetryDelay = TimeSpan.FromSeconds(1),
     };
 

@@ -31,7 +31,7 @@ internal sealed partial class DisksWorld
             _hasClients = true;
             StartMore(_hosts.Length);
             SettleAndCheckVoters("after a scale-up");
-            if (!_hasReachedStepLimit && Running.Count(static p => p.Host.HasDisk && p.Core.IsEffectiveVoter) < Math.Min(disks, _voters))
+            if (!_hasReachedStepLimit && Running.Count(static p => p.Host.HasDisk && p.Core.IsCommittedVoter) < Math.Min(disks, _voters))
                 throw new InvariantViolationException("votes stay with the disks", "a standby has a disk, and a voter has none");
             _mustKeepDisks = disks >= _voters;
             if (_mustKeepDisks)
@@ -89,7 +89,7 @@ internal sealed partial class DisksWorld
     /// <summary>The standbys have been silent for more than an election timeout when the voters stop, and may have lost their bonds.</summary>
     private void ScaleDownDuringPause()
     {
-        var standbys = Shuffled(static host => host is { HasDisk: true, Process.Core.IsEffectiveVoter: false });
+        var standbys = Shuffled(static host => host is { HasDisk: true, Process.Core.IsCommittedVoter: false });
         var side = _script.NextBelow(2);
         foreach (var host in standbys)
         {
@@ -100,7 +100,7 @@ internal sealed partial class DisksWorld
 
         RunFor(TimeSpan.FromSeconds(3));
         Later(1000, Heal);
-        StopUnderLoad([.. Shuffled(static host => host.Process is { Core.IsEffectiveVoter: true }).Take(standbys.Length)]);
+        StopUnderLoad([.. Shuffled(static host => host.Process is { Core.IsCommittedVoter: true }).Take(standbys.Length)]);
         RequireWrites();
     }
 

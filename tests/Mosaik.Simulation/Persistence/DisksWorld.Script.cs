@@ -155,7 +155,7 @@ internal sealed partial class DisksWorld
         if (_script.NextBelow(3) == 0)
         {
             Loop.Faults.Count(FaultKind.Loss);
-            string[] files = [.. host.Disk.Root.List().Where(static name => name.EndsWith(".log", StringComparison.Ordinal))];
+            string[] files = [.. host.Disk.Root.ListFiles().Where(static name => name.EndsWith(".log", StringComparison.Ordinal))];
             host.Disk.Root.Delete(files[_script.NextBelow(files.Length)]);
             host.Disk.Root.FlushDirectory();
             host.IsDamaged = true;
@@ -190,7 +190,7 @@ internal sealed partial class DisksWorld
         }
 
         var opened = Open(survivor);
-        GroupFolder.Recover(opened, survivor.Peer);
+        GroupDirectory.Recover(opened, survivor.Peer);
         opened.Files.Dispose();
 
         // Start the members one by one. Enough empty members would bootstrap a separate group, as always when a majority of disks is lost.

@@ -129,9 +129,9 @@ internal sealed partial class DisksWorld
         var leader = Running.Single(static p => p.Core.Role == RaftRole.Leader);
         if (leader.Machine.State.FirstOrDefault(_redirected.Contains) is { } twice)
             throw new InvariantViolationException("redirected calls are not in the log", $"{twice} was committed");
-        var voters = Running.Where(static p => p.Core.IsEffectiveVoter).ToLookup(static p => p.Host.Zone);
+        var voters = Running.Where(static p => p.Core.IsCommittedVoter).ToLookup(static p => p.Host.Zone);
         var most = voters.Max(static zone => zone.Count());
-        if (Running.FirstOrDefault(p => !p.Core.IsEffectiveVoter && voters[p.Host.Zone].Count() + 1 < most) is { } standby)
+        if (Running.FirstOrDefault(p => !p.Core.IsCommittedVoter && voters[p.Host.Zone].Count() + 1 < most) is { } standby)
             throw new InvariantViolationException("voters are spread over zones", $"{standby} does not vote {when}");
     }
 
@@ -148,7 +148,7 @@ internal sealed partial class DisksWorld
         if (_mustNotFail && process.Effects.QueryCompletions.Exists(static q => q.Outcome == QueryOutcome.Offline))
             throw new InvariantViolationException("graceful stops fail no call", $"{process}: a query fails");
         if (!_isResizing && process.Core.Role == RaftRole.Leader
-            && process.Effects.Events.Exists(e => e is RaftEvent.Resized { Voters: var n } && n != _voters))
+            && process.Effects.Events.Exists(e => e is RaftEvent.Resized { TargetSize: var n } && n != _voters))
             throw new InvariantViolationException("one wrong setting changes nothing", $"{process} has resized the group");
     }
 

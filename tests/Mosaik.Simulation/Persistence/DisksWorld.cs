@@ -102,7 +102,7 @@ internal sealed partial class DisksWorld
 
     private void Later(int maxMilliseconds, Action action) => Loop.Schedule(Loop.Now + Milliseconds(_script, maxMilliseconds), action);
 
-    private OpenedJournal Open(Host host) => new GroupFolder(host.Disk.Root, Group, Metadata, Plan.Voters)
+    private OpenedJournal Open(Host host) => new GroupDirectory(host.Disk.Root, Group, Metadata, Plan.Voters)
         .Open(new StoredLog(host.Disk.Root), mayQuarantine: host.IsDamaged, Random, Plan.Limits.Segments);
 
     private void Start(Host host)
@@ -193,7 +193,7 @@ internal sealed partial class DisksWorld
     private void Bond(Process one, Process other)
     {
         var number = ++_bonds;
-        var traits = BondTraits.SupportsBootstrapQuorum | BondTraits.Reduction | BondTraits.AnnouncesDeparture | BondTraits.PreVote;
+        var traits = BondTraits.SupportsBootstrapQuorum | BondTraits.ReducedVoterSets | BondTraits.AnnouncesDeparture | BondTraits.PreVote;
         foreach (var (near, far) in new[] { (one, other), (other, one) })
         {
             near.Post(() =>
@@ -232,6 +232,6 @@ internal sealed partial class DisksWorld
         if (_script.NextBelow(5) == 0)
             process.Post(() => process.Core.Query(floor, default, isStrong: true, Loop.Now, process.Effects));
         else
-            process.Post(() => process.Core.Submit(command, [JournalMachine.Encode(command)], SubmitMode.AppendedCall, Loop.Now, process.Effects));
+            process.Post(() => process.Core.Submit(command, [JournalMachine.Encode(command)], SubmitMode.WaitForCommit, Loop.Now, process.Effects));
     }
 }

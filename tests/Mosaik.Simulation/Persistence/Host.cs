@@ -50,7 +50,7 @@ internal sealed class Host(int index, RandomSource random)
     public FakeDisk Copy()
     {
         var copy = new FakeDisk(random);
-        foreach (var name in Disk.Root.List())
+        foreach (var name in Disk.Root.ListFiles())
         {
             using var from = Disk.Root.OpenFile(name);
             using var to = copy.Root.CreateFile(name);

@@ -48,7 +48,7 @@ internal sealed class Process : IStateStore
         _journal = new JournalCore(opened, Log, sync?.SnapshotStore, plan.IsMajority, plan.Limits);
         _writer = new JournalWriter(opened);
         Core = new RaftCore(Settings, Log, Machine, world.Random, sync);
-        opened.Load(sync?.SnapshotStore);
+        opened.RestoreStateMachine(sync?.SnapshotStore);
         Core.Start(opened.HardState, opened.Log, opened.VoterSet, _loop.Now, Effects);
         host.OnDisk = Log.Last.Index;
     }

@@ -131,7 +131,7 @@ internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation
     {
         Require(core.BufferedReceiveBytes <= node.Plan.LargestConnectionWindow, "buffers are bounded",
             $"{core.BufferedReceiveBytes} bytes buffered, window {node.Plan.LargestConnectionWindow}");
-        Require(core.UnacknowledgedBytes <= StreamLimits.MaxUnacknowledgedBytes, "buffers are bounded",
+        Require(core.UnacknowledgedBytes <= StreamLimits.DefaultMaxUnacknowledgedBytes, "buffers are bounded",
             $"{core.UnacknowledgedBytes} bytes unacknowledged");
     }
 

@@ -215,7 +215,7 @@ internal sealed class QuicNode
         for (var position = 0; position < encoded.Length;)
         {
             var start = position;
-            TransportParameterWriter.TrySkip(encoded, ref position, out _);
+            TransportParameterCodec.TrySkip(encoded, ref position, out _);
             parameters.Add(encoded[start..position]);
         }
         var grease = new byte[8 + 1 + 5];

@@ -134,7 +134,7 @@ internal sealed class QuicWorld
         if (core.Listener is QuicEnd end)
         {
             if (e.Kind == ConnectionEventKind.Connected)
-                node.Core.OnAccepted(core);
+                node.Core.ReleaseAcceptSlot(core);
             end.OnEvent(e);
             return;
         }

@@ -154,7 +154,7 @@ internal sealed record RaftLimits(
         VerifyEntryBytes = VerifyEntryBytes,
         ForwardTimeout = ForwardTimeout,
         QueryTimeout = QueryTimeout,
-        MaxEntryBytes = MaxEntryBytes,
+        MaxEntryBytesPerMessage = MaxEntryBytes,
         MaxReplayResponseBytes = ReplayAnswerBytes,
     };
 

@@ -74,7 +74,7 @@ internal sealed partial class RaftWorld
         for (var i = 2 + _random.NextBelow(4); i > 0; i--)
         {
             if (_random.NextBelow(6) == 0 && _plan.Style != RaftStyle.Newcomer)
-                events.Add(_cluster.SubmitEvent(node.Name, SubmitMode.AppendedCall, NextCommands(1)));
+                events.Add(_cluster.SubmitEvent(node.Name, SubmitMode.WaitForCommit, NextCommands(1)));
             else if (_cluster.DequeueEvent(sources[_random.NextBelow(sources.Length)], node.Name) is { } message)
                 events.Add(message);
         }

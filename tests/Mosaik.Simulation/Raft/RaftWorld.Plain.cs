@@ -32,7 +32,7 @@ internal sealed partial class RaftWorld
             _cluster.TimeOut(leader.Name);
             _cluster.DeliverAll();
             if (leader.IsLeader)
-                _cluster.Submit(leader.Name, SubmitMode.Feed, NextCommands(count));
+                _cluster.Submit(leader.Name, SubmitMode.WaitForAppend, NextCommands(count));
             _cluster.DeliverAll();
         }
 

@@ -191,7 +191,7 @@ internal sealed partial class RaftWorld
         }
 
         var count = kind == 3 ? 2 + _random.NextBelow(3) : 1;
-        _cluster.Submit(node.Name, kind < 8 ? SubmitMode.AppendedCall : SubmitMode.Feed, NextCommands(count));
+        _cluster.Submit(node.Name, kind < 8 ? SubmitMode.WaitForCommit : SubmitMode.WaitForAppend, NextCommands(count));
     }
 
     private string[] NextCommands(int count) => [.. Enumerable.Range(0, count).Select(_ => $"c{++_commands}")];
@@ -232,7 +232,7 @@ internal sealed partial class RaftWorld
     {
         if (_cluster.Leaders.FirstOrDefault(l => l.Peer == node.Core.Leader && l != node && _cluster.AreBonded(l, node)) is not { } leader)
             return;
-        _cluster.Submit(node.Name, _extra.NextBelow(2) == 0 ? SubmitMode.AppendedCall : SubmitMode.Feed, NextCommands(1));
+        _cluster.Submit(node.Name, _extra.NextBelow(2) == 0 ? SubmitMode.WaitForCommit : SubmitMode.WaitForAppend, NextCommands(1));
         while (_cluster.InFlight(node.Name, leader.Name) > 1)
             _cluster.Deliver(node.Name, leader.Name, 1);
     }

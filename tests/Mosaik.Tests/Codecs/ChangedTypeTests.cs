@@ -171,9 +171,9 @@ public sealed class ChangedTypeTests : IDisposable
         for (var steps = 0; steps < 8; steps++)
         {
             var disk = hosts[0].Disk = _stored.Copy(original);
-            var folder = new GroupFolder(hosts[0].FolderOf(map.GroupId), map.GroupId, about, voters: 0);
+            var folder = new GroupDirectory(hosts[0].FolderOf(map.GroupId), map.GroupId, about, initialVoterCount: 0);
             disk.OperationsLeft = steps;
-            var isWritten = Record.Exception(() => folder.Record(history: null, layout: longer.Text)) is null;
+            var isWritten = Record.Exception(() => folder.UpdateMetadata(history: null, layout: longer.Text)) is null;
             disk.OperationsLeft = int.MaxValue;
             disk.LosePower();
             found.Add(LayoutOf(hosts[0], map.GroupId));

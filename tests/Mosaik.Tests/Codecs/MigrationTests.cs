@@ -358,15 +358,15 @@ public sealed partial class MigrationTests : IDisposable
             var directory = hosts[0].FolderOf(id);
             if (id == record || (id == old[0].GroupId && !restoresSource))
             {
-                directory.List().ToList().ForEach(directory.Delete);
+                directory.ListFiles().ToList().ForEach(directory.Delete);
                 continue;
             }
 
-            var folder = new GroupFolder(directory, id, Assert.IsType<GroupFile>(GroupFile.Read(directory)), voters: 3);
+            var folder = new GroupDirectory(directory, id, Assert.IsType<GroupFile>(GroupFile.Read(directory)), initialVoterCount: 3);
             var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, random, new SegmentSizes());
             using var files = journal.Files;
             folder.StartHistory(journal, isRestore: true, random, World.Time.GetUtcNow());
-            GroupFolder.Recover(journal, peer);
+            GroupDirectory.Recover(journal, peer);
         }
 
         var migration = CollectionMigration.FromMap<string, int, string>("old", static n => $"{n}", _ => Quorum with { AllowBootstrap = !requiresSource });

@@ -51,7 +51,7 @@ public sealed class SecondReleaseTests : IDisposable
                 for (var i = 0; i < 120; i++)
                     await map.SetAsync("filler", filler);
                 await stored.World.DelayAsync(2);
-                Assert.Contains(host.FolderOf(map.GroupId).List(), static name => name.EndsWith(".state", StringComparison.Ordinal));
+                Assert.Contains(host.FolderOf(map.GroupId).ListFiles(), static name => name.EndsWith(".state", StringComparison.Ordinal));
                 await stored.CutPowerAsync(host);
                 await stored.StartAsync(host);
             }

@@ -43,7 +43,7 @@ public sealed class CatalogueTests : IDisposable
         listener.SetMeasurementEventCallback<double>((instrument, _, tags, _) => labels[instrument.Name] = LabelsOf(tags));
         listener.Start();
 
-        var disk = new DiskSetup { Disk = new FakeDisk(new SimulationRandom(1)).Root, Latency = () => _world.Nodes.DelayAsync(0.002) };
+        var disk = new DiskOverrides { Disk = new FakeDisk(new SimulationRandom(1)).Root, Latency = () => _world.Nodes.DelayAsync(0.002) };
         using var store = new SimulatedStore(_world.Nodes.Time, new SimulationRandom(1));
         var node = await _world.Nodes.Discovery.StartAsync(configure: options =>
             options with { ReportsHealth = true, MeterFactory = factory, Disk = disk, Backup = "s3://bucket", AdjustBackup = backup => backup with { StoreFactory = _ => store } });

@@ -30,7 +30,7 @@ public sealed class FirstEventTests : IDisposable
             first.TryAdd($"{instrument.Name} {string.Join(' ', labels.ToArray().OrderBy(static l => l.Key, StringComparer.Ordinal))}", value));
         listener.Start();
 
-        var disk = new DiskSetup { Disk = new FakeDisk(new SimulationRandom(1)).Root, Latency = () => _world.Nodes.DelayAsync(0.002) };
+        var disk = new DiskOverrides { Disk = new FakeDisk(new SimulationRandom(1)).Root, Latency = () => _world.Nodes.DelayAsync(0.002) };
         var node = await _world.Nodes.Discovery.StartAsync(configure: options => options with { MeterFactory = factory, Disk = disk });
         var other = await _world.Nodes.StartAsync();
         var (words, numbers) = (node.Streams.Produce<string>("words"), other.Streams.Produce<int>("numbers"));

@@ -212,12 +212,12 @@ public sealed class AnnounceCoreTests
             Take();
         }
         At(_nowMs + 500);
-        _core.OnPeerObserved(Id(5), Now);
-        _core.OnPeerObserved(Id(5), Now);
+        _core.JoinIfIsolated(Id(5), Now);
+        _core.JoinIfIsolated(Id(5), Now);
         Assert.Equal("join 1", Take());
         Assert.InRange(_core.NextDueAt!.Value.TotalMilliseconds - _nowMs, 1600, 2400);
         for (var i = 10; i < 1000; i++)
-            _core.OnPeerObserved(Id(i), Now);
+            _core.JoinIfIsolated(Id(i), Now);
         At(_nowMs + 500);
         Assert.Equal("join 2", Take()); // the rest wait for the next round
         At((long)Math.Ceiling(_core.NextDueAt!.Value.TotalMilliseconds));
@@ -225,7 +225,7 @@ public sealed class AnnounceCoreTests
         Assert.InRange(_core.NextDueAt!.Value.TotalMilliseconds - _nowMs, 3200, 4800);
         _core.OnNeighborUp(Id(5), true, Now);
         Take();
-        _core.OnPeerObserved(Id(6), Now);
+        _core.JoinIfIsolated(Id(6), Now);
         Assert.Equal("", Take());
         _core.OnDialRequested([Id(7), Id(8)]);
         Assert.Equal("join 2", Take());
@@ -236,14 +236,14 @@ public sealed class AnnounceCoreTests
     {
         Online(withNeighbor: false); // the bootstrap peers are joined
         At(100);
-        _core.OnPeerObserved(Id(5), Now);
+        _core.JoinIfIsolated(Id(5), Now);
         Assert.Equal("", Take());
         Assert.Equal(500, _core.NextDueAt!.Value.TotalMilliseconds);
         At(499);
         Assert.Equal("", Take());
         At(500);
         Assert.Equal("join 1", Take());
-        _core.OnPeerObserved(Id(6), Now);
+        _core.JoinIfIsolated(Id(6), Now);
         Assert.Equal("", Take());
         At(600);
         _core.OnNeighborUp(Id(5), true, Now);
@@ -252,7 +252,7 @@ public sealed class AnnounceCoreTests
         Assert.Equal("", Take());
         _core.OnNeighborDown(Id(5), Now);
         At(1499);
-        _core.OnPeerObserved(Id(7), Now);
+        _core.JoinIfIsolated(Id(7), Now);
         Assert.Equal("", Take()); // gossip first tries its passive view
         At(1500);
         Assert.Equal("join 2", Take());
@@ -329,10 +329,10 @@ public sealed class AnnounceCoreTests
     {
         Online(); // announces at 0
         At(at);
-        _core.OnDiscovered(Epoch + started, peers, Now);
-        _core.OnDiscovered(Epoch + at, peers, Now); // a newly started peer is ignored
+        _core.ReannounceIfPartitionsMerged(Epoch + started, peers, Now);
+        _core.ReannounceIfPartitionsMerged(Epoch + at, peers, Now); // a newly started peer is ignored
         Assert.Equal(isAnnounced ? "restamp" : "", Take());
-        _core.OnDiscovered(Epoch + at, peers, Now);
+        _core.ReannounceIfPartitionsMerged(Epoch + at, peers, Now);
         Assert.Equal("", Take()); // once
     }
 

@@ -149,7 +149,7 @@ public sealed partial class AnnouncerTests
     public void Verification_skips_stored_and_rejected_entries_and_all_but_the_newest_of_a_burst() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
-        var verifier = node.Discovery.Driver.Verification.Verifier;
+        var verifier = node.Discovery.Driver.EntryVerifier.Verifier;
         long start = world.NowMs, before = verifier.RequestCount;
         for (var i = 0; i < 100; i++)
             gossip.Receive(Announce(TestEntries.Make(1, start, start + i, world.Id)), Hop);
@@ -200,7 +200,7 @@ public sealed partial class AnnouncerTests
     public void A_flood_of_entries_is_throttled_without_affecting_other_neighbors() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
-        var verifier = node.Discovery.Driver.Verification.Verifier;
+        var verifier = node.Discovery.Driver.EntryVerifier.Verifier;
         long now = world.NowMs, before = verifier.RequestCount;
         var content = Announce(TestEntries.Make(1, now, now, world.Id));
         // Invalid signatures are cheap to produce but expensive to verify.
@@ -337,7 +337,7 @@ public sealed partial class AnnouncerTests
         await world.DelayAsync(TimeSpan.FromMilliseconds(10));
         Assert.Equal([other.Local.Id], Assert.Single(gossip.Joins).Peers);
         gossip.Joins.Clear();
-        await world.DelayAsync(AnnounceCore.AttemptTimeout); // the other one does not answer
+        await world.DelayAsync(AnnounceCore.JoinAttemptTimeout); // the other one does not answer
         await third.SyncWithAsync(node.Local.Address); // inbound
         await world.DelayAsync(TimeSpan.FromMilliseconds(10));
         Assert.Equal([third.Local.Id], Assert.Single(gossip.Joins).Peers);

@@ -143,13 +143,13 @@ public sealed class CatalogSyncTests
                 await a.Discovery.FeedAsync(TestEntries.Make(i, world.NowMs, world.NowMs, world.Id));
             await a.SyncWithAsync(b.Local.Address);
             Assert.Equal(201, b.Discovery.Catalog.SignedPeersCount);
-            var verified = b.Discovery.Driver.Verification.Verifier.RequestCount;
+            var verified = b.Discovery.Driver.EntryVerifier.Verifier.RequestCount;
             Assert.Equal(201, verified);
-            var verifiedByA = a.Discovery.Driver.Verification.Verifier.RequestCount;
+            var verifiedByA = a.Discovery.Driver.EntryVerifier.Verifier.RequestCount;
             await a.SyncWithAsync(b.Local.Address);
             await b.SyncWithAsync(a.Local.Address);
-            Assert.Equal(verified, b.Discovery.Driver.Verification.Verifier.RequestCount);
-            Assert.Equal(verifiedByA, a.Discovery.Driver.Verification.Verifier.RequestCount);
+            Assert.Equal(verified, b.Discovery.Driver.EntryVerifier.Verifier.RequestCount);
+            Assert.Equal(verifiedByA, a.Discovery.Driver.EntryVerifier.Verifier.RequestCount);
         });
     }
 

@@ -306,7 +306,7 @@ public sealed class DiscoveryVectorTests
                 ];
             var estimate = all.Skip(1).Aggregate(RttEstimate.FromFirstSample(all[0]), (e, sample) => e.WithSample(sample));
             Assert.Equal(Vector.Int64(v.ExpectedResult.GetProperty("srttNs")), estimate.SmoothedNs);
-            Assert.Equal(Vector.Int64(v.ExpectedResult.GetProperty("rttvarNs")), estimate.VarianceNs);
+            Assert.Equal(Vector.Int64(v.ExpectedResult.GetProperty("rttvarNs")), estimate.DeviationNs);
         }
     }
 
@@ -365,7 +365,7 @@ public sealed class DiscoveryVectorTests
 
     private static SignedPeerEntry? Verify(ParsedPeerEntry candidate)
     {
-        candidate.TryVerify(SignatureVerifier.Shared, out var entry);
+        candidate.Verify(SignatureVerifier.Shared, out var entry);
         return entry;
     }
 

@@ -52,7 +52,7 @@ public sealed class SystemDiskTests : IDisposable
         disk.Rename("new.tmp", "old");
         disk.Delete("nobody");
 
-        Assert.Equal(["old"], disk.List());
+        Assert.Equal(["old"], disk.ListFiles());
         using var found = disk.OpenFile("old");
         Assert.Equal(1, found.Length);
     }
@@ -70,7 +70,7 @@ public sealed class SystemDiskTests : IDisposable
         }
 
         await renaming;
-        Assert.Equal(["new"], disk.List());
+        Assert.Equal(["new"], disk.ListFiles());
     }
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class SystemDiskTests : IDisposable
         }
 
         await deleting;
-        Assert.Empty(disk.List());
+        Assert.Empty(disk.ListFiles());
     }
 
     [Fact]
@@ -94,8 +94,8 @@ public sealed class SystemDiskTests : IDisposable
     {
         if (!OperatingSystem.IsLinux())
             return; // procfs answers EINVAL
-        SystemFiles.Calls.FlushDirectory("/proc");
-        Assert.Throws<IOException>(() => SystemFiles.Calls.FlushDirectory(Path.Combine(_folder, "missing")));
+        SystemFiles.Operations.FlushDirectory("/proc");
+        Assert.Throws<IOException>(() => SystemFiles.Operations.FlushDirectory(Path.Combine(_folder, "missing")));
     }
 
     [Fact]
@@ -105,7 +105,7 @@ public sealed class SystemDiskTests : IDisposable
             return; // Linux does not know F_FULLFSYNC, like some file systems of macOS
         using var file = File.OpenHandle(Path.Combine(_folder, "one"), FileMode.Create, FileAccess.Write);
         using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
-        FileCalls calls = new AppleFiles();
+        FileOperations calls = new AppleFiles();
 
         calls.Flush(file, "one");
         Assert.Throws<IOException>(() => calls.Flush(full, "/dev/full"));
@@ -117,17 +117,17 @@ public sealed class SystemDiskTests : IDisposable
         var disk = new SystemDisk(Path.Combine(_folder, new string('a', 150), "Grüße 5 €", new string('b', 150)));
         disk.CreateFile("new.tmp").Dispose();
         disk.Rename("new.tmp", "new");
-        Assert.Equal(["new"], disk.List());
+        Assert.Equal(["new"], disk.ListFiles());
     }
 
     [Fact]
     public void A_subdirectory_is_created_and_not_listed_as_a_file()
     {
         var disk = new SystemDisk(_folder);
-        disk.Open("inner").CreateFile("deep").Dispose();
+        disk.OpenDirectory("inner").CreateFile("deep").Dispose();
 
-        Assert.Empty(disk.List());
-        Assert.Equal(["deep"], disk.Open("inner").List());
+        Assert.Empty(disk.ListFiles());
+        Assert.Equal(["deep"], disk.OpenDirectory("inner").ListFiles());
     }
 
     [Fact]
@@ -152,7 +152,7 @@ public sealed class SystemDiskTests : IDisposable
             return; // /dev/full exists only on Linux
         using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
 
-        var thrown = Assert.Throws<IOException>(() => SystemFiles.Calls.Flush(full, "/dev/full"));
+        var thrown = Assert.Throws<IOException>(() => SystemFiles.Operations.Flush(full, "/dev/full"));
 
         Assert.Contains("/dev/full", thrown.Message, StringComparison.Ordinal);
     }

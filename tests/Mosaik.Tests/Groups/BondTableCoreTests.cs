@@ -48,7 +48,7 @@ public sealed class BondTableCoreTests
     {
         var table = Table(Small);
         table.SetTarget(Large, true, true, Start);
-        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: true, Start);
+        table.OnDialFailed(Large, Dial(table).DialNumber, isPersistentRejection: true, Start);
         Assert.Equal(DialPhase.Backoff, table.GetPhase(Large));
         table.OnAddressChanged(Start);
         Assert.Equal(Large, Dial(table).Peer);
@@ -62,18 +62,18 @@ public sealed class BondTableCoreTests
         var now = Start;
         foreach (var seconds in new[] { 0.5, 1, 2, 4, 8, 16, 30, 30 })
         {
-            table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: false, now);
+            table.OnDialFailed(Large, Dial(table).DialNumber, isPersistentRejection: false, now);
             Assert.Equal(DialPhase.Backoff, table.GetPhase(Large));
             Assert.InRange((table.NextDeadline!.Value - now).TotalSeconds, seconds * 0.8, seconds * 1.2);
             now = table.NextDeadline.Value;
             table.Advance(now);
         }
 
-        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: false, now);
+        table.OnDialFailed(Large, Dial(table).DialNumber, isPersistentRejection: false, now);
         table.SetTarget(Large, true, entryChanged: false, now);
         Assert.Empty(table.TakeEffects());
         table.SetTarget(Large, true, entryChanged: true, now);
-        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: false, now);
+        table.OnDialFailed(Large, Dial(table).DialNumber, isPersistentRejection: false, now);
         Assert.InRange((table.NextDeadline!.Value - now).TotalSeconds, 0.4, 0.6);
     }
 
@@ -82,7 +82,7 @@ public sealed class BondTableCoreTests
     {
         var table = Table(Small);
         table.SetTarget(Large, true, true, Start);
-        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: true, Start);
+        table.OnDialFailed(Large, Dial(table).DialNumber, isPersistentRejection: true, Start);
         Assert.InRange((table.NextDeadline!.Value - Start).TotalSeconds, 24, 36);
         table.SetTarget(Large, true, entryChanged: true, Start);
         Assert.Single(table.TakeEffects());
@@ -93,7 +93,7 @@ public sealed class BondTableCoreTests
     {
         var table = Table(Small);
         table.SetTarget(Large, true, true, Start);
-        table.OnDialFailed(Large, Dial(table).DialNumber, isRefused: true, Start);
+        table.OnDialFailed(Large, Dial(table).DialNumber, isPersistentRejection: true, Start);
         table.Advance(Start + TimeSpan.FromMinutes(1));
         var now = Start + TimeSpan.FromMinutes(1);
         Assert.True(table.OnDialSucceeded(Large, Dial(table).DialNumber, 7, null, now));
@@ -113,7 +113,7 @@ public sealed class BondTableCoreTests
         var dial = Dial(table).DialNumber;
         table.SetTarget(Large, false, true, Start);
         Assert.Equal(new BondEffect.AbortDial(Large, dial, CloseCode.Cancelled), Assert.Single(table.TakeEffects()));
-        Assert.False(table.OnRequestSent(Large, dial));
+        Assert.False(table.TrySetRequestSent(Large, dial));
         Assert.False(table.OnDialSucceeded(Large, dial, 1, null, Start));
         Assert.Equal(DialPhase.Idle, table.GetPhase(Large));
     }
@@ -137,13 +137,13 @@ public sealed class BondTableCoreTests
     {
         var small = Table(Small);
         var dial = Begin(small, Large);
-        Assert.True(small.OnRequestSent(Large, dial));
+        Assert.True(small.TrySetRequestSent(Large, dial));
         Assert.Equal(InboundBondDecision.AlreadyBonded, small.CheckInbound(Large, null, false));
         Assert.True(small.OnDialSucceeded(Large, dial, 1, null, Start));
 
         var large = Table(Large);
         dial = Begin(large, Small);
-        Assert.True(large.OnRequestSent(Small, dial));
+        Assert.True(large.TrySetRequestSent(Small, dial));
         Assert.Equal(InboundBondDecision.Accept, large.CheckInbound(Small, null, false));
         large.AcceptInbound(Small, 1, null, Start);
         Assert.Equal(new BondEffect.AbortDial(Small, dial, CloseCode.AlreadyBonded), Assert.Single(large.TakeEffects()));
@@ -170,8 +170,8 @@ public sealed class BondTableCoreTests
     {
         var table = Table(Small);
         var dial = Begin(table, Large);
-        table.OnRequestSent(Large, dial);
-        Assert.True(table.OnRequestSent(Large, dial, isSent: false));
+        table.TrySetRequestSent(Large, dial);
+        Assert.True(table.TrySetRequestSent(Large, dial, isSent: false));
         Assert.Equal(InboundBondDecision.Accept, table.CheckInbound(Large, null, false));
     }
 
@@ -303,7 +303,7 @@ public sealed class BondTableCoreTests
 
         private void Send(int node, long dial, long connection)
         {
-            if (!_tables[node].OnRequestSent(Other(node), dial))
+            if (!_tables[node].TrySetRequestSent(Other(node), dial))
                 return;
             _dialled[(node, dial)] = connection;
             _pending.Add(() => Arrive(node, dial, connection));

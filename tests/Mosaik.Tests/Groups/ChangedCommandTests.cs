@@ -114,12 +114,12 @@ public sealed class ChangedCommandTests : IDisposable
         var codec = new PostcardDatumCodec<NewCommand>();
         var (own, other) = (GroupLayouts.Create(codec, codec, codec)!, GroupLayouts.Create(new PostcardDatumCodec<OldCommand>(), codec, codec)!);
         Assert.Null(own.Data.FindConflict(other.Data));
-        Assert.Null(other.FindGap(new LayoutClaim(own.Data, LocalProgress.None, 1)));
+        Assert.Null(other.FindUnreadableParts(new LayoutClaim(own.Data, LocalProgress.None, 1)));
 
         // A member that only remembers the additions does not know them.
         foreach (var layout in new[] { other.Data, other.Data.Merge(own.Data) })
         {
-            var gap = own.FindGap(new LayoutClaim(layout, LocalProgress.None, 1))!;
+            var gap = own.FindUnreadableParts(new LayoutClaim(layout, LocalProgress.None, 1))!;
             string? Unknown(NewCommand command) => gap.FindUnknownPart(codec.Converter.Encode(command));
             NewLine plain = new("a", LongerTier.Gold, [null, "b"], new() { ["k"] = NewRights.Read });
             Assert.Null(Unknown(new NewCommand.Add([plain, plain with { Note = null, Tier = null }], int.MinValue)));

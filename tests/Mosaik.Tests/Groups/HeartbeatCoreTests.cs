@@ -14,22 +14,22 @@ public sealed class HeartbeatCoreTests
     {
         var core = Core();
         Assert.Equal(Start, core.NextTickAt);
-        Assert.Equal(HeartbeatCore.Action.Ping, core.Tick(Start, Start, Start, isIdle: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, core.Tick(Start, Start, Start, isSendQueueEmpty: true));
         Assert.InRange(core.NextTickAt - Start, TimeSpan.FromMilliseconds(351), TimeSpan.FromMilliseconds(500));
     }
 
     [Fact]
     public void Queued_data_replaces_a_ping() =>
-        Assert.Equal(HeartbeatCore.Action.None, Core().Tick(Start, Start, Start, isIdle: false));
+        Assert.Equal(HeartbeatCore.Action.None, Core().Tick(Start, Start, Start, isSendQueueEmpty: false));
 
     [Fact]
     public void Raft_heartbeats_replace_pings_while_they_arrive_and_are_answered()
     {
         var (answered, unanswered) = (Core(), Core());
         var receivedAt = Start + TimeSpan.FromSeconds(1);
-        Assert.Equal(HeartbeatCore.Action.None, answered.Tick(receivedAt + TimeSpan.FromMilliseconds(499), receivedAt, receivedAt, isIdle: true, hasRaftTraffic: true));
-        Assert.Equal(HeartbeatCore.Action.Ping, answered.Tick(answered.NextTickAt, receivedAt, receivedAt, isIdle: true, hasRaftTraffic: true));
-        Assert.Equal(HeartbeatCore.Action.Ping, unanswered.Tick(receivedAt, receivedAt, Start, isIdle: true, hasRaftTraffic: true));
+        Assert.Equal(HeartbeatCore.Action.None, answered.Tick(receivedAt + TimeSpan.FromMilliseconds(499), receivedAt, receivedAt, isSendQueueEmpty: true, hasRaftTraffic: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, answered.Tick(answered.NextTickAt, receivedAt, receivedAt, isSendQueueEmpty: true, hasRaftTraffic: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, unanswered.Tick(receivedAt, receivedAt, Start, isSendQueueEmpty: true, hasRaftTraffic: true));
     }
 
     [Fact]
@@ -39,7 +39,7 @@ public sealed class HeartbeatCoreTests
         {
             var core = Core(seed: seed);
             var now = Start;
-            while (core.Tick(now, Start, now, isIdle: true) != HeartbeatCore.Action.Disconnect)
+            while (core.Tick(now, Start, now, isSendQueueEmpty: true) != HeartbeatCore.Action.Disconnect)
                 now = core.NextTickAt;
             Assert.InRange((now - Start).TotalSeconds, 3.85, 5.5);
         }
@@ -52,13 +52,13 @@ public sealed class HeartbeatCoreTests
         var (now, receivedAt) = (Start, Start);
         for (var i = 0; i < 9; i++)
         {
-            core.Tick(now, receivedAt, now, isIdle: true);
+            core.Tick(now, receivedAt, now, isSendQueueEmpty: true);
             now = core.NextTickAt;
         }
 
         Assert.True(core.MissedCount > 0);
         receivedAt = now;
-        Assert.Equal(HeartbeatCore.Action.None, core.Tick(now, receivedAt, now, isIdle: true));
+        Assert.Equal(HeartbeatCore.Action.None, core.Tick(now, receivedAt, now, isSendQueueEmpty: true));
         Assert.Equal(0u, core.MissedCount);
         Assert.Equal(receivedAt + TimeSpan.FromMilliseconds(500), core.NextTickAt);
     }
@@ -67,12 +67,12 @@ public sealed class HeartbeatCoreTests
     public void A_late_tick_does_not_cause_a_burst_of_ticks()
     {
         var core = Core(new ConsensusOptions { HeartbeatJitter = TimeSpan.Zero });
-        core.Tick(Start, Start, Start, isIdle: true);
+        core.Tick(Start, Start, Start, isSendQueueEmpty: true);
         var late = Start + TimeSpan.FromSeconds(30);
-        Assert.Equal(HeartbeatCore.Action.Ping, core.Tick(late, Start, late, isIdle: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, core.Tick(late, Start, late, isSendQueueEmpty: true));
         Assert.Equal(1u, core.MissedCount);
         Assert.Equal(late + TimeSpan.FromMilliseconds(500), core.NextTickAt);
-        Assert.Equal(HeartbeatCore.Action.None, core.Tick(late, Start, late, isIdle: true));
+        Assert.Equal(HeartbeatCore.Action.None, core.Tick(late, Start, late, isSendQueueEmpty: true));
     }
 
     /// <summary>
@@ -83,10 +83,10 @@ public sealed class HeartbeatCoreTests
     {
         var core = Core();
         var sent = Start;
-        core.Tick(Start, Start, sent, isIdle: true);
+        core.Tick(Start, Start, sent, isSendQueueEmpty: true);
         for (var now = Start; now < Start + TimeSpan.FromSeconds(20); now += TimeSpan.FromMilliseconds(10))
         {
-            if (now >= core.NextTickAt && core.Tick(now, now, sent, isIdle: true) == HeartbeatCore.Action.Ping)
+            if (now >= core.NextTickAt && core.Tick(now, now, sent, isSendQueueEmpty: true) == HeartbeatCore.Action.Ping)
                 sent = now;
             Assert.InRange((now - sent).TotalMilliseconds, 0, 1000);
         }

@@ -34,7 +34,7 @@ public sealed class ScheduleCoreTests
             Assert.Equal(current is not [], cluster.Table.GetSchedules().ByName.Values.Any(static stored => stored.IsListed()));
         }
 
-        Assert.True(seed % 2 == 1 || cluster.Table.Level == 1, "declared schedules alone do not raise the feature level");
+        Assert.True(seed % 2 == 1 || cluster.Table.FeatureLevel == 1, "declared schedules alone do not raise the feature level");
 
         static IEnumerable<int> Select(int from, int to, int[] seconds) => Enumerable.Range(from, to - from).Where(at => seconds.Contains(at % 60));
     });
@@ -79,10 +79,10 @@ public sealed class ScheduleCoreTests
         for (var i = 0; i < 960; i++)
             cluster.Apply(operation: new(Verb.AddSchedule, $"{i}", 0, ""));
         cluster.Pass(10);
-        Assert.Equal((2, 1), (cluster.GetRuns().Count, cluster.Table.Level));
+        Assert.Equal((2, 1), (cluster.GetRuns().Count, cluster.Table.FeatureLevel));
         cluster.Start([25], id);
         cluster.Pass(10);
-        Assert.Equal((3, 2), (cluster.GetRuns().Count, cluster.Table.Level));
+        Assert.Equal((3, 2), (cluster.GetRuns().Count, cluster.Table.FeatureLevel));
     }
 
     [Theory]

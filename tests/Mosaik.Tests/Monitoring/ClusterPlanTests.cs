@@ -13,7 +13,7 @@ public sealed class ClusterPlanTests
     private static readonly GroupHistory Blue = new(UniqueId.From("blue"), UniqueId.From("blue"), 1, 1), Green = new(UniqueId.From("green"), UniqueId.From("green"), 2, 2);
     private static readonly GroupHistory Recovered = new(UniqueId.From("recovered"), UniqueId.From("blue"), 1, 3) { SupersededIds = [UniqueId.From("blue")] };
     private static readonly MemberReport A = Member("a", 2, 9), B = Member("b", 3, 5), C = Member("c", 3, 6);
-    private static readonly MemberReport Fenced = B with { History = Green, ConflictingHistory = Blue.Id, Flags = Voter | MemberReportFlags.IsFenced };
+    private static readonly MemberReport Fenced = B with { History = Green, ConflictingHistoryId = Blue.Id, Flags = Voter | MemberReportFlags.IsFenced };
 
     [Fact]
     public void The_survivor_has_the_highest_term_then_the_longest_log_then_a_disk()
@@ -57,7 +57,7 @@ public sealed class ClusterPlanTests
         Assert.Null(ConflictPlan.FromReports([A, C]));
         Assert.Equal([(Blue.Id, 2), (Green.Id, 1)], SidesOf(Fenced, A, C));
         Assert.Equal([(Blue.Id, 0), (Green.Id, 1)], SidesOf(Fenced));
-        Assert.Equal([(Blue.Id, 1), (Green.Id, 0)], SidesOf(A with { ConflictingHistory = Green.Id }));
+        Assert.Equal([(Blue.Id, 1), (Green.Id, 0)], SidesOf(A with { ConflictingHistoryId = Green.Id }));
         var plan = ConflictPlan.FromReports([Fenced, A with { History = Recovered }]);
         Assert.NotNull(plan);
         Assert.Equal([Green.Id], plan.GetHistoriesToDiscard(plan.Sides[0]));
@@ -89,7 +89,7 @@ public sealed class ClusterPlanTests
                     continue;
                 Assert.DoesNotContain(report.DisplayName, char.IsControl);
                 Assert.NotEqual(1, ConflictPlan.FromReports([A, report])?.Sides.Count);
-                Assert.Null(RecoveryPlan.FromReports([A, report]).Survivor?.ConflictingHistory);
+                Assert.Null(RecoveryPlan.FromReports([A, report]).Survivor?.ConflictingHistoryId);
             }
         }
     }

@@ -46,7 +46,7 @@ public sealed class DetailsTests
             SeedCount = 1,
             Faults = [new(ContactFaultKind.DifferentKey, "10.0.0.3:7001") { Peer = Other, LastSeenAt = Second }, new(ContactFaultKind.NameNotResolved, "dns:shop:7001") { Detail = "no", FirstSeenAt = Second }],
             Groups = [new(5, 3, AllowBootstrap: true)],
-            SuspendedGroups = [new("h", SuspensionCause.DefinitionConflict, "it differs") { Name = "h", Type = "Set<String>", Store = "h", ConfiguredVoters = 3 }, new("i", SuspensionCause.Rejoining, "full")],
+            SuspendedGroups = [new("h", SuspensionCause.DefinitionConflict, "it differs") { Name = "h", Type = "Set<String>", Store = "h", ConfiguredVoterCount = 3 }, new("i", SuspensionCause.Rejoining, "full")],
         },
     };
 

@@ -137,7 +137,7 @@ public sealed class DrillTests
     public void Another_replica_count()
     {
         Expect(
-            Shop with { Groups = [Stock with { Members = [Member(1), Member(2), Member(3) with { ConfiguredVoters = 5 }] }] },
+            Shop with { Groups = [Stock with { Members = [Member(1), Member(2), Member(3) with { ConfiguredVoterCount = 5 }] }] },
             Level.Degraded, "web-3 has a different Replicas setting.", "Replicas=3 on web-1 and web-2; Replicas=5 on web-3", "keeps its data and 3 voters",
             "let it finish. Otherwise set Mosaik:Replicas=3 on web-3");
         Expect(
@@ -247,7 +247,7 @@ public sealed class DrillTests
     private static NodeView Node(int n) => new(Web[n], $"web-{n}", NodeState.Up) { Uptime = TimeSpan.FromHours(1), Address = $"10.0.0.{n}:7001", Configuration = new() { SeedCount = 1 } };
 
     private static MemberView Member(int n) =>
-        new(Web[n], "follower") { Status = new GroupFigures { Id = "stock", Role = GroupRole.Voter, Committed = new LogIndex(7) }, ConfiguredVoters = 3 };
+        new(Web[n], "follower") { Status = new GroupFigures { Id = "stock", Role = GroupRole.Voter, Committed = new LogIndex(7) }, ConfiguredVoterCount = 3 };
 
     private static FaultView Fault(int witness, ContactFaultKind kind, string target, PeerId? peer = null, int seconds = 10) =>
         new(Web[witness], new ContactFault(kind, target) { Peer = peer, LastSeenAt = TimeSpan.FromSeconds(seconds) }, Now.AddSeconds(-seconds));
@@ -255,7 +255,7 @@ public sealed class DrillTests
     private static NetworkOverview Suspended(string type, int voters) => Shop with
     {
         Groups = [WithoutThird],
-        Suspensions = [new(Web[3], "stock", new("second", SuspensionCause.DefinitionConflict, "it differs") { Type = type, Store = Stock.Store, ConfiguredVoters = voters })],
+        Suspensions = [new(Web[3], "stock", new("second", SuspensionCause.DefinitionConflict, "it differs") { Type = type, Store = Stock.Store, ConfiguredVoterCount = voters })],
     };
 
     private static NetworkOverview Silent(OutageReason why, params int[] nodes) => Shop with

@@ -125,7 +125,7 @@ public sealed class HealthAnalyzerTests
         var group = Carts with
         {
             PresentVoterCount = present,
-            VotersWithoutState = withoutState,
+            LostStateVoterCount = withoutState,
             LeaderlessSince = Now - (leaderlessFor * TimeSpan.FromSeconds(1)),
             Members = [Member('a'), Member('b'), Member('c') with { Lag = 1000, StuckSince = Now - (stuckFor * TimeSpan.FromSeconds(1)) }],
         };

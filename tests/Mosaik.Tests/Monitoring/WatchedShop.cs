@@ -39,7 +39,7 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
         if (hasDisk)
         {
             Disks[name] = new FakeDisk(new SimulationRandom(seed));
-            options = options with { Disk = new DiskSetup { Disk = Disks[name].Root, Latency = () => DelayAsync(0.002) } };
+            options = options with { Disk = new DiskOverrides { Disk = Disks[name].Root, Latency = () => DelayAsync(0.002) } };
         }
 
         return StartAsync(name, configure?.Invoke(options) ?? options);

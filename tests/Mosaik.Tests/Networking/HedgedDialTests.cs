@@ -120,7 +120,7 @@ public sealed class HedgedDialTests
                 begun.Add(world.Scheduler.Now.TotalSeconds);
                 return await NeverAsync(world, () => ended.Add(world.Scheduler.Now.TotalSeconds), stop);
             });
-            using var moves = world.Scheduler.TimeProvider.CreateTimer(_ => dial.OnAddressChanged(), null, Seconds(3), Timeout.InfiniteTimeSpan);
+            using var moves = world.Scheduler.TimeProvider.CreateTimer(_ => dial.OnLocalAddressChanged(), null, Seconds(3), Timeout.InfiniteTimeSpan);
             await Assert.ThrowsAnyAsync<OperationCanceledException>(
                 async () => await dial.RunAsync([], static () => true, timeout.Token));
         }, Seconds(60));

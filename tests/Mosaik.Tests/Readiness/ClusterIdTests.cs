@@ -188,8 +188,8 @@ public sealed class ClusterIdTests : IDisposable
     {
         Guid[] ids = [.. Enumerable.Range(0, 20).Select(static i => ClusterCore.NewId(DateTimeOffset.UnixEpoch.AddYears(i), ~(ulong)i))];
         var bytes = DefinitionCodec.Encode([], ids);
-        Assert.Equal(ids[..ClusterCore.MaxIds], DefinitionCodec.DecodeCluster(bytes));
-        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Empty(DefinitionCodec.DecodeCluster(bytes.AsSpan(0, length))));
+        Assert.Equal(ids[..ClusterCore.MaxIds], DefinitionCodec.DecodeClusterIds(bytes));
+        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Empty(DefinitionCodec.DecodeClusterIds(bytes.AsSpan(0, length))));
 
         var core = new ClusterCore(ids[^1]);
         core.MergePeerIds([ids]);

@@ -59,7 +59,7 @@ internal sealed class ServiceWorld : IDisposable
             Replicas = Replicas,
             ClusterId = ClusterId,
             LoggerFactory = Log,
-            Disk = new DiskSetup { Disk = HasVolumes ? VolumeOf(pod).Root : null },
+            Disk = new DiskOverrides { Disk = HasVolumes ? VolumeOf(pod).Root : null },
             HostLookup = (_, _) => IsDnsDown
                 ? Task.FromException<IPAddress[]>(new SocketException((int)SocketError.TryAgain))
                 : Task.FromResult<IPAddress[]>([.. _running.Keys.Append(pod).Select(AddressOf)]),

@@ -16,7 +16,7 @@ public sealed class StoredReadinessTests : IDisposable
     {
         State = RaftState.Running,
         IsAuthorized = true,
-        Log = new LogCursor(new Term(1), new LogIndex(5)),
+        LastLogEntry = new LogCursor(new Term(1), new LogIndex(5)),
         QuorumStatus = new QuorumStatus(3, 2, 0, 0, true),
     };
 
@@ -87,7 +87,7 @@ public sealed class StoredReadinessTests : IDisposable
         {
             State = RaftState.Running,
             IsAuthorized = true,
-            Log = new LogCursor(new Term(1), new LogIndex(5)),
+            LastLogEntry = new LogCursor(new Term(1), new LogIndex(5)),
             QuorumStatus = new QuorumStatus(3, 2, 2, 0, true),
         };
         var facts = new GroupReadinessInputs(core, TimeSpan.FromSeconds(seconds))
@@ -96,7 +96,7 @@ public sealed class StoredReadinessTests : IDisposable
             AbsentVotersAreRunning = absentVotersAreRunning,
             TimeWithoutLeader = TimeSpan.FromSeconds(leaderlessSeconds),
         };
-        var verdict = ReadinessRule.Evaluate(facts, new ReadinessContext(PeerCoverage.Complete, facts.Age) { HasQuorum = true });
+        var verdict = ReadinessRule.Evaluate(facts, new ReadinessContext(PeerCoverage.Complete, facts.Age) { HasMultiVoterQuorum = true });
         Assert.Equal(isReady ? ComponentState.AwaitingReplicas : ComponentState.NotReady, verdict.State);
     }
 
@@ -105,7 +105,7 @@ public sealed class StoredReadinessTests : IDisposable
     public void A_killed_member_in_the_catalog_delays_a_rollback_by_a_bounded_time(int seconds, bool hasQuorum, bool isReady)
     {
         var facts = new GroupReadinessInputs(WithoutVoters, TimeSpan.FromSeconds(seconds)) { RequiresQuorum = true, IsClosedOnPeer = true, HasUnreachedMembers = true };
-        var verdict = ReadinessRule.Evaluate(facts, new ReadinessContext(PeerCoverage.Complete, facts.Age) { HasQuorum = hasQuorum });
+        var verdict = ReadinessRule.Evaluate(facts, new ReadinessContext(PeerCoverage.Complete, facts.Age) { HasMultiVoterQuorum = hasQuorum });
         Assert.Equal(isReady ? ComponentState.AwaitingReplicas : ComponentState.NotReady, verdict.State);
     }
 

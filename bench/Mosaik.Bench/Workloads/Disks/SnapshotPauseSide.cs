@@ -36,7 +36,7 @@ internal sealed class SnapshotPauseSide(int entries) : IWorkloadSide
             "bench", new NetworkOptions { DataDirectory = folder.Path, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         var map = network.Collections.Map<ulong, byte[]>("bench", new CollectionOptions { Safety = Safety.Majority(1) });
         await StoredMapNode.FillAsync(map, entries);
-        var temporary = Path.Combine(Directory.GetDirectories(folder.Path, $"{map.SharedInstance.Group.Id}", SearchOption.AllDirectories)[0], SnapshotWriter.Name);
+        var temporary = Path.Combine(Directory.GetDirectories(folder.Path, $"{map.SharedInstance.Group.Id}", SearchOption.AllDirectories)[0], SnapshotWriter.TempFileName);
         var (value, written) = (new byte[ValueBytes], 0);
 
         await WriteWhileAsync(() => File.Exists(temporary)); // this snapshot was started before the map was full

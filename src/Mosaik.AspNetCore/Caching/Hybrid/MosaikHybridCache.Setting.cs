@@ -38,8 +38,8 @@ internal sealed partial class MosaikHybridCache
         if (request.IsShareable && !_sharedValues.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
             HybridLog.OpenNetwork(_logger);
         var isShareable = payload is not null && request.IsShareable;
-        var isInL2 = isShareable && request.L2 is not null && FitsSecondLevel(bytes);
-        var isShared = isInL2 || (isShareable && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
+        var shouldStoreInL2 = isShareable && request.L2 is not null && FitsSecondLevel(bytes);
+        var isShared = shouldStoreInL2 || (isShareable && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
         var (pendingSet, generation) = (new Completion(), _generations.Create(request.Id, isShared));
         Task publishTask, restoreTask = Task.CompletedTask;
         ValueTask previousSet;
@@ -56,10 +56,10 @@ internal sealed partial class MosaikHybridCache
             var tagGenerations = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
             if (request.WritableL2 is not null)
                 restoreTask = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
-            var lifetime = isInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
+            var lifetime = shouldStoreInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
             entry = new StoredEntry(GetNextTimestamp(), NowTicks + lifetime.Ticks, request.Tags, bytes);
             var shareTask = isShared
-                ? _sharedValues.AddAsync(generation, key, new(SharedValue.GetTypeDigest<T>(), tagGenerations, entry), isInL2 ? Generations.RaceWindow : lifetime)
+                ? _sharedValues.AddAsync(generation, key, new(SharedValue.GetTypeDigest<T>(), tagGenerations, entry), shouldStoreInL2 ? Generations.RaceWindow : lifetime)
                 : Task.CompletedTask;
             publishTask = ChangeGenerationAsync(key, InvalidationKind.Replaced, () => Task.WhenAll(shareTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
             if (payload is not null)

@@ -15,7 +15,7 @@ internal static class ClusterPreset
     public static NetworkOptions Apply(NetworkOptions options, Allowances allowances, IServiceProvider provider, NodeRegistration registration)
     {
         var requirements = new ClusterRequirements(options, allowances, provider.IsDevelopment);
-        requirements.Check(hasGroups: registration.Components.Any(static component => component.Kind is not ("producer" or "consumer" or "cache") && !IsVolatile(component.Name))
+        requirements.Check(hasDurableGroups: registration.Components.Any(static component => component.Kind is not ("producer" or "consumer" or "cache") && !IsVolatile(component.Name))
             || LiveSettings.FindAll(provider).Any() || provider.GetServices<CollectionInUse>().Any()
             || provider.GetServices<GroupInUse>().Any(static group => group.NodeKey is null));
         return options with
@@ -34,7 +34,7 @@ internal static class ClusterPreset
         // The application can also open groups on the injected Network, so each group is checked again when the node joins it.
         GroupOptions CheckGroup(GroupOptions group, IStateSync? sync)
         {
-            requirements.Check(hasGroups: !IsVolatile(group.Name));
+            requirements.Check(hasDurableGroups: !IsVolatile(group.Name));
             group.Tickets.ThrowIfUnsafe();
             OptionCheck.Require(
                 sync is not LogReplaySync || allowances.HasFlag(Allowances.NoSnapshots), "StateSync",
@@ -50,7 +50,7 @@ internal static class ClusterPreset
     /// </summary>
     public static IEnumerable<Finding> FindMissingClusterId(Network node)
     {
-        if (node.Groups.Context is not { ClusterId: null, Data: not null, Definitions.Anchor: not null })
+        if (node.Groups.Context is not { ClusterId: null, DataDirectory: not null, Definitions.Anchor: not null })
             yield break;
         yield return new Finding(
             "cluster-id-missing", FindingLevel.Notice, "Mosaik:ClusterId is not set.", "The cluster has been bootstrapped, but the settings do not say so.",

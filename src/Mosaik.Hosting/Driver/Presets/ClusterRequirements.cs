@@ -20,9 +20,9 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
     };
 
     /// <summary>Throws one exception that lists all unmet requirements, so that a deployment does not have to fail once for each.</summary>
-    public void Check(bool hasGroups)
+    public void Check(bool hasDurableGroups)
     {
-        var problems = FindProblems(hasGroups).Where(problem => !allowances.HasFlag(problem.Allowance)).ToList();
+        var problems = FindProblems(hasDurableGroups).Where(problem => !allowances.HasFlag(problem.Allowance)).ToList();
         if (problems.Count == 0)
             return;
         throw new MosaikConfigurationException(MosaikBuilder.RootSection, string.Join(Environment.NewLine, [
@@ -52,7 +52,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
         }
     }
 
-    private IEnumerable<(Allowances Allowance, string Text)> FindProblems(bool hasGroups)
+    private IEnumerable<(Allowances Allowance, string Text)> FindProblems(bool hasDurableGroups)
     {
         if (options.Key is null && !isDevelopment)
         {
@@ -60,7 +60,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
                 "Key is missing, so anyone who can reach the node could read and change its data. Give all replicas the same result of 'openssl rand -hex 32'");
         }
 
-        if (!hasGroups)
+        if (!hasDurableGroups)
             yield break;
         if (isDevelopment && options.Backup?.StartsWith("file:", StringComparison.OrdinalIgnoreCase) == false)
         {

@@ -132,6 +132,6 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     private string DescribeDashboard(IHostApplicationLifetime lifetime)
     {
         var url = provider.GetService<IConfiguration>()?["urls"]?.Split(';')[0].TrimEnd('/');
-        return DashboardRoute.Find(lifetime, key: null) is { } path ? $". Dashboard: {url}{path}" : "";
+        return DashboardRoute.Find(lifetime, nodeKey: null) is { } path ? $". Dashboard: {url}{path}" : "";
     }
 }

@@ -25,7 +25,7 @@ internal sealed class PathProbeScheduler(AddressExchange addresses, PathProber p
 
     private TimeSpan? _lastRoundAt;
     private TimeSpan _interval;
-    private bool _isSearching;
+    private bool _lacksDirectPath;
     private bool _isMigrationOnlyProbe;     // whether the target is probed only for the migration, not for hole punching
 
     public AddressExchange Addresses => addresses;
@@ -36,7 +36,7 @@ internal sealed class PathProbeScheduler(AddressExchange addresses, PathProber p
     public PathAddress? MigrationTarget { get; private set; }
 
     /// <summary>When the next round is due; null if none is needed.</summary>
-    public TimeSpan? NextRoundAt => _isSearching ? _lastRoundAt + _interval : null;
+    public TimeSpan? NextRoundAt => _lacksDirectPath ? _lastRoundAt + _interval : null;
 
     /// <summary>Schedules the next round as early as possible, for example after an address change.</summary>
     public void ResetBackoff() => _interval = MinInterval;
@@ -44,10 +44,10 @@ internal sealed class PathProbeScheduler(AddressExchange addresses, PathProber p
     /// <summary>On a client: begins a round if one is due.</summary>
     public void StartRoundIfDue(TimeSpan now, bool lacksDirectPath)
     {
-        if (lacksDirectPath && !_isSearching)
+        if (lacksDirectPath && !_lacksDirectPath)
             ResetBackoff();
-        _isSearching = lacksDirectPath;
-        if (!_isSearching || now < NextRoundAt)
+        _lacksDirectPath = lacksDirectPath;
+        if (!_lacksDirectPath || now < NextRoundAt)
             return;
         _lastRoundAt = now;
         _interval = _interval < InitialInterval ? InitialInterval : 2 * _interval < MaxInterval ? 2 * _interval : MaxInterval;

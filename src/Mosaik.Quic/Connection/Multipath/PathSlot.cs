@@ -78,7 +78,7 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     /// <summary>Releases the path's sent packets and reset token.</summary>
     public void Release()
     {
-        Path?.Application.Space.Sent.Clear();
+        Path?.ApplicationLevel.Space.Sent.Clear();
         ids.UnregisterPeerToken();
     }
 

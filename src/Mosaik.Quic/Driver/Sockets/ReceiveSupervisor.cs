@@ -19,7 +19,7 @@ internal sealed class ReceiveSupervisor : IDisposable
 {
     private readonly object _lock = new();
     private readonly Func<long, Thread> _startThread;
-    private readonly string _name;
+    private readonly string _watchdogName;
     private readonly TimeSpan _watchInterval;
     private readonly long _epoch = Clock.GetTimestamp();
     private Thread? _receiveThread;
@@ -33,12 +33,12 @@ internal sealed class ReceiveSupervisor : IDisposable
 
     /// <summary>Creates the supervisor without starting a thread.</summary>
     /// <param name="startThread">Creates and starts the receive thread for a generation.</param>
-    /// <param name="name">The name of the watchdog thread.</param>
+    /// <param name="watchdogName">The name of the watchdog thread.</param>
     /// <param name="watchInterval">How long a continuation may run before its thread is replaced.</param>
-    public ReceiveSupervisor(Func<long, Thread> startThread, string name, TimeSpan watchInterval)
+    public ReceiveSupervisor(Func<long, Thread> startThread, string watchdogName, TimeSpan watchInterval)
     {
         _startThread = startThread;
-        _name = name;
+        _watchdogName = watchdogName;
         _watchInterval = watchInterval;
     }
 
@@ -139,7 +139,7 @@ internal sealed class ReceiveSupervisor : IDisposable
         {
             if (_watchdog is null && !_isClosed)
             {
-                _watchdog = new Thread(RunWatchdog) { IsBackground = true, Name = _name };
+                _watchdog = new Thread(RunWatchdog) { IsBackground = true, Name = _watchdogName };
                 _watchdog.UnsafeStart();
             }
 

@@ -25,7 +25,7 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
     /// Registers a callback for ICMP "port unreachable" messages. The callback receives the first bytes of the rejected datagram, and runs
     /// on the receiving or sending thread. Call this method before any I/O.
     /// </summary>
-    public virtual void SetPortUnreachableHandler(Action<ReadOnlySpan<byte>> onPortClosed)
+    public virtual void SetPortUnreachableHandler(Action<ReadOnlySpan<byte>> onPortUnreachable)
     {
         // Implemented only on Linux. Other platforms do not provide the rejected datagram, which is needed to detect forged ICMP messages.
     }

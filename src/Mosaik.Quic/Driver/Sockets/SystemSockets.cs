@@ -15,13 +15,13 @@ internal static class SystemSockets
     public const string PortableSwitch = "Mosaik.Quic.UsePortableSockets";
 
     // The native struct layouts assume a 64-bit process.
-    private static bool IsPortable =>
+    private static bool MustUsePortableSockets =>
         !Environment.Is64BitProcess || (AppContext.TryGetSwitch(PortableSwitch, out var isEnabled) && isEnabled);
 
     /// <summary>Wraps an unbound socket and takes ownership of it.</summary>
     public static SystemSocket Wrap(Socket socket)
     {
-        if (IsPortable)
+        if (MustUsePortableSockets)
             return WrapPortable(socket);
         if (OperatingSystem.IsLinux())
             return new LinuxSocket(socket);

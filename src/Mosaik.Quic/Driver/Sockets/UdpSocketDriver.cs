@@ -94,7 +94,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     public void Start(IDatagramReceiver receiver)
     {
         if (receiver is EndpointSocket endpoint)
-            _socket.SetPortUnreachableHandler(endpoint.OnPortClosed);
+            _socket.SetPortUnreachableHandler(endpoint.OnPortUnreachable);
         _loop = new ReceiveLoop(_socket, receiver, $"quic {LocalEndPoint}", _busyPollDuration);
     }
 

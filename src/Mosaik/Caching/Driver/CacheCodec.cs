@@ -22,8 +22,8 @@ internal sealed class CacheCodec(PostcardConverter keyConverter, ValueCodec? val
     : IDatumCodec<CacheMessage>, ILayoutFallback<CacheMessage>
 {
     public Layout? Layout { get; } = valueCodec?.Converter is { } converter
-        ? Layout.CreateForCompositeTypes([CreateKeyRole(keyConverter), ("value", LayoutUse.Message, converter)])
-        : Layout.CreateForCompositeTypes([CreateKeyRole(keyConverter)]);
+        ? Layout.CreateForCompositeTypes([DescribeKeyType(keyConverter), ("value", LayoutUse.Message, converter)])
+        : Layout.CreateForCompositeTypes([DescribeKeyType(keyConverter)]);
 
     public void Encode(CacheMessage datum, IBufferWriter<byte> writer) => CacheWire.Encode(datum, writer);
 
@@ -46,5 +46,5 @@ internal sealed class CacheCodec(PostcardConverter keyConverter, ValueCodec? val
         return new CacheCodec(keyConverter, null, onUndecodable, onIncompatible);
     }
 
-    private static (string, LayoutUse, PostcardConverter) CreateKeyRole(PostcardConverter keyConverter) => ("key", LayoutUse.Key, keyConverter);
+    private static (string, LayoutUse, PostcardConverter) DescribeKeyType(PostcardConverter keyConverter) => ("key", LayoutUse.Key, keyConverter);
 }

@@ -218,18 +218,18 @@ internal sealed partial class CacheDriver
             if (_pendingWrites.Dequeue().IsLarge)
                 _pendingLargeWrites.Enqueue(write);
             else
-                Complete(write.Number, write.Delivered);
+                CompleteWrite(write.Number, write.Delivered);
         }
 
         while (_pendingLargeWrites.TryPeek(out var write) && write.Number < _core.OldestTransferringWrite)
-            Complete(write.Number, _pendingLargeWrites.Dequeue().Delivered);
+            CompleteWrite(write.Number, _pendingLargeWrites.Dequeue().Delivered);
     }
 
-    private void Complete(long sequenceNumber, PendingWrite completion)
+    private void CompleteWrite(long sequenceNumber, PendingWrite completion)
     {
         if (_core.FindPeerWithoutAck(sequenceNumber) is { } peer)
             _unconfirmedWrites = (_unconfirmedWrites.Count + 1, peer);
-        completion.Complete();
+        completion.CompleteWrite();
     }
 
     /// <summary>
@@ -254,7 +254,7 @@ internal sealed partial class CacheDriver
         foreach (var waiters in _waiters.Values)
             waiters.Result.TrySetException(CreateClosedException());
         while (_pendingWrites.TryDequeue(out var write) || _pendingLargeWrites.TryDequeue(out write))
-            write.Delivered.Complete(CreateClosedException());
+            write.Delivered.CompleteWrite(CreateClosedException());
     }
 
     private void ThrowIfClosed()
@@ -275,7 +275,7 @@ internal sealed partial class CacheDriver
             return UntypedTask;
         }
 
-        public void Complete(Exception? error = null)
+        public void CompleteWrite(Exception? error = null)
         {
             if (Interlocked.Exchange(ref _isCompleted, 1) != 0)
                 return;
@@ -285,7 +285,7 @@ internal sealed partial class CacheDriver
                 Fail(error);
         }
 
-        protected override void TryCancel(CancellationToken token) => Complete(new OperationCanceledException(token));
+        protected override void TryCancel(CancellationToken token) => CompleteWrite(new OperationCanceledException(token));
 
         protected override void OnReleased()
         {

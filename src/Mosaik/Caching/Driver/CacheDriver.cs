@@ -43,7 +43,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         string name, string channelName, CacheOptions options, PostcardConverter keyConverter, ValueCodec valueCodec, FormatMismatch? mismatch,
         NetworkStreams streams, GroupsContext context, ILogger logger)
     {
-        (Name, ChannelName, Options, Values, _context, _logger) = (name, channelName, options, valueCodec, context, logger);
+        (Name, ChannelName, Options, Codec, _context, _logger) = (name, channelName, options, valueCodec, context, logger);
         _failureDetector = streams.FailureDetector;
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
@@ -66,7 +66,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             Kind = "cache",
             Name = name,
             AffectsReadiness = options.AffectsReadiness,
-            HasData = () => WarmupCompletion.IsCompletedSuccessfully,
+            HasCopiedData = () => WarmupCompletion.IsCompletedSuccessfully,
         };
         context.Discovery.Driver.Readiness.Add(_readiness);
         CacheLog.Opened(logger, _displayName, WireNames.FormatForDisplay(channelName.Replace(name, _displayName, StringComparison.Ordinal)));
@@ -78,7 +78,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     public CacheOptions Options { get; }
 
-    public ValueCodec Values { get; }
+    public ValueCodec Codec { get; }
 
     public int MaxEntryBytes { get; }
 
@@ -200,7 +200,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         if (_chunkAssembler.Add(from, message) is not { } record)
             return;
-        if (Values.CanDecode(record.Value))
+        if (Codec.CanDecode(record.Value))
             message.AssembledRecord = record;
         else
             LogUndecodable();

@@ -7,14 +7,14 @@ namespace Mosaik.Caching.Protocol;
 internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers)
 {
     private readonly Queue<(long Number, long Tick)> _waits = [];
-    private long _lastAwaitedNumber;
+    private long _lastAwaitedSequence;
 
     /// <summary>The number of writes that all members have acknowledged. Members that have timed out are not waited for.</summary>
     public long AckedWriteCount { get; private set; }
 
-    public bool IsAwaitingAcks => AckedWriteCount < _lastAwaitedNumber;
+    public bool IsAwaitingAcks => AckedWriteCount < _lastAwaitedSequence;
 
-    public void TrackWrite(long sequenceNumber) => _lastAwaitedNumber = sequenceNumber;
+    public void TrackWrite(long sequenceNumber) => _lastAwaitedSequence = sequenceNumber;
 
     /// <summary>
     /// Returns a current or former member that may still be running and has not acknowledged a write, or null if there is none.
@@ -32,14 +32,14 @@ internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers
 
     public void UpdateAckedWriteCount()
     {
-        var minAckedNumber = _lastAwaitedNumber;
+        var minAckedSequence = _lastAwaitedSequence;
         for (var i = 0; i < writers.All.Count; i++)
         {
             if (writers.All[i] is { IsMember: true } member)
-                minAckedNumber = Math.Min(minAckedNumber, member.AckedWriteCount);
+                minAckedSequence = Math.Min(minAckedSequence, member.AckedWriteCount);
         }
 
-        AckedWriteCount = Math.Max(AckedWriteCount, minAckedNumber);
+        AckedWriteCount = Math.Max(AckedWriteCount, minAckedSequence);
     }
 
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers
     public void OnTick(long tick)
     {
         if (IsAwaitingAcks)
-            _waits.Enqueue((_lastAwaitedNumber, tick));
+            _waits.Enqueue((_lastAwaitedSequence, tick));
         while (_waits.TryPeek(out var wait) && tick - wait.Tick >= settings.ResponseTimeoutTicks)
         {
             _waits.Dequeue();

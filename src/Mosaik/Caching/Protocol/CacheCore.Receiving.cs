@@ -34,7 +34,7 @@ internal sealed partial class CacheCore
         HandleRequests(sender, message);
         if (isNewMember)
             _lookups.OnMembersChanged(now);
-        Advance();
+        AdvancePendingWork();
     }
 
     private RemoteWriter RecordAnnouncedWrites(ulong id, WriteWatermark watermark)

@@ -21,7 +21,7 @@ internal sealed partial class CacheCore
     private int _lookupRequestCount, _lookupRequestBytes;
     private bool _isHeartbeatDue = true;
     private bool _shouldRequestAcks;
-    private bool _prefersUnicast;
+    private bool _isBroadcasting;
     private long _lastHeartbeatTick;
     private int _messageNumber;
 
@@ -65,10 +65,10 @@ internal sealed partial class CacheCore
 
         // Alternate between broadcasts and unicast replies, so that a burst of local writes does not delay the callers on other nodes.
         // Until it is assigned here, the field describes the previous message.
-        _prefersUnicast = HasBroadcast && !(_prefersUnicast && HasUnicast);
-        var isHeartbeat = _prefersUnicast && _isHeartbeatDue;
+        _isBroadcasting = HasBroadcast && !(_isBroadcasting && HasUnicast);
+        var isHeartbeat = _isBroadcasting && _isHeartbeatDue;
         RemoteWriter? recipient = null;
-        if (_prefersUnicast)
+        if (_isBroadcasting)
         {
             FillBroadcast(message, now);
         }
@@ -145,8 +145,8 @@ internal sealed partial class CacheCore
             var match = _log.NextKeyMatch;
             if (match == KeyMatch.Exact)
                 break;
-            var (pattern, timestamp, number) = _log.TakeNextToSend();
-            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(timestamp, _writerId, number)));
+            var (pattern, timestamp, sequenceNumber) = _log.TakeNextToSend();
+            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(timestamp, _writerId, sequenceNumber)));
             bytes += pattern.Length + CacheRecord.OverheadBytes;
         }
     }
@@ -160,18 +160,18 @@ internal sealed partial class CacheCore
         for (var bytes = 0; bytes < _settings.TargetMessageBytes && _log.HasUnsent && _log.NextKeyMatch == KeyMatch.Exact; bytes += CacheRecord.OverheadBytes)
         {
             var isResend = _log.SentWatermark.Sequence < _log.HighestSentSequence;
-            var (key, timestamp, number) = _log.TakeNextToSend();
+            var (key, timestamp, sequenceNumber) = _log.TakeNextToSend();
             var entry = Table.Find(key);
             if (entry?.LastSentMessageNumber == _messageNumber)
                 continue;
-            var record = new CacheRecord(key, new CacheVersion(timestamp, _writerId, number));
+            var record = new CacheRecord(key, new CacheVersion(timestamp, _writerId, sequenceNumber));
             if (entry is not null && !record.Version.IsAfter(entry.Version))
             {
-                var hasValue = number > _log.HighestSentSequence - MaxResentValues && Table.CanServe(entry, now);
+                var hasValue = sequenceNumber > _log.HighestSentSequence - MaxResentValues && Table.CanServe(entry, now);
 
                 // For a large value, send only the key and version now, which invalidates the old value. The new value follows in chunks.
                 if (hasValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AllSupportExtensions)
-                    hasValue = !_chunkSender.TryAdd(null, entry, writeSequence: isResend ? 0 : number);
+                    hasValue = !_chunkSender.TryAdd(null, entry, writeSequence: isResend ? 0 : sequenceNumber);
                 record = hasValue ? CacheRecord.FromEntry(entry, now) : new CacheRecord(key, entry.Version);
                 entry.LastSentMessageNumber = hasValue ? _messageNumber : 0;
             }

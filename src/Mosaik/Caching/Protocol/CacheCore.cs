@@ -104,7 +104,7 @@ internal sealed partial class CacheCore
         var version = new CacheVersion(_clock.IssueTimestamp(now), _writerId, _log.WrittenWatermark.Sequence + 1);
         _log.Append(prefix, version, version.Timestamp, KeyMatch.Prefix, isAwaited: true);
         Invalidate([new CacheInvalidation(KeyMatch.Prefix, prefix, version)]);
-        AwaitAcks();
+        TrackAcksOfLastWrite();
         return version.Sequence;
     }
 
@@ -140,7 +140,7 @@ internal sealed partial class CacheCore
             _lookups.OnMembersChanged(now);
         }
 
-        Advance();
+        AdvancePendingWork();
     }
 
     /// <summary>Stops waiting for nodes that have left or disconnected. A node becomes a member again with its next message.</summary>
@@ -149,23 +149,23 @@ internal sealed partial class CacheCore
         if (!_writers.Disconnect(isGone, hasLeft))
             return;
         _lookups.OnMembersChanged(now);
-        Advance();
+        AdvancePendingWork();
     }
 
     /// <summary>Handles timeouts, expiration and heartbeats. Call it once per <see cref="CacheSettings.TickInterval"/>.</summary>
     /// <returns>The number of values that were scheduled for invalidation because of missed writes.</returns>
     public int OnTick(TimeSpan now)
     {
-        var clock = _clock.Read(now);
+        var currentTimestamp = _clock.Read(now);
         if (++_tick == _settings.ResponseTimeoutTicks || _tick == CacheSettings.DiscoveryTimeoutTicks)
             OnKnownPeersConnected(hasFoundAllMembers: _tick == CacheSettings.DiscoveryTimeoutTicks, now);
         foreach (var writer in _writers.All)
-            CheckWriter(writer, clock);
-        _writers.Prune(clock);
-        var invalidatedCount = Table.ExpireStale(now, _settings.InvalidationSpread);
+            CheckWriter(writer, currentTimestamp);
+        _writers.Prune(currentTimestamp);
+        var invalidatedCount = Table.ScheduleStaleExpiration(now, _settings.InvalidationSpread);
         if (invalidatedCount > 0)
             _refill.Schedule();
-        Table.Sweep(now, clock - TombstoneRetention);
+        Table.Sweep(now, currentTimestamp - TombstoneRetention);
         if (AreKnownPeersConnected)
             _acks.OnTick(_tick);
         _log.Trim();
@@ -174,7 +174,7 @@ internal sealed partial class CacheCore
         _refillServer.OnTick(_tick);
         _shouldRequestAcks = _acks.IsAwaitingAcks || !_chunkSender.IsIdle;
         _isHeartbeatDue |= !HasFoundAllMembers || _shouldRequestAcks || _tick - _lastHeartbeatTick >= CacheSettings.HeartbeatIntervalTicks;
-        Advance();
+        AdvancePendingWork();
         return invalidatedCount;
     }
 
@@ -188,11 +188,11 @@ internal sealed partial class CacheCore
         _log.Append(key, version, _clock.Read(now), KeyMatch.Exact, isAwaited);
         Put(new CacheEntry(key, version, value) { ExpiresAt = now + expiry.Lifetime, SlidingExpiration = expiry.SlidingExpiration, UsedAt = now, AnnouncedUsedAt = now }, current, now);
         if (isAwaited)
-            AwaitAcks();
+            TrackAcksOfLastWrite();
         return version.Sequence;
     }
 
-    private void AwaitAcks()
+    private void TrackAcksOfLastWrite()
     {
         _acks.TrackWrite(_log.WrittenWatermark.Sequence);
         AdvanceAcks();
@@ -225,7 +225,7 @@ internal sealed partial class CacheCore
     }
 
     /// <summary>Times out a silent writer and requests its missing writes. Skips the missing writes if they do not arrive in time.</summary>
-    private void CheckWriter(RemoteWriter writer, long clock)
+    private void CheckWriter(RemoteWriter writer, long currentTimestamp)
     {
         if (_tick - writer.LastReceivedTick > _settings.SilenceTimeoutTicks)
             writer.LastReceivedTick = null;
@@ -242,7 +242,7 @@ internal sealed partial class CacheCore
         // After a long partition, the two directions of a connection can recover at different times, and the writer cannot resend until
         // this node's requests reach it. Allow extra time, because skipping the writes would make both sides invalidate all their older
         // entries.
-        var isReconnecting = writer is { LastReceivedTick: not null, IsReceivingOurMessages: false } || (writer.Node is not null && clock - writer.LastMessageTimestamp > TombstoneRetention);
+        var isReconnecting = writer is { LastReceivedTick: not null, IsReceivingOurMessages: false } || (writer.Node is not null && currentTimestamp - writer.LastMessageTimestamp > TombstoneRetention);
         if (isReconnecting && writer.ReconnectingTicks < CacheSettings.ReconnectTimeoutTicks)
             writer.ReconnectingTicks++;
         else
@@ -277,7 +277,7 @@ internal sealed partial class CacheCore
             writer.WasResendRequestedThisTick = writer.NeedsResendRequest = _isHeartbeatDue = true;
     }
 
-    private void Advance()
+    private void AdvancePendingWork()
     {
         _chunkSender.AdvanceWindow();
         if (!AreKnownPeersConnected)

@@ -12,7 +12,7 @@ namespace Mosaik.Caching.Protocol;
 /// <remarks><see cref="Find"/> and <see cref="GetEntries"/> are thread-safe. Calls to other methods must be serialized.</remarks>
 internal sealed class CacheTable
 {
-    private const int TicksPerSweep = 40, MinSweptPerTick = 1024, TombstoneShareDivisor = 64;
+    private const int TimerTicksPerFullSweep = 40, MinSweptPerTick = 1024, TombstoneShareDivisor = 64;
 
     private readonly ConcurrentDictionary<byte[], CacheEntry> _entries = new(concurrencyLevel: 1, capacity: 31, EncodedKeyComparer.Instance);
     private readonly ConcurrentDictionary<byte[], CacheEntry>.AlternateLookup<ReadOnlySpan<byte>> _spanLookup;
@@ -73,7 +73,7 @@ internal sealed class CacheTable
 
     /// <summary>
     /// Records that this node has missed writes up to a timestamp. This can happen for every received message, so the expensive scan for
-    /// affected values is deferred to <see cref="ExpireStale"/>, which resets the timestamp to -1 (none).
+    /// affected values is deferred to <see cref="ScheduleStaleExpiration"/>, which resets the timestamp to -1 (none).
     /// </summary>
     public void MarkStaleUpTo(long timestamp)
     {
@@ -86,7 +86,7 @@ internal sealed class CacheTable
     /// evenly over <paramref name="spread"/>, whatever their number.
     /// </summary>
     /// <returns>The number of values marked.</returns>
-    public int ExpireStale(TimeSpan now, TimeSpan spread)
+    public int ScheduleStaleExpiration(TimeSpan now, TimeSpan spread)
     {
         const double GoldenRatio = 0.6180339887498949;
         if (_staleUpToTimestamp < 0)
@@ -113,7 +113,7 @@ internal sealed class CacheTable
         while (_tombstones.First is { } tombstone && tombstone.Version.Timestamp < tombstoneCutoff)
             Drop(tombstone);
         _sweepCursor ??= _values.First;
-        for (var remainingCount = Math.Max(MinSweptPerTick, ValueCount / TicksPerSweep); remainingCount > 0 && _sweepCursor is { } entry; remainingCount--)
+        for (var remainingCount = Math.Max(MinSweptPerTick, ValueCount / TimerTicksPerFullSweep); remainingCount > 0 && _sweepCursor is { } entry; remainingCount--)
         {
             _sweepCursor = entry.Next;
             if (entry.IsLiveAt(now))

@@ -72,7 +72,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         if (_claimsByKey.Count == 0 || !_claimsByKey.TryGetValue(entry.Key, out var claim))
             return;
         if (claim.State == LookupState.Computing)
-            Supersede(claim, entry.Version.Timestamp);
+            SupersedeIfStartedBy(claim, entry.Version.Timestamp);
         else if (entry.IsLiveAt(now))
             CompleteWithEntry(claim, entry);
     }
@@ -86,7 +86,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         foreach (var claim in _claimsByKey.Values)
         {
             if (claim.State == LookupState.Computing)
-                Supersede(claim, timestamp);
+                SupersedeIfStartedBy(claim, timestamp);
         }
     }
 
@@ -196,7 +196,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         CompletedLookups.Enqueue(lookup);
     }
 
-    private void Supersede(Lookup lookup, long timestamp)
+    private void SupersedeIfStartedBy(Lookup lookup, long timestamp)
     {
         if (timestamp < lookup.FactoryStartTimestamp)
             return;

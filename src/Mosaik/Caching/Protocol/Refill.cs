@@ -18,7 +18,7 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
     private int _initialSourceValueCount, _extraCopyCount;
     private bool _hasSourceShrunk;
     private long _pageNumber;
-    private long _requestedAt;
+    private long _lastRequestTick;
 
     /// <summary>The request to send with the next message.</summary>
     public CacheRequest? PendingRequest { get; set; }
@@ -32,8 +32,8 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
     public void StartIfNeeded(long tick)
     {
         if (_source is { IsTransferring: true })
-            _requestedAt = tick;
-        if (_source is not null && (!_source.IsMember || tick - _requestedAt > settings.SilenceTimeoutTicks))
+            _lastRequestTick = tick;
+        if (_source is not null && (!_source.IsMember || tick - _lastRequestTick > settings.SilenceTimeoutTicks))
             (_source, _isScheduled) = (null, true);
         if (_source is not null || !(_isScheduled || _hasSourceShrunk))
             return;
@@ -66,5 +66,5 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
         return true;
     }
 
-    private void RequestPage(long tick) => (_requestedAt, PendingRequest) = (tick, _source is null ? null : new CacheRequest(_source.Id, IsForPage: true, _pageNumber));
+    private void RequestPage(long tick) => (_lastRequestTick, PendingRequest) = (tick, _source is null ? null : new CacheRequest(_source.Id, IsForPage: true, _pageNumber));
 }

@@ -9,7 +9,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
     /// <summary>The maximum number of concurrent copies. Further requests are ignored, and their senders retry.</summary>
     private const int MaxCopies = 16;
 
-    private const int MessagesPerPage = 8;
+    private const int PageToMessageSizeRatio = 8;
 
     private readonly List<CopySession> _copies = [];
 
@@ -29,7 +29,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
         }
 
         if (_copies.Find(c => c.Recipient == requester) is { } copy && copy.PageNumber == pageNumber)
-            (copy.IsPageRequested, copy.RequestedAt) = (true, tick);
+            (copy.IsPageRequested, copy.LastActivityTick) = (true, tick);
     }
 
     public void OnTick(long tick)
@@ -37,10 +37,10 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
         foreach (var copy in _copies)
         {
             if (copy.Recipient.QueuedTransferCount > 0)
-                copy.RequestedAt = tick;
+                copy.LastActivityTick = tick;
         }
 
-        _copies.RemoveAll(c => tick - c.RequestedAt > settings.SilenceTimeoutTicks);
+        _copies.RemoveAll(c => tick - c.LastActivityTick > settings.SilenceTimeoutTicks);
     }
 
     /// <summary>Builds the page that a node has requested, or returns null if no page is ready for that node.</summary>
@@ -49,7 +49,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
         if (_copies.Count == 0 || recipient.QueuedTransferCount > 0 || _copies.Find(c => c.IsPageRequested && c.Recipient == recipient) is not { } copy)
             return null;
         var (keys, records) = (copy.RemainingKeys ??= table.GetKeys(), new List<CacheRecord>());
-        for (var bytes = 0; bytes < MessagesPerPage * settings.TargetMessageBytes && keys.TryDequeue(out var key); bytes += CacheRecord.OverheadBytes)
+        for (var bytes = 0; bytes < PageToMessageSizeRatio * settings.TargetMessageBytes && keys.TryDequeue(out var key); bytes += CacheRecord.OverheadBytes)
         {
             if (table.Find(key) is not { } entry || !table.CanServe(entry, now))
                 continue;
@@ -76,7 +76,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
 
         public long PageNumber { get; set; }
 
-        public long RequestedAt { get; set; }
+        public long LastActivityTick { get; set; }
 
         public bool IsPageRequested { get; set; }
     }

@@ -16,7 +16,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
     /// How long after a closed writer's last write its status is still included in messages. By then, every node that is not partitioned
     /// has processed its writes.
     /// </summary>
-    private const long StatusRetentionTicks = TimeSpan.TicksPerHour;
+    private const long StatusRetention = TimeSpan.TicksPerHour;
 
     private readonly List<RemoteWriter> _writers = [];
     private readonly Dictionary<ulong, RemoteWriter> _byId = [];
@@ -26,7 +26,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
 
     public long LatestDroppedTimestamp { get; private set; }
 
-    public static bool IsRecent(long timestamp, long nowTimestamp) => nowTimestamp - timestamp < StatusRetentionTicks;
+    public static bool IsRecent(long timestamp, long nowTimestamp) => nowTimestamp - timestamp < StatusRetention;
 
     public RemoteWriter? Find(ulong id) => _byId.GetValueOrDefault(id);
 
@@ -67,7 +67,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
         {
             // An unresponsive writer may still be running. Keep it even if it never wrote, so that this node can warn about writes that the
             // writer has not acknowledged.
-            if (_writers[i] is { LastReceivedTick: null } writer && nowTimestamp - Math.Max(writer.AnnouncedWatermark.Timestamp, writer.HasLeft ? 0 : writer.LastMessageTimestamp) > 2 * StatusRetentionTicks)
+            if (_writers[i] is { LastReceivedTick: null } writer && nowTimestamp - Math.Max(writer.AnnouncedWatermark.Timestamp, writer.HasLeft ? 0 : writer.LastMessageTimestamp) > 2 * StatusRetention)
                 Remove(writer);
         }
     }

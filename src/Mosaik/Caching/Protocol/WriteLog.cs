@@ -38,17 +38,17 @@ internal sealed class WriteLog(int maxWrites)
     /// <summary>Adds the next write.</summary>
     /// <param name="key">The key or key prefix that was written.</param>
     /// <param name="version">The version of the write.</param>
-    /// <param name="clock">
+    /// <param name="nowTimestamp">
     /// The current time on the <see cref="CacheClock"/>, which is an upper bound on the timestamps of all writes so far.
     /// </param>
     /// <param name="match">Whether <paramref name="key"/> is a key or a prefix.</param>
     /// <param name="isAwaited">Whether a caller waits until the write is acknowledged.</param>
-    public void Append(byte[] key, CacheVersion version, long clock, KeyMatch match = KeyMatch.Exact, bool isAwaited = false)
+    public void Append(byte[] key, CacheVersion version, long nowTimestamp, KeyMatch match = KeyMatch.Exact, bool isAwaited = false)
     {
         if (WrittenWatermark.Sequence - DiscardedWatermark.Sequence == _ring.Length)
             Resize(_ring.Length * 2);
-        WrittenWatermark = new WriteWatermark(version.Sequence, clock);
-        GetSlot(version.Sequence) = new LoggedWrite(key, version.Timestamp, clock, match, isAwaited);
+        WrittenWatermark = new WriteWatermark(version.Sequence, nowTimestamp);
+        GetSlot(version.Sequence) = new LoggedWrite(key, version.Timestamp, nowTimestamp, match, isAwaited);
         UpdateTotals(GetSlot(version.Sequence), 1);
         Trim();
     }

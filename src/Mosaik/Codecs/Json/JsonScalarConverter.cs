@@ -93,7 +93,7 @@ internal abstract class JsonScalarConverter(bool isJsonString)
     /// Converts a type that postcard encodes as a string. A valid string is not normalized, because several .NET types share one
     /// encoding, and normalizing with one type could lose details that another type preserves.
     /// </summary>
-    private sealed class ValidatedStringConverter<T>(Func<string, string>? repair = null) : JsonScalarConverter(isJsonString: true)
+    private sealed class ValidatedStringConverter<T>(Func<string, string>? preprocess = null) : JsonScalarConverter(isJsonString: true)
     {
         public override bool TryDecode(ref PostcardReader reader, Utf8JsonWriter json)
         {
@@ -106,7 +106,7 @@ internal abstract class JsonScalarConverter(bool isJsonString)
         public override void Encode(JsonElement json, ref PostcardWriter writer)
         {
             var text = JsonText.GetString(json);
-            WriteAndValidate<T>(repair?.Invoke(text) ?? text, ref writer);
+            WriteAndValidate<T>(preprocess?.Invoke(text) ?? text, ref writer);
         }
     }
 

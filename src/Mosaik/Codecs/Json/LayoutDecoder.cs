@@ -26,7 +26,7 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
     {
         // Limits the work, because zero-length elements could otherwise produce unbounded output.
         _remainingSteps = (4L * PostcardReader.MaxEmptyElements) + (16L * bytes.Length);
-        DecodeAll(bytes, typeIndex, isOutermost: true);
+        DecodeToEnd(bytes, typeIndex, isOutermost: true);
     }
 
     private static void Require(bool condition)
@@ -45,7 +45,7 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
             : null;
     }
 
-    private void DecodeAll(ReadOnlySpan<byte> bytes, int typeIndex, bool isOutermost)
+    private void DecodeToEnd(ReadOnlySpan<byte> bytes, int typeIndex, bool isOutermost)
     {
         var reader = new PostcardReader(bytes);
         Decode(ref reader, typeIndex, isOutermost);
@@ -166,7 +166,7 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
                 break;
             json.WritePropertyName(member.Name);
             if (isOutermost && reader.IsAtEnd && member.Default is { } bytes)
-                DecodeAll(bytes, member.Type, isOutermost: false);
+                DecodeToEnd(bytes, member.Type, isOutermost: false);
             else
                 Decode(ref reader, member.Type);
         }

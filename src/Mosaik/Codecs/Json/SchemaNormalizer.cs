@@ -141,12 +141,12 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
 
     private void WriteEntries(JsonElement json, LayoutNode node, string path)
     {
-        var (keyNode, seenSet) = (schema.Nodes[node.Members[0].Type], new HashSet<string>(StringComparer.Ordinal));
+        var (keyNode, seen) = (schema.Nodes[node.Members[0].Type], new HashSet<string>(StringComparer.Ordinal));
         foreach (var entry in json.EnumerateObject())
         {
             var quotedKey = JsonText.Quote(entry.Name);
             var key = NormalizeScalar(JsonElement.Parse(quotedKey), keyNode.IsEnum ? keyNode with { Size = JsonLayout.UsesNames } : keyNode) ?? throw CreateInvalidValueException($"the key {quotedKey} of {path}", keyNode);
-            writer.WritePropertyName(seenSet.Add(key) ? JsonText.Unquote(JsonElement.Parse(key)) : throw new FormatException($"{path} has the key {key} twice"));
+            writer.WritePropertyName(seen.Add(key) ? JsonText.Unquote(JsonElement.Parse(key)) : throw new FormatException($"{path} has the key {key} twice"));
             Write(entry.Value, node.Members[1].Type, $"{path}[{quotedKey}]");
         }
     }
@@ -168,12 +168,12 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             }
         }
 
-        var (seenSet, unknownName) = (new HashSet<LayoutMember>(), (string?)null);
+        var (seen, unknownName) = (new HashSet<LayoutMember>(), (string?)null);
         foreach (var property in json.EnumerateObject().Where(property => property.Name != discriminator))
         {
             if (FindMember(node, property.Name) is { } member)
             {
-                writer.WritePropertyName(seenSet.Add(member) ? member.Name : throw new FormatException($"{path} has the property {member.Name} twice"));
+                writer.WritePropertyName(seen.Add(member) ? member.Name : throw new FormatException($"{path} has the property {member.Name} twice"));
                 Write(property.Value, member.Type, $"{path}.{member.Name}");
                 continue;
             }
@@ -187,7 +187,7 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
         // Unknown properties are allowed, because another application version may have exported the data. But if a known property is also
         // missing, the unknown property is probably a misspelling.
         var mayBeMisspelled = unknownName is not null && node.Size == JsonLayout.SkipsUnknown;
-        if (node.Members.FirstOrDefault(member => !seenSet.Contains(member) && (member.Tag == JsonLayout.RequiredTag || (mayBeMisspelled && member.Tag == JsonLayout.OptionalTag))) is { } missingMember)
+        if (node.Members.FirstOrDefault(member => !seen.Contains(member) && (member.Tag == JsonLayout.RequiredTag || (mayBeMisspelled && member.Tag == JsonLayout.OptionalTag))) is { } missingMember)
             throw new FormatException($"{path} lacks the property {missingMember.Name}{(mayBeMisspelled ? $", and has the unknown property {unknownName}" : "")}");
     }
 }

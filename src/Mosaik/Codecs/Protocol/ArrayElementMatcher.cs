@@ -59,13 +59,13 @@ internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] 
         _unmatchedUpdated.Remove(j);
     }
 
-    private int CountEqualMembers(int i, int j) => storedElements[i].Members.Count(member => member.Value.Fingerprint == updatedElements[j].Members.GetValueOrDefault(member.Key)?.Fingerprint);
+    private int CountEqualProperties(int i, int j) => storedElements[i].KnownProperties.Count(member => member.Value.Fingerprint == updatedElements[j].KnownProperties.GetValueOrDefault(member.Key)?.Fingerprint);
 
     private bool HasSameFirstProperty(int i, int j) => storedElements[i].HasSameType(updatedElements[j]) && storedElements[i].FirstPropertyFingerprint == updatedElements[j].FirstPropertyFingerprint;
 
     private bool IsEditedInPlace(int i) => _unmatchedUpdated.Contains(i) && HasSameFirstProperty(i, i)
-        && !_unmatchedStored.Any(other => other != i && HasSameFirstProperty(other, i) && CountEqualMembers(other, i) >= CountEqualMembers(i, i))
-        && !_unmatchedUpdated.Any(other => other != i && HasSameFirstProperty(i, other) && CountEqualMembers(i, other) >= CountEqualMembers(i, i));
+        && !_unmatchedStored.Any(other => other != i && HasSameFirstProperty(other, i) && CountEqualProperties(other, i) >= CountEqualProperties(i, i))
+        && !_unmatchedUpdated.Any(other => other != i && HasSameFirstProperty(i, other) && CountEqualProperties(i, other) >= CountEqualProperties(i, i));
 
-    private bool MayBeEdit(int i, int j) => storedElements[i].HasSameType(updatedElements[j]) && (i == j || HasSameFirstProperty(i, j) || 2 * CountEqualMembers(i, j) >= storedElements[i].Members.Count);
+    private bool MayBeEdit(int i, int j) => storedElements[i].HasSameType(updatedElements[j]) && (i == j || HasSameFirstProperty(i, j) || 2 * CountEqualProperties(i, j) >= storedElements[i].KnownProperties.Count);
 }

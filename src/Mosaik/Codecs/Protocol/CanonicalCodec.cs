@@ -22,7 +22,7 @@ internal abstract class CanonicalCodec(int bitWidth)
     /// so that it runs as optimized code immediately after process start.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public bool IsCanonical(ReadOnlySpan<byte> bytes)
+    public bool IsKnownCanonical(ReadOnlySpan<byte> bytes)
     {
         if (bitWidth == 0)
             return false;

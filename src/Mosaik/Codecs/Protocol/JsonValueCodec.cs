@@ -46,7 +46,7 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     public override Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) => JsonLayout.Extend(base.CreateLayout(keys), codec.ReadContract, GroupLayouts.MaxBytes);
 
     /// <inheritdoc/>
-    protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.Contract);
+    protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.UnderlyingReadContract);
 
     /// <inheritdoc/>
     protected override byte[] Serialize(T value) => codec.Encode(value);
@@ -61,7 +61,7 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     /// <inheritdoc/>
     protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) => codec.Decode(bytes, out _) switch
     {
-        NotSupportedException error when codec.Contract.FindTypesWithoutConstructor([]).FirstOrDefault(type => error.Message.Contains($"'{type}'", StringComparison.Ordinal)) is { } failingType =>
+        NotSupportedException error when codec.UnderlyingReadContract.FindTypesWithoutConstructor([]).FirstOrDefault(type => error.Message.Contains($"'{type}'", StringComparison.Ordinal)) is { } failingType =>
             new NotSupportedException($"{failingType.GetDisplayName()} has no constructor that the serializer can use. Add [JsonConstructor] to one constructor, which may be private.", error),
         var error => error ?? new InvalidDataException("The JSON value is null."),
     };
@@ -69,6 +69,6 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     private JsonView CreateView(ReadOnlySpan<byte> json, ReadOnlySpan<byte> roundTripJson)
     {
         var element = JsonElement.Parse(json, _documentOptions);
-        return new(element, json.SequenceEqual(roundTripJson) ? element : JsonElement.Parse(roundTripJson, _documentOptions), codec.Contract);
+        return new(element, json.SequenceEqual(roundTripJson) ? element : JsonElement.Parse(roundTripJson, _documentOptions), codec.UnderlyingReadContract);
     }
 }

@@ -26,11 +26,11 @@ internal sealed class JsonView
     public JsonTypeInfo? TypeInfo { get; }
 
     /// <summary>The properties that this application version deserializes.</summary>
-    public OrderedDictionary<string, JsonView> Members => field ??= ReadMembers();
+    public OrderedDictionary<string, JsonView> KnownProperties => field ??= ReadKnownProperties();
 
     public JsonView[] Elements => field ??= ReadElements();
 
-    public IEnumerable<JsonView> Children => Members.Values.Concat(Elements);
+    public IEnumerable<JsonView> Children => KnownProperties.Values.Concat(Elements);
 
     /// <summary>The properties that this application version neither deserializes nor serializes.</summary>
     public JsonProperty[] UnknownProperties => field ??= [.. GetProperties(Json).Where(property => IsUnknown(property.Name))];
@@ -43,24 +43,24 @@ internal sealed class JsonView
     /// </summary>
     public string Fingerprint => field ??= _roundTripJson.ValueKind switch
     {
-        JsonValueKind.Object => $"{{{string.Join(',', Members.Select(static m => $"{m.Key.Length}:{m.Key}{m.Value.Fingerprint}").Order(StringComparer.Ordinal))}}}",
+        JsonValueKind.Object => $"{{{string.Join(',', KnownProperties.Select(static m => $"{m.Key.Length}:{m.Key}{m.Value.Fingerprint}").Order(StringComparer.Ordinal))}}}",
         JsonValueKind.Array => $"[{string.Join(',', Elements.Select(static element => element.Fingerprint))}]",
         JsonValueKind.Undefined => "",
         _ => _roundTripJson.GetRawText(),
     };
 
     /// <summary>The fingerprint of the property <c>Id</c>; null if the JSON has none.</summary>
-    public string? Id => Members.FirstOrDefault(static member => member.Key.Equals("id", StringComparison.OrdinalIgnoreCase)).Value
+    public string? Id => KnownProperties.FirstOrDefault(static member => member.Key.Equals("id", StringComparison.OrdinalIgnoreCase)).Value
         is { Json.ValueKind: not (JsonValueKind.Undefined or JsonValueKind.Null) } id ? id.Fingerprint : null;
 
     /// <summary>The fingerprint of the first declared property, which usually identifies an object that has no id.</summary>
-    public string FirstPropertyFingerprint => field ??= Members.FirstOrDefault(member => TypeInfo is null || TypeInfo.FindProperty(member.Key) is not null).Value?.Fingerprint ?? "";
+    public string FirstPropertyFingerprint => field ??= KnownProperties.FirstOrDefault(member => TypeInfo is null || TypeInfo.FindProperty(member.Key) is not null).Value?.Fingerprint ?? "";
 
     private bool UsesCustomConverter { get; init; }
 
     /// <summary>Whether both values have the same runtime type, so that unknown properties may be copied between them.</summary>
     public bool HasSameType(JsonView other) => Json.ValueKind == other.Json.ValueKind && TypeInfo == other.TypeInfo
-        && (TypeInfo is not null || Members.GetValueOrDefault("$type")?.Fingerprint == other.Members.GetValueOrDefault("$type")?.Fingerprint);
+        && (TypeInfo is not null || KnownProperties.GetValueOrDefault("$type")?.Fingerprint == other.KnownProperties.GetValueOrDefault("$type")?.Fingerprint);
 
     /// <summary>Whether this stored value equals the expected value, ignoring unknown properties.</summary>
     /// <param name="expected">The expected value, as serialized by this application version.</param>
@@ -74,8 +74,8 @@ internal sealed class JsonView
             return false;
         return _roundTripJson.ValueKind switch
         {
-            JsonValueKind.Object => Members.Count == expected.Members.Count && Members.All(member => expected.Members.TryGetValue(member.Key, out var other)
-                && (member.Value.Matches(other, secondDecoding.Members.GetValueOrDefault(member.Key) ?? member.Value) || HasEqualScalar(member.Key, expected))),
+            JsonValueKind.Object => KnownProperties.Count == expected.KnownProperties.Count && KnownProperties.All(member => expected.KnownProperties.TryGetValue(member.Key, out var other)
+                && (member.Value.Matches(other, secondDecoding.KnownProperties.GetValueOrDefault(member.Key) ?? member.Value) || HasEqualScalar(member.Key, expected))),
             JsonValueKind.Array => JsonElement.DeepEquals(_roundTripJson, expected.Json) || (Elements.Length == expected.Elements.Length
                 && Elements.Index().All(pair => pair.Item.Matches(expected.Elements[pair.Index], secondDecoding.Elements.ElementAtOrDefault(pair.Index) ?? pair.Item))),
             _ => JsonElement.DeepEquals(_roundTripJson, expected.Json) || (Json.ValueKind == JsonValueKind.Undefined && Fingerprint != secondDecoding.Fingerprint && !UsesCustomConverter),
@@ -88,13 +88,13 @@ internal sealed class JsonView
 
     // Compares the deserialized values, because a custom converter may write different JSON each time, for example if it encrypts.
     private bool HasEqualScalar(string name, JsonView expected) =>
-        Members[name].UsesCustomConverter && TypeInfo is { Options.ReferenceHandler: null } && TypeInfo == expected.TypeInfo && TypeInfo.FindProperty(name)?.Get is { } getter
+        KnownProperties[name].UsesCustomConverter && TypeInfo is { Options.ReferenceHandler: null } && TypeInfo == expected.TypeInfo && TypeInfo.FindProperty(name)?.Get is { } getter
         && _roundTripJson.Deserialize(TypeInfo) is { } storedObject && expected.Json.Deserialize(TypeInfo) is { } other && getter(storedObject) is IConvertible value && value.Equals(getter(other));
 
-    private bool IsUnknown(string name) => _roundTripJson.ValueKind == JsonValueKind.Object && !Members.ContainsKey(name)
+    private bool IsUnknown(string name) => _roundTripJson.ValueKind == JsonValueKind.Object && !KnownProperties.ContainsKey(name)
         && (TypeInfo is null || (TypeInfo.HasProperties() && TypeInfo.FindProperty(name) is null));
 
-    private OrderedDictionary<string, JsonView> ReadMembers()
+    private OrderedDictionary<string, JsonView> ReadKnownProperties()
     {
         var (storedJson, members) = (new Dictionary<string, JsonElement>(TypeInfo.GetNameComparer()), new OrderedDictionary<string, JsonView>(TypeInfo.GetNameComparer()));
         foreach (var property in GetProperties(Json))

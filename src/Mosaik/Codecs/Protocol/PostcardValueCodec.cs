@@ -30,7 +30,7 @@ internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(Datum
 
     /// <inheritdoc/>
     public override bool CanDecode(ReadOnlySpan<byte> bytes) => HasUniqueEncoding
-        ? CanonicalCodec<T>.Instance.IsCanonical(bytes) || CanonicalCodec<T>.Instance.TryCanonicalize(bytes, out _) // validates without allocating a string or array
+        ? CanonicalCodec<T>.Instance.IsKnownCanonical(bytes) || CanonicalCodec<T>.Instance.TryCanonicalize(bytes, out _) // validates without allocating a string or array
         : base.CanDecode(bytes);
 
     /// <inheritdoc/>

@@ -63,8 +63,8 @@ internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
         if (stored is null || !stored.HasSameType(replacement) || (stored.TypeInfo is null && !includesCustomConverters))
             return;
         _origins[replacement] = stored;
-        foreach (var (name, member) in replacement.Members)
-            Match(stored.Members.GetValueOrDefault(name), member);
+        foreach (var (name, member) in replacement.KnownProperties)
+            Match(stored.KnownProperties.GetValueOrDefault(name), member);
         if (stored.Elements.Length == 0)
             return;
         var origins = new ArrayElementMatcher(stored.Elements, replacement.Elements).FindOrigins()
@@ -94,19 +94,19 @@ internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
 
     private void WriteObject(Utf8JsonWriter writer, JsonView value, JsonView? origin)
     {
-        var unknownProperties = Array.FindAll(origin?.UnknownProperties ?? [], property => !value.Members.ContainsKey(property.Name));
+        var unknownProperties = Array.FindAll(origin?.UnknownProperties ?? [], property => !value.KnownProperties.ContainsKey(property.Name));
 
         // If the stored object starts with an unknown property, that property may be a type discriminator and must stay first. The
         // exception is a replacement that has its own discriminator.
         var leadingCount = unknownProperties is [var first, ..] && origin?.Json.EnumerateObject().First().Name == first.Name
-            && (value.Members.Count == 0 || value.TypeInfo is null || value.TypeInfo.FindProperty(value.Members.GetAt(0).Key) is not null) ? 1 : 0;
+            && (value.KnownProperties.Count == 0 || value.TypeInfo is null || value.TypeInfo.FindProperty(value.KnownProperties.GetAt(0).Key) is not null) ? 1 : 0;
         writer.WriteStartObject();
         foreach (var property in unknownProperties.AsSpan(0, leadingCount))
             property.WriteTo(writer);
         foreach (var property in value.Json.EnumerateObject())
         {
             writer.WritePropertyName(property.Name);
-            if (value.Members.TryGetValue(property.Name, out var member))
+            if (value.KnownProperties.TryGetValue(property.Name, out var member))
                 Write(writer, member);
             else
                 property.Value.WriteTo(writer);

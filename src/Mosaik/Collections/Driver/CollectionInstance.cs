@@ -35,10 +35,10 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     public required Lazy<ItemRenderer> Renderer { get; init; }
 
-    public ReadBarrier Barrier { get; set; } = null!; // set before the instance is shared
+    public ReadBarrier ReadBarrier { get; set; } = null!; // set before the instance is shared
 
     /// <summary>Blocks calls until the collection's migration is complete; null if it has none.</summary>
-    public MigrationGate? Gate { get; init; }
+    public MigrationGate? MigrationGate { get; init; }
 
     /// <summary>The custom state machine of a data type such as a table, or null for an ordinary collection.</summary>
     public ICustomStateMachine? CustomStateMachine { get; set; }
@@ -46,7 +46,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>Runs the migration; null if there is none.</summary>
     public Migrator? Migrator { get; set; }
 
-    public bool IsMigrating => Gate is { IsOpen: false };
+    public bool IsMigrating => MigrationGate is { IsOpen: false };
 
     public bool RejectsEarlyReads { get; init; }
 
@@ -87,9 +87,9 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public override ExportedState? Export() => PublishedState is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
 
     public override ValueTask CatchUpAsync(GroupId baseId, CancellationToken cancellationToken) =>
-        Group.Definition.BaseId == baseId ? Barrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken) : default;
+        Group.Definition.BaseId == baseId ? ReadBarrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken) : default;
 
-    public override Task PrepareToLeaveAsync() => CustomStateMachine?.BeforeLeavingAsync() ?? Task.CompletedTask;
+    public override Task PrepareToLeaveAsync() => CustomStateMachine?.PrepareToLeaveAsync() ?? Task.CompletedTask;
 
     public override async ValueTask CloseAsync()
     {
@@ -105,7 +105,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public CollectionState ReadState()
     {
         ThrowIfFailed();
-        if (Gate is { IsOpen: false } gate)
+        if (MigrationGate is { IsOpen: false } gate)
             throw gate.CreatePendingException(default(Unit));
         var isLoading = IsLoading; // read this first, because the collection may come online after the state has been read
         var state = State;

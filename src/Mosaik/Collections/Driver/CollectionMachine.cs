@@ -16,7 +16,7 @@ namespace Mosaik.Collections.Driver;
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> getPreference)
-    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<byte[]>
+    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, ILargeState, ISkippableCounters, IFeatureLevels<byte[]>
 {
     /// <inheritdoc/>
     public UniqueId Signature => signature;

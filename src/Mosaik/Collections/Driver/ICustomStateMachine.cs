@@ -17,7 +17,7 @@ internal interface ICustomStateMachine : IStateMachine<byte[], Unit, Unit, bool>
     void Start();
 
     /// <inheritdoc cref="Services.Driver.ServiceInstance.PrepareToLeaveAsync"/>
-    Task BeforeLeavingAsync();
+    Task PrepareToLeaveAsync();
 
     /// <summary>
     /// Creates an empty scratch replica for a migration's dry run. The returned function applies a command to that replica and returns the

@@ -58,7 +58,7 @@ internal sealed class KeyUpdateBatcher<TKey>(GroupsContext context, Func<TKey, b
             var startedAt = context.Now;
             var succeeded = await TryExchangeAsync(key, batch).ConfigureAwait(false);
             var roundTrip = context.Now - startedAt;
-            if (ShouldYield(keyBytes, succeeded, startedAt, roundTrip))
+            if (UpdateStreakAndCheckLimit(keyBytes, succeeded, startedAt, roundTrip))
                 await new Signal(context.Scheduler, context.TimeProvider).WaitAsync(PauseRoundTrips * roundTrip).ConfigureAwait(false);
         }
     }
@@ -100,7 +100,7 @@ internal sealed class KeyUpdateBatcher<TKey>(GroupsContext context, Func<TKey, b
         }
     }
 
-    private bool ShouldYield(byte[] key, bool succeeded, TimeSpan startedAt, TimeSpan roundTrip)
+    private bool UpdateStreakAndCheckLimit(byte[] key, bool succeeded, TimeSpan startedAt, TimeSpan roundTrip)
     {
         lock (_lock)
         {

@@ -54,7 +54,7 @@ internal sealed class OfflineWarnings : IDisposable
         {
             _isDelayExtended = true;
             if (_context.LogLimiter.ShouldLog(nameof(CollectionsLog.ManyStarting), out _))
-                CollectionsLog.ManyStarting(_logger, _instance.StoreId, count, _context.Data?.Workers.Backlog ?? 0);
+                CollectionsLog.ManyStarting(_logger, _instance.StoreId, count, _context.DataDirectory?.Workers.QueuedOpenCount ?? 0);
             _timer.Change(count * DelayPerGroup, Timeout.InfiniteTimeSpan);
         }
         else if (group.Bonds.Count == 0)

@@ -17,7 +17,7 @@ public abstract class CollectionOfflineException : MosaikException
                 ? $"The collection {store:N} applied the write, but its result is not available on this node. Read the "
                     + "value before you retry."
                 : $"The collection {store:N} could not complete the write ({cause.Reason}): "
-                    + $"{OfflineMessages.Describe(cause.Reason, cause.MissingVoters)}. {OfflineMessages.Describe(cause.Outcome, cause.Reason)}",
+                    + $"{OfflineMessages.Describe(cause.Reason, cause.Detail)}. {OfflineMessages.Describe(cause.Outcome, cause.Reason)}",
             cause) =>
         (StoreId, Outcome, Reason) = (store, cause.Outcome, cause.Reason);
 

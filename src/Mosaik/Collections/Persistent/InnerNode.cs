@@ -48,7 +48,7 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
 
     public void Add(TreeNode child) => Insert(Length, child.Ranks[0], child);
 
-    public void AdjustCount(int slotIndex, int count)
+    public void AddToCount(int slotIndex, int count)
     {
         _subtreeCounts[slotIndex] += count;
         _itemCount += count;

@@ -69,7 +69,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     }
 
     /// <summary>Returns the index of the matching item, or the index at which it would be inserted.</summary>
-    public int PositionOf<TProbe>(scoped in TProbe probe)
+    public int FindPosition<TProbe>(scoped in TProbe probe)
         where TProbe : struct, ITreeProbe<T>, allows ref struct => new Tree<T>(FlushCounts()).FindPosition(in probe, out _);
 
     /// <summary>Returns the path to an index, which may equal <see cref="Count"/>.</summary>
@@ -172,7 +172,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     {
         for (var level = 0; node is InnerNode inner; level++)
         {
-            inner.AdjustCount(path[level], 1);
+            inner.AddToCount(path[level], 1);
             node = inner.GetMutableChild(path[level]);
         }
 
@@ -198,7 +198,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     private TreeNode FlushCounts()
     {
         for (var node = _root; _deferredCount > 0 && node is InnerNode inner; node = inner.GetChild(inner.Length - 1))
-            inner.AdjustCount(inner.Length - 1, _deferredCount);
+            inner.AddToCount(inner.Length - 1, _deferredCount);
         _deferredCount = 0;
         return _root;
     }

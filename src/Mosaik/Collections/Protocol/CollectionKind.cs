@@ -86,6 +86,6 @@ internal record CollectionKind(string Name, string SignaturePrefix, string State
     /// <summary>Returns the <see cref="ExportedItem.ExpiresAt"/> of an item: 0 if it never expires, or null if exports omit it.</summary>
     protected virtual long? GetExpiry(StoredItem item) => 0;
 
-    private static CollectionKind Create(string title, string name, string stateMachineName, params string[] roles) =>
-        new(name, $"mosaik_collections_{name}", $"mosaik::collections::{stateMachineName}", roles) { DisplayName = title };
+    private static CollectionKind Create(string displayName, string name, string stateMachineName, params string[] roles) =>
+        new(name, $"mosaik_collections_{name}", $"mosaik::collections::{stateMachineName}", roles) { DisplayName = displayName };
 }

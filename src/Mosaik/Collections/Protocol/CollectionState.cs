@@ -29,7 +29,7 @@ internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<Stor
     /// Whether both states reference the same tree of items. This is the case if only no-op log entries, such as snapshot requests, lie
     /// between them.
     /// </summary>
-    public virtual bool HasSameItemsAs(CollectionState right) => ReferenceEquals(items.Root, right.Items.Root);
+    public virtual bool HasSameItemsAs(CollectionState other) => ReferenceEquals(items.Root, other.Items.Root);
 
     /// <summary>Returns the typed view of this state, which is created once and cached.</summary>
     public TView GetOrCreateView<TView, TCodec>(TCodec codec, Func<CollectionState, TCodec, TView> create)

@@ -70,7 +70,7 @@ internal ref struct CommandReader
     {
         if (!IsValid || !_reader.TryReadBytes(out var value))
             return default;
-        if (codec.IsCanonical(value))
+        if (codec.IsKnownCanonical(value))
             return value;
         if (!codec.TryCanonicalize(value, out var canonical))
         {
@@ -115,8 +115,8 @@ internal ref struct CommandReader
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public readonly ReadOnlySpan<byte> GetSmallItemBytes(int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
     {
-        var length = GetEncodedSize(first) + (partCount > 1 ? GetEncodedSize(second) : 0);
-        return length <= SmallItem.MaxCopiedLength && IsContiguous(start, length) ? _bytes.Slice(start, length) : default;
+        var length = GetLengthPrefixedSize(first) + (partCount > 1 ? GetLengthPrefixedSize(second) : 0);
+        return length <= SmallItem.MaxCopiedLength && CanStoreVerbatim(start, length) ? _bytes.Slice(start, length) : default;
     }
 
     /// <summary>Creates a stored item of one or two parts.</summary>
@@ -127,8 +127,8 @@ internal ref struct CommandReader
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public readonly StoredItem CreateItem(int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default)
     {
-        var length = GetEncodedSize(first) + (partCount > 1 ? GetEncodedSize(second) : 0);
-        if (length <= (CanShareBuffer(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && IsContiguous(start, length))
+        var length = GetLengthPrefixedSize(first) + (partCount > 1 ? GetLengthPrefixedSize(second) : 0);
+        if (length <= (CanShareBuffer(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && CanStoreVerbatim(start, length))
             return SmallItem.Create(_bytes.Slice(start, length));
         var bytes = RetainBytes(start, partCount, first, second);
         return length <= SmallItem.MaxLength ? SmallItem.Create(bytes) : new ArrayItem(bytes);
@@ -147,8 +147,8 @@ internal ref struct CommandReader
     public readonly ArraySegment<byte> RetainBytes(
         int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default, ReadOnlySpan<byte> third = default)
     {
-        var length = GetEncodedSize(first) + (partCount > 1 ? GetEncodedSize(second) : 0) + (partCount > 2 ? GetEncodedSize(third) : 0);
-        if (IsContiguous(start, length))
+        var length = GetLengthPrefixedSize(first) + (partCount > 1 ? GetLengthPrefixedSize(second) : 0) + (partCount > 2 ? GetLengthPrefixedSize(third) : 0);
+        if (CanStoreVerbatim(start, length))
             return CanShareBuffer(length) ? _command.Slice(start, length) : Copy(start, length);
 
         var copy = new byte[length];
@@ -170,8 +170,8 @@ internal ref struct CommandReader
 
     private readonly bool CanShareBuffer(int length) => _command.Array?.Length - length <= length / WasteDivisor;
 
-    private readonly bool IsContiguous(int start, int length) => !_wasCanonicalized && Position - start == length;
+    private readonly bool CanStoreVerbatim(int start, int length) => !_wasCanonicalized && Position - start == length;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static int GetEncodedSize(ReadOnlySpan<byte> part) => part.Length + 1 + (int.Log2(part.Length) / 7);
+    private static int GetLengthPrefixedSize(ReadOnlySpan<byte> part) => part.Length + 1 + (int.Log2(part.Length) / 7);
 }

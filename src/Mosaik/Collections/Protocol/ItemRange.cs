@@ -57,7 +57,7 @@ internal sealed class ItemRange
 
             if (bufferedCount < ReadAheadCount && start < end)
                 continue;
-            if (!TryAdd(segments[..bufferedCount], maxBytes))
+            if (!AddWhileFitting(segments[..bufferedCount], maxBytes))
                 break;
             bufferedCount = 0;
         }
@@ -69,7 +69,7 @@ internal sealed class ItemRange
     public ItemRange Fill(ReadOnlySpan<StoredItem> items, long maxBytes)
     {
         Clear();
-        TryAdd(items, maxBytes);
+        AddWhileFitting(items, maxBytes);
         return this;
     }
 
@@ -81,7 +81,7 @@ internal sealed class ItemRange
 
     /// <summary>Appends the segments that fit, and returns whether all of them did.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private bool TryAdd(ReadOnlySpan<StoredItem> segments, long maxBytes)
+    private bool AddWhileFitting(ReadOnlySpan<StoredItem> segments, long maxBytes)
     {
         var (count, bytes, fittingCount) = (Count, Bytes, segments.Length);
         foreach (var segment in segments)

@@ -29,8 +29,8 @@ internal static class PriorityRank
         _ => PackRounded(3, priority),
     };
 
-    private static ulong PackExact(ulong segment, ulong offset, ulong keyHash) =>
-        (segment << 62) | (offset << KeyHashBits) | (keyHash >> (64 - KeyHashBits));
+    private static ulong PackExact(ulong rangeIndex, ulong offset, ulong keyHash) =>
+        (rangeIndex << 62) | (offset << KeyHashBits) | (keyHash >> (64 - KeyHashBits));
 
-    private static ulong PackRounded(ulong segment, ulong priority) => (segment << 62) | (priority >> 2);
+    private static ulong PackRounded(ulong rangeIndex, ulong priority) => (rangeIndex << 62) | (priority >> 2);
 }

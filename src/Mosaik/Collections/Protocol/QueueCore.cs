@@ -277,6 +277,6 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
             return 0;
         var tieBreaker = ordering.ComputeSortKey(priority, out var rank);
         var isAfter = boundKind == (uint)(isEnd ? BoundKind.Included : BoundKind.Excluded);
-        return _priorityIndex.PositionOf(new PriorityBoundaryProbe(rank, tieBreaker, isAfter));
+        return _priorityIndex.FindPosition(new PriorityBoundaryProbe(rank, tieBreaker, isAfter));
     }
 }

@@ -14,7 +14,7 @@ internal sealed class MetricFamily(Instrument instrument)
     public const int MaxSeries = 10_000;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<int, List<Series>> _series = [];
+    private readonly Dictionary<int, List<Series>> _seriesByLabelHash = [];
     private readonly bool _isGauge = instrument is Gauge<long>;
     private readonly double[] _bucketBounds = instrument is Histogram<double> { Advice.HistogramBucketBoundaries: { } bounds } ? [.. bounds] : [];
     private int _seriesCount;
@@ -48,11 +48,11 @@ internal sealed class MetricFamily(Instrument instrument)
     {
         lock (_lock)
         {
-            foreach (var (hash, list) in _series)
+            foreach (var (hash, list) in _seriesByLabelHash)
             {
                 _seriesCount -= list.RemoveAll(match);
                 if (list.Count == 0)
-                    _series.Remove(hash);
+                    _seriesByLabelHash.Remove(hash);
             }
         }
     }
@@ -62,7 +62,7 @@ internal sealed class MetricFamily(Instrument instrument)
     {
         Series[] snapshots;
         lock (_lock)
-            snapshots = [.. _series.Values.SelectMany(static s => s).Where(filter).Select(static s => s.Copy())];
+            snapshots = [.. _seriesByLabelHash.Values.SelectMany(static s => s).Where(filter).Select(static s => s.Copy())];
         if (snapshots.Length == 0)
             return;
         if (instrument.Description is { Length: > 0 } description)
@@ -98,11 +98,11 @@ internal sealed class MetricFamily(Instrument instrument)
     /// <summary>Returns the series with these labels, or null if a new series would exceed <see cref="MaxSeries"/>.</summary>
     private Series? GetOrAdd(int hash, ReadOnlySpan<KeyValuePair<string, object?>> labels)
     {
-        if (!_series.TryGetValue(hash, out var list))
+        if (!_seriesByLabelHash.TryGetValue(hash, out var list))
         {
             if (_seriesCount >= MaxSeries)
                 return null;
-            _series[hash] = list = [];
+            _seriesByLabelHash[hash] = list = [];
         }
 
         foreach (var series in list)

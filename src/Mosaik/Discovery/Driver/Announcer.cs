@@ -18,7 +18,7 @@ namespace Mosaik.Discovery.Driver;
 internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsyncDisposable
 {
     /// <summary>The node fails after this many consecutive subscriptions close without delivering an event.</summary>
-    private const int MaxFailures = 3;
+    private const int MaxConsecutiveFailures = 3;
     private const int MaxBatchSize = 256;
     private const int MaxLoggedSenders = 1_024;
 
@@ -34,7 +34,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     public AnnounceOutbox Outbox { get; } = new(driver);
 
     /// <summary>The maximum size of an announcement, in bytes.</summary>
-    public int MaxContentLength => Outbox.Topic?.MaxContentBytes ?? Announcement.DefaultMaxLength;
+    public int MaxAnnouncementBytes => Outbox.Topic?.MaxContentBytes ?? Announcement.DefaultMaxLength;
 
     /// <summary>The current gossip neighbors; empty while the topic is not subscribed.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => Outbox.Topic?.Neighbors ?? [];
@@ -76,13 +76,13 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     {
         try
         {
-            for (var failures = 0; failures < MaxFailures;)
+            for (var failures = 0; failures < MaxConsecutiveFailures;)
             {
-                var receivedEvents = await RunSubscriptionAsync().ConfigureAwait(false);
-                failures = receivedEvents ? 0 : failures + 1;
+                var hasReceivedEvent = await RunSubscriptionAsync().ConfigureAwait(false);
+                failures = hasReceivedEvent ? 0 : failures + 1;
                 DiscoveryLog.TopicEnded(driver.Logger);
             }
-            driver.Node.Fail("gossip", new AnnouncingFailedException(MaxFailures));
+            driver.Node.Fail("gossip", new AnnouncingFailedException(MaxConsecutiveFailures));
         }
         catch (OperationCanceledException)
         {
@@ -181,7 +181,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         // An entry that arrives directly from its author was signed recently, so an out-of-range timestamp indicates clock skew.
         if (sender == entry.Id && rejection is UpsertResult.FromFuture or UpsertResult.Outdated)
             driver.ClockSkew.CheckInBackground(sender);
-        if (rejection is null && !driver.Verification.TryAcquire(sender))
+        if (rejection is null && !driver.EntryVerifier.TryAcquireBudget(sender))
             rejection = UpsertResult.Throttled;
         if (rejection is null)
             _batch.Add(entry, sender);
@@ -191,9 +191,9 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
 
     private async ValueTask HandleAsync(Departure departure, PeerId sender)
     {
-        if (!Announcement.IsWorthVerifying(departure, driver.State, driver.WallMs) || !driver.Verification.TryAcquire(sender))
+        if (!Announcement.IsWorthVerifying(departure, driver.State, driver.WallMs) || !driver.EntryVerifier.TryAcquireBudget(sender))
             return;
-        if (departure.Verify(driver.Verification.Verifier))
+        if (departure.Verify(driver.EntryVerifier.Verifier))
             await driver.ApplyDepartureAsync(departure, _stopSource.Token).ConfigureAwait(false);
         else
             LogInvalidAnnouncement(sender, "a leave notification has an invalid signature");
@@ -210,7 +210,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     {
         HashSet<PeerId>? invalidPeers = null;
         var results =
-            await driver.Verification.VerifyEachAsync(_batch.Entries, _stopSource.Token).ConfigureAwait(false);
+            await driver.EntryVerifier.VerifyEachAsync(_batch.Entries, _stopSource.Token).ConfigureAwait(false);
         for (var i = 0; i < results.Length; i++)
         {
             if (results[i].Entry is not null)

@@ -36,7 +36,7 @@ internal static class CatalogSync
         await using (link.ConfigureAwait(false))
         {
             using var deadline = StartDeadline(driver, start.Peer, cancellationToken);
-            if (!await driver.OnSendingSnapshotAsync(start.SyncId, deadline.Token).ConfigureAwait(false))
+            if (!await driver.TryBeginSendingSnapshotAsync(start.SyncId, deadline.Token).ConfigureAwait(false))
             {
                 await CloseAsync(link).ConfigureAwait(false);
                 return;
@@ -53,12 +53,12 @@ internal static class CatalogSync
             }
             catch (LinkException e) when (e.RemoteCode == CloseCode.DifferentNetwork)
             {
-                throw ReportDifferentNetwork(driver, start.Peer, default);
+                throw ReportAndCreateDifferentNetworkError(driver, start.Peer, default);
             }
             if (scan.SenderNetwork is { } network && network != driver.Node.NetworkId)
             {
                 await CloseAsync(link).ConfigureAwait(false);
-                throw ReportDifferentNetwork(driver, start.Peer, network);
+                throw ReportAndCreateDifferentNetworkError(driver, start.Peer, network);
             }
             var changedCount = await MergeAsync(driver, scan, start.Peer, EntrySource.FromOutboundSync(start.SyncId), deadline).ConfigureAwait(false);
             driver.Poller?.OnCatalogDownloaded(start.Peer, scan.ListedPeers.ToHashSet());
@@ -167,7 +167,7 @@ internal static class CatalogSync
         try
         {
             (var verifiedEntries, var invalidEntries) =
-                await driver.Verification.VerifyWithFaultsAsync(scan.Candidates, deadline.Token).ConfigureAwait(false);
+                await driver.EntryVerifier.VerifyWithFaultsAsync(scan.Candidates, deadline.Token).ConfigureAwait(false);
             driver.RecordRejectedEntries(sender, scan.Rejections, invalidEntries);
             var results = verifiedEntries.Count == 0
                 ? []
@@ -193,7 +193,7 @@ internal static class CatalogSync
         }
     }
 
-    private static DiscoveryException ReportDifferentNetwork(DiscoveryDriver driver, PeerId peer, NetworkId network)
+    private static DiscoveryException ReportAndCreateDifferentNetworkError(DiscoveryDriver driver, PeerId peer, NetworkId network)
     {
         driver.Node.RecordEvent(new NodeEvent(NodeEventKind.OtherNetwork, peer));
         driver.Node.Faults.Report(new ContactFault(ContactFaultKind.DifferentNetwork, driver.Node.PathTo(peer)?.ToString() ?? $"{peer:S}") { Peer = peer });

@@ -98,12 +98,12 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
         foreach (var expiredContact in _contactedPeers.Where(c => now - c.Value.At > 10 * RecontactInterval).ToArray())
             _contactedPeers.Remove(expiredContact.Key);
         Node.UpdateAddresses((book, at) => book.Add(address.Id, AddressSource.Dht, address.Addresses, at));
-        var isKnown = _contactedPeers.TryGetValue(address.Id, out var lastContact) && lastContact.Address.Equals(address);
-        if (isKnown && (!IsIsolated || now - lastContact.At < RecontactInterval))
+        var isUnchanged = _contactedPeers.TryGetValue(address.Id, out var lastContact) && lastContact.Address.Equals(address);
+        if (isUnchanged && (!IsIsolated || now - lastContact.At < RecontactInterval))
             return false;
         _contactedPeers[address.Id] = (address, now);
         Discovery.OnPeerHint(address.Id);
-        return !isKnown;
+        return !isUnchanged;
     }
 
     private async Task RunAsync()

@@ -63,7 +63,7 @@ internal sealed partial class DiscoveryDriver
     {
         if (_announcer is null)
             return;
-        int length = Announcement.GetEncodedLength(_publishedEntry), limit = _announcer.MaxContentLength;
+        int length = Announcement.GetEncodedLength(_publishedEntry), limit = _announcer.MaxAnnouncementBytes;
         var isOversized = length > limit;
         if (length < limit - Announcement.WarnMargin)
             _warnedLength = 0;

@@ -29,9 +29,9 @@ internal sealed partial class DiscoveryDriver
         else if (result.DuplicateNode is not null || result.Decision.ShouldReport)
             Node.Faults.Report(new ContactFault(Duplicates.MustYield ? ContactFaultKind.IdentityTaken : ContactFaultKind.IdentityCopied, result.DuplicateNode?.Address ?? result.ProbedAddresses));
         if (result.Decision.ShouldReport && result.DuplicateNode is { StartedFirst: true } olderDuplicate)
-            DiscoveryLog.IdentityTaken(Logger, olderDuplicate.Address);
+            DiscoveryLog.OlderDuplicateFound(Logger, olderDuplicate.Address);
         else if (result.Decision.ShouldReport)
-            DiscoveryLog.IdentityShared(Logger, result.DuplicateNode?.Address ?? result.ProbedAddresses);
+            DiscoveryLog.NewerDuplicateFound(Logger, result.DuplicateNode?.Address ?? result.ProbedAddresses);
         if (result.Decision.IsResolved)
             DiscoveryLog.DuplicateGone(Logger);
         if (result.Decision.ShouldReport || result.Decision.IsResolved)

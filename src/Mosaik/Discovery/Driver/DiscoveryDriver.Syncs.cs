@@ -71,7 +71,7 @@ internal sealed partial class DiscoveryDriver
     /// Called just before a sync sends the local catalog snapshot. From then on, new callers cannot share the sync. Returns false if the
     /// sync should be abandoned for now and retried later.
     /// </summary>
-    public ValueTask<bool> OnSendingSnapshotAsync(long syncId, CancellationToken cancellationToken) => InvokeAsync(
+    public ValueTask<bool> TryBeginSendingSnapshotAsync(long syncId, CancellationToken cancellationToken) => InvokeAsync(
         _ =>
         {
             _core.OnSendingSnapshot(syncId);
@@ -154,7 +154,7 @@ internal sealed partial class DiscoveryDriver
         _tasks.Start(async () =>
         {
             var error = await TrySyncAsync(start, run.Cancellation.Token).ConfigureAwait(false);
-            await PostAsync(now => OnSyncEnded(start, run, error, now)).ConfigureAwait(false);
+            await PostAsync(now => OnSyncFinished(start, run, error, now)).ConfigureAwait(false);
         });
     }
 
@@ -175,7 +175,7 @@ internal sealed partial class DiscoveryDriver
         }
     }
 
-    private void OnSyncEnded(SyncStart start, SyncRun run, Exception? error, DiscoveryTime now)
+    private void OnSyncFinished(SyncStart start, SyncRun run, Exception? error, DiscoveryTime now)
     {
         _runningSyncs.Remove(start.SyncId);
         var outcome = error switch
@@ -196,7 +196,7 @@ internal sealed partial class DiscoveryDriver
         if (outcome == SyncOutcome.DifferentNetwork)
             DiscoveryLog.DifferentNetwork(Logger, start.Peer);
         else if (isFirstSync && outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException)
-            DiscoveryLog.NotReached(Logger, Local.Entry.Groups.IsEmpty ? LogLevel.Warning : Node.WaitingLogLevel, start.Peer, error.Message);
+            DiscoveryLog.ConfiguredPeerUnreachable(Logger, Local.Entry.Groups.IsEmpty ? LogLevel.Warning : Node.WaitingLogLevel, start.Peer, error.Message);
         else if (error is not null && outcome != SyncOutcome.Succeeded)
             DiscoveryLog.SyncFailed(Logger, start.Peer, error.Message);
         if (outcome == SyncOutcome.Failed && error is not NetworkClosedException)
@@ -237,7 +237,7 @@ internal sealed partial class DiscoveryDriver
         var rtt = Node.TryGetRtt(peer) ?? (await Ping.TryRunAsync(this, peer, Node.Termination).ConfigureAwait(false))?.Rtt;
         if (rtt is { } sample) // a failed probe is tried again in the next interval
             RecordRttSample(peer, sample);
-        await PostAsync(now => _core.OnProbeFinished(peer, now)).ConfigureAwait(false);
+        await PostAsync(now => _core.OnRttProbeFinished(peer, now)).ConfigureAwait(false);
     });
 
     private sealed class SyncRun(CancellationTokenSource cancellation, bool isBackground, long startedAt)

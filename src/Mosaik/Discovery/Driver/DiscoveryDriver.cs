@@ -80,7 +80,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         _core.SetClockBaseline(Now);
         Local = new LocalEntry(node.SecretKey, node.NetworkId, node.Address, options.Tags, WallMs, options.Gossip.EmulatesRust);
         Hub = new DiscoveryHub(Scheduler, options.EventsBacklog);
-        Verification = new PeerEntryVerifier(new SignatureVerifier(SignatureCache.Shared), new SignatureBudget(), Scheduler, TimeProvider);
+        EntryVerifier = new PeerEntryVerifier(new SignatureVerifier(SignatureCache.Shared), new SignatureBudget(), Scheduler, TimeProvider);
         ClockSkew = new ClockSkewDetector(this, options.MaxTimeDrift);
         Duplicates = new DuplicateDetector(this);
         Seeds = new SeedTracker(this);
@@ -108,7 +108,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     public DiscoveryHub Hub { get; }
 
-    public PeerEntryVerifier Verification { get; }
+    public PeerEntryVerifier EntryVerifier { get; }
 
     /// <summary>Tracks whether the initial catalog syncs with the expected peers have completed.</summary>
     public InitialSyncTracker InitialSync { get; }
@@ -157,7 +157,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         Local.Change(e => e.WithAddress(Node.Address, TimeProvider.GetUtcNow())); // may have changed since construction
         Node.Links.RttObserver = RecordRttSample;
         // Bootstrap peers may not have started yet, so they get extra (hedged) connection attempts.
-        Node.HedgeDelays = peer => _options.BootstrapPeers.Any(p => p.Id == peer) ? BootstrapRedials.CreateSchedule(Random) : [];
+        Node.HedgeDelayProvider = peer => _options.BootstrapPeers.Any(p => p.Id == peer) ? BootstrapRedials.CreateSchedule(Random) : [];
         Node.UpdateAddresses((book, now) =>
         {
             book.CatalogLookup = GetCatalogAddresses;

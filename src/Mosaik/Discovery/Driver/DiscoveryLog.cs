@@ -42,8 +42,8 @@ internal static partial class DiscoveryLog
 
     [LoggerMessage(2010, LogLevel.Error,
         "Another process at {EndPoint} uses this node's identity. This node started first and keeps working. Give "
-        + "each process its own secret key.")]
-    public static partial void IdentityShared(ILogger logger, string endPoint);
+        + "each process its own secret key.", EventName = "IdentityShared")]
+    public static partial void NewerDuplicateFound(ILogger logger, string endPoint);
 
     [LoggerMessage(2011, LogLevel.Debug,
         "Served a catalog sync for {Peer:N}: {Changed} peer entries are new or updated, {Known} are known")]
@@ -88,14 +88,14 @@ internal static partial class DiscoveryLog
 
     [LoggerMessage(2023, LogLevel.Error,
         "Another process at {EndPoint} uses this node's identity. That process started first, so this node stays out of groups. "
-        + "Give each process its own secret key.")]
-    public static partial void IdentityTaken(ILogger logger, string endPoint);
+        + "Give each process its own secret key.", EventName = "IdentityTaken")]
+    public static partial void OlderDuplicateFound(ILogger logger, string endPoint);
 
     [LoggerMessage(2024, LogLevel.Information, "The other process that used this node's identity is gone", EventName = "IdentityFree")]
     public static partial void DuplicateGone(ILogger logger);
 
-    [LoggerMessage(EventId = 2022, Message = "Cannot reach {Peer:N}, a configured peer. This node keeps retrying. {Problem}")]
-    public static partial void NotReached(ILogger logger, LogLevel level, PeerId peer, string problem);
+    [LoggerMessage(EventId = 2022, Message = "Cannot reach {Peer:N}, a configured peer. This node keeps retrying. {Problem}", EventName = "NotReached")]
+    public static partial void ConfiguredPeerUnreachable(ILogger logger, LogLevel level, PeerId peer, string problem);
 
     [LoggerMessage(2030, LogLevel.Debug, "mDNS discovery found {Peer:N} at {Addresses}", EventName = "FoundNearby")]
     public static partial void MdnsPeerFound(ILogger logger, PeerId peer, string addresses);

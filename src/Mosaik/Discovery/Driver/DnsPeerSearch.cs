@@ -138,13 +138,13 @@ internal sealed partial class DnsPeerSearch(
         endPoints.RemoveAll(endPoint => IsLocalEndPoint(endPoint) || known.Contains(endPoint));
         while (endPoints.Count > MaxProbes)
             endPoints.RemoveAt(discovery.Random.NextBelow(endPoints.Count));
-        var problems = await Task.WhenAll(endPoints.Select(endPoint => ProbeAsync(endPoint, dialedPeers, cancellationToken))).ConfigureAwait(false);
+        var problems = await Task.WhenAll(endPoints.Select(endPoint => ProbeAndDescribeFailureAsync(endPoint, dialedPeers, cancellationToken))).ConfigureAwait(false);
         return hasKnownPeer || problems.Length == 0 || problems.Contains(null)
             ? null
             : new ContactFault(ContactFaultKind.NoAnswer, FormatTarget(name)) { Detail = string.Join("; ", problems) };
     }
 
-    private async Task<string?> ProbeAsync(IPEndPoint endPoint, Dictionary<IPEndPoint, PeerId> dialedPeers, CancellationToken cancellationToken)
+    private async Task<string?> ProbeAndDescribeFailureAsync(IPEndPoint endPoint, Dictionary<IPEndPoint, PeerId> dialedPeers, CancellationToken cancellationToken)
     {
         var (result, problem) = await IdentifyAsync(_node, endPoint, IdentifyTimeout, cancellationToken).ConfigureAwait(false);
         if (result is not { } peer)

@@ -104,12 +104,12 @@ internal sealed partial class HostNameSearch(
         else
             node.Faults.RemoveResolved(fault => fault.Kind == ContactFaultKind.NameNotResolved && fault.Target == target);
         if (addresses.Length == 0 && previousAddresses is not [])
-            LogNotFound(logger, host.EndPoint.Host, host.Peer, problem);
+            LogHostNotResolved(logger, host.EndPoint.Host, host.Peer, problem);
         return addresses.Except(previousAddresses ?? []).Any();
     }
 
-    [LoggerMessage(2040, LogLevel.Warning, "Cannot resolve the host '{Host}' of peer {Peer:N}: {Problem}. This node keeps retrying.")]
-    private static partial void LogNotFound(ILogger logger, string host, PeerId peer, string problem);
+    [LoggerMessage(2040, LogLevel.Warning, "Cannot resolve the host '{Host}' of peer {Peer:N}: {Problem}. This node keeps retrying.", EventName = "LogNotFound")]
+    private static partial void LogHostNotResolved(ILogger logger, string host, PeerId peer, string problem);
 
     private sealed class Host(PeerId peer, DnsEndPoint endPoint)
     {

@@ -47,7 +47,7 @@ internal sealed class LocalEntry
         if (entry.Bytes.Length > MaxBytes)
             throw new EntryLimitException(entry);
         ProcessStartMs = firstVersion.Start;
-        _state = new Snapshot(entry, entry.Sign(secretKey), firstVersion, [firstVersion.Start], NeedsSigning: false, SignEvenIfUnchanged: false, HasFinalVersion: false);
+        _state = new Snapshot(entry, entry.Sign(secretKey), firstVersion, [firstVersion.Start], NeedsSigning: false, SignEvenIfUnchanged: false, IsVersionAssigned: false);
     }
 
     /// <summary>Called after every content change, on the thread that made the change. Must not block or throw.</summary>
@@ -81,8 +81,8 @@ internal sealed class LocalEntry
             // If the change restores the last signed content, there is nothing to publish.
             var isReverted = !state.SignEvenIfUnchanged && changedEntry.ContentEquals(state.LastSigned.Entry);
             var nextState = isReverted
-                ? state with { Entry = state.LastSigned.Entry, NeedsSigning = false, HasFinalVersion = false }
-                : state with { Entry = changedEntry, NeedsSigning = true, HasFinalVersion = false };
+                ? state with { Entry = state.LastSigned.Entry, NeedsSigning = false, IsVersionAssigned = false }
+                : state with { Entry = changedEntry, NeedsSigning = true, IsVersionAssigned = false };
             if (!TryReplace(state, nextState))
                 continue;
             Changed?.Invoke();
@@ -99,14 +99,14 @@ internal sealed class LocalEntry
             if (!state.NeedsSigning)
                 return state.LastSigned;
             // Assign a new version if the entry has none yet, or if a ping response or leave notification has since used a greater version.
-            if (!state.HasFinalVersion || state.Entry.Version != state.HighWaterMark)
+            if (!state.IsVersionAssigned || state.Entry.Version != state.HighWaterMark)
             {
                 var version = state.HighWaterMark.GetNext(nowMs);
-                TryReplace(state, state with { Entry = state.Entry.WithVersion(version), HighWaterMark = version, HasFinalVersion = true });
+                TryReplace(state, state with { Entry = state.Entry.WithVersion(version), HighWaterMark = version, IsVersionAssigned = true });
                 continue;
             }
             var signedEntry = state.Entry.Sign(_secretKey);
-            var nextState = state with { Entry = signedEntry.Entry, LastSigned = signedEntry, NeedsSigning = false, SignEvenIfUnchanged = false, HasFinalVersion = false };
+            var nextState = state with { Entry = signedEntry.Entry, LastSigned = signedEntry, NeedsSigning = false, SignEvenIfUnchanged = false, IsVersionAssigned = false };
             if (TryReplace(state, nextState))
                 return signedEntry;
         }
@@ -115,7 +115,7 @@ internal sealed class LocalEntry
     /// <summary>Signs the entry with a new version even if its content has not changed. Used for keep-alives.</summary>
     public SignedPeerEntry RenewVersion(long nowMs)
     {
-        Update(static state => state with { NeedsSigning = true, SignEvenIfUnchanged = true, HasFinalVersion = false });
+        Update(static state => state with { NeedsSigning = true, SignEvenIfUnchanged = true, IsVersionAssigned = false });
         return Sign(nowMs);
     }
 
@@ -185,7 +185,7 @@ internal sealed class LocalEntry
         StartTimes = [.. state.StartTimes.TakeLast(MaxStartTimes - 1), version.Start],
         NeedsSigning = true,
         SignEvenIfUnchanged = true,
-        HasFinalVersion = true,
+        IsVersionAssigned = true,
     };
 
     /// <summary>
@@ -198,7 +198,7 @@ internal sealed class LocalEntry
     {
         if (entry.Layout.TicketCount == 0)
             return;
-        var tickets = entry.Tickets.Values.Where(static t => t.Class != Descriptions.GroupDefinitions && t.Class != Descriptions.QuotaUsage).ToList();
+        var tickets = entry.Tickets.Values.Where(static t => t.Class != Descriptions.GroupDefinitionsClass && t.Class != Descriptions.QuotaUsageClass).ToList();
         var (count, bytes) = (tickets.Count, tickets.Sum(static t => (long)t.Data.Length));
         if (count > MaxTickets || bytes > MaxTicketBytes)
             throw new TicketLimitException(count, bytes);
@@ -213,7 +213,7 @@ internal sealed class LocalEntry
     /// <param name="StartTimes">The start times that this process has used in versions, oldest first.</param>
     /// <param name="NeedsSigning">Whether the entry needs to be signed.</param>
     /// <param name="SignEvenIfUnchanged">Whether to sign the entry even if its content is unchanged.</param>
-    /// <param name="HasFinalVersion">Whether the entry already has the version that it will be signed with.</param>
+    /// <param name="IsVersionAssigned">Whether the entry already has the version that it will be signed with.</param>
     private sealed record Snapshot(
         PeerEntry Entry,
         SignedPeerEntry LastSigned,
@@ -221,5 +221,5 @@ internal sealed class LocalEntry
         ImmutableArray<long> StartTimes,
         bool NeedsSigning,
         bool SignEvenIfUnchanged,
-        bool HasFinalVersion);
+        bool IsVersionAssigned);
 }

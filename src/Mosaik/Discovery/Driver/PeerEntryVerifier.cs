@@ -19,7 +19,7 @@ internal sealed class PeerEntryVerifier(
     /// <summary>
     /// Checks the rate limit for one signature verification on behalf of a gossip neighbor. Returns false if the limit is exceeded.
     /// </summary>
-    public bool TryAcquire(PeerId neighbor) => budget.TryAcquire(neighbor, timeProvider.GetElapsedTime(_startTimestamp));
+    public bool TryAcquireBudget(PeerId neighbor) => budget.TryAcquire(neighbor, timeProvider.GetElapsedTime(_startTimestamp));
 
     /// <summary>
     /// Waits until the rate limit permits, then verifies the entries. Returns the valid entries in input order, and one fault for each
@@ -81,7 +81,7 @@ internal sealed class PeerEntryVerifier(
         for (var i = from; i < to; i++)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            results[i].Fault = candidates[i].TryVerify(verifier, out results[i].Entry);
+            results[i].Fault = candidates[i].Verify(verifier, out results[i].Entry);
         }
     }
 }

@@ -63,7 +63,7 @@ internal static class Ping
             throw link.Receiver.AbortUndecodable(new DecodeError("not a signed peer entry", 0));
         if (parsedEntry.Id != expectedPeer)
             throw DiscoveryException.UnexpectedPeer(expectedPeer, parsedEntry.Id);
-        if (parsedEntry.TryVerify(driver.Verification.Verifier, out var entry) != EntryFault.None || entry is null)
+        if (parsedEntry.Verify(driver.EntryVerifier.Verifier, out var entry) != EntryFault.None || entry is null)
             throw DiscoveryException.InvalidSignature(expectedPeer);
         return entry.NetworkId == driver.Node.NetworkId
             ? entry

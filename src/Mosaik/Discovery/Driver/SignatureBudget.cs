@@ -15,7 +15,7 @@ internal sealed class SignatureBudget
 
     /// <summary>Below this balance, the per-neighbor limit applies.</summary>
     private const int LowWaterMark = BurstSize / 2;
-    private const int NeighborDivisor = 4;
+    private const int NeighborRateDivisor = 4;
     private const int MaxNeighbors = 1_024;
 
     private readonly Lock _lock = new();
@@ -42,7 +42,7 @@ internal sealed class SignatureBudget
             {
                 if (_neighborBuckets.Count >= MaxNeighbors)
                     _neighborBuckets.Clear(); // a node has only a few neighbors at a time, so most buckets are unused
-                _neighborBuckets[neighbor] = neighborBucket = new Bucket(NeighborDivisor);
+                _neighborBuckets[neighbor] = neighborBucket = new Bucket(NeighborRateDivisor);
             }
             var neighborTokens = neighborBucket.Refill(now);
             var globalTokens = _globalBucket.Refill(now);

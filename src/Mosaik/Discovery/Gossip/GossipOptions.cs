@@ -12,7 +12,7 @@ public sealed record GossipOptions
     /// <summary>The smallest allowed value of <see cref="MaxMessageSize"/>.</summary>
     public const int MinMaxMessageSize = 512;
 
-    private const int LargestMaxMessageSize = 1024 * 1024;
+    private const int MaxMessageSizeUpperBound = 1024 * 1024;
 
     /// <summary>
     /// The maximum number of directly connected gossip neighbors (HyParView's active view). The default is 5.
@@ -150,7 +150,7 @@ public sealed record GossipOptions
         OptionCheck.RequirePositiveUpTo(1, MessageCacheRetention, NamePrefix + nameof(MessageCacheRetention));
         OptionCheck.RequirePositiveUpTo(1, MessageIdRetention, NamePrefix + nameof(MessageIdRetention));
         OptionCheck.RequirePositiveUpTo(1, CacheSweepInterval, NamePrefix + nameof(CacheSweepInterval));
-        OptionCheck.RequireInRange(MaxMessageSize, MinMaxMessageSize, LargestMaxMessageSize, NamePrefix + nameof(MaxMessageSize));
+        OptionCheck.RequireInRange(MaxMessageSize, MinMaxMessageSize, MaxMessageSizeUpperBound, NamePrefix + nameof(MaxMessageSize));
         OptionCheck.RequireInRange(SendQueueCapacity, 8, 65_536, NamePrefix + nameof(SendQueueCapacity));
         OptionCheck.RequireInRange(CommandQueueCapacity, 1, 65_536, NamePrefix + nameof(CommandQueueCapacity));
         OptionCheck.RequireInRange(InboundQueueCapacity, 1, 65_536, NamePrefix + nameof(InboundQueueCapacity));

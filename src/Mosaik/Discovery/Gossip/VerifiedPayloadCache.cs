@@ -12,9 +12,9 @@ namespace Mosaik.Discovery.Gossip;
 /// </remarks>
 internal sealed class VerifiedPayloadCache
 {
-    public const int MaxCount = 8192;
+    public const int MaxCountPerGeneration = 8192;
 
-    public const int MaxBytes = 4 * 1024 * 1024;
+    public const int MaxBytesPerGeneration = 4 * 1024 * 1024;
 
     private readonly Lock _lock = new();
     private Dictionary<MessageId, ReadOnlyMemory<byte>> _youngGeneration = [];
@@ -58,7 +58,7 @@ internal sealed class VerifiedPayloadCache
         if (!_youngGeneration.TryAdd(id, payload))
             return;
         _youngBytes += payload.Length;
-        if (_youngGeneration.Count < MaxCount && _youngBytes < MaxBytes)
+        if (_youngGeneration.Count < MaxCountPerGeneration && _youngBytes < MaxBytesPerGeneration)
             return;
         _oldGeneration = _youngGeneration;
         _youngGeneration = [];

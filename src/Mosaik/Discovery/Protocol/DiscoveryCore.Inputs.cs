@@ -47,7 +47,7 @@ internal sealed partial class DiscoveryCore
         _syncs.CollectDue(now.Monotonic, _isFresh, Effects.Syncs);
         for (var i = firstNewSync; i < Effects.Syncs.Count; i++)
             RestoreAddress(Effects.Syncs[i].Peer);
-        _prober.CollectDue(now.Monotonic, _getSignedPeers, _isFreshSigned, Effects.RttProbes);
+        _rttProber.CollectDue(now.Monotonic, _getSignedPeers, _isFreshSigned, Effects.RttProbes);
     }
 
     private void MergeAnnounceEffects(AnnounceEffects effects, DiscoveryTime now)

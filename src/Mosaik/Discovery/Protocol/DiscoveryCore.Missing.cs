@@ -61,7 +61,7 @@ internal sealed partial class DiscoveryCore
         _syncs.StartReconnecting(entry.Id, now.Monotonic);
     }
 
-    private void OnPeerSeen(PeerId id, bool isDirect, DiscoveryTime now)
+    private void StopReconnectingIfReturned(PeerId id, bool isDirect, DiscoveryTime now)
     {
         if (_catalog.GetSigned(id) is not { } entry || !_missingPeers.TryMarkReturned(id, entry.Version, isDirect, now.Monotonic))
             return;

@@ -31,7 +31,7 @@ internal sealed partial class DiscoveryCore
     private readonly SyncTable _syncs;
     private readonly KeepAliveSchedule _keepAlives;
     private readonly AnnounceCore? _announceCore;
-    private readonly RttProber _prober;
+    private readonly RttProber _rttProber;
     private readonly RustPeerPings _rustPings = new();
     private readonly IdentityGuard _identityGuard;
     private readonly WallClockJumpDetector _clockJumpDetector;
@@ -57,7 +57,7 @@ internal sealed partial class DiscoveryCore
         _syncs = new SyncTable(random, usesGossip || options.IsObserver ? null : RefreshInterval);
         _keepAlives = new KeepAliveSchedule(options, random);
         _announceCore = usesGossip ? new AnnounceCore(options, random) : null;
-        _prober = new RttProber(options, random);
+        _rttProber = new RttProber(options, random);
         _identityGuard = new IdentityGuard(options);
         _clockJumpDetector = new WallClockJumpDetector();
         _isFresh = id => _catalog.IsFresh(id, _now.WallMs);
@@ -86,7 +86,7 @@ internal sealed partial class DiscoveryCore
         using var input = BeginInput(now);
         _isOnline = true;
         _keepAlives.Start(now.Monotonic);
-        _prober.Start(now.Monotonic);
+        _rttProber.Start(now.Monotonic);
         _rustPings.Start(now.Monotonic);
         foreach (var peer in _options.BootstrapPeers)
             AddSyncCandidate(peer.Id, SyncReason.Bootstrap, now);
@@ -120,18 +120,18 @@ internal sealed partial class DiscoveryCore
             if (source.TriggersSync)
                 OnPeerLearned(entries[i].Id, now);
             if (results[i] == UpsertResult.New)
-                _announceCore?.OnDiscovered(entries[i].Version.Start, _catalog.SignedCount, now);
+                _announceCore?.ReannounceIfPartitionsMerged(entries[i].Version.Start, _catalog.SignedCount, now);
             if (source.IsSync)
                 continue;
-            OnPeerSeen(entries[i].Id, isDirect: false, now);
+            StopReconnectingIfReturned(entries[i].Id, isDirect: false, now);
             if (source.TriggersSync)
                 _announceCore?.OnAnnouncementReceived(entries[i].Id);
         }
         if (_catalog.SignedCount > countBefore && source.IsSync)
-            _syncs.OnNewPeersFound(source.SyncId);
+            _syncs.OnNewPeersFound(source.OutboundSyncId);
         if (source.IsSync && _announceCore is { IsIsolated: false })
             ForwardMissedEntries(entries, results, countBefore, now);
-        if (source.SyncingPeer is { } peer && _catalog.Contains(peer))
+        if (source.InboundSyncPeer is { } peer && _catalog.Contains(peer))
             _syncs.OnInboundSync(peer, now.Monotonic);
         return results;
     }
@@ -174,7 +174,7 @@ internal sealed partial class DiscoveryCore
         if (_catalog.RecordRttSample(id, rtt))
             Effects.RttChanges.Add(id);
         if (_catalog.Contains(id))
-            _prober.OnSample(id, now.Monotonic);
+            _rttProber.OnSample(id, now.Monotonic);
     }
 
     /// <summary>Starts or restarts announcing and joining after the topic was subscribed.</summary>
@@ -279,7 +279,7 @@ internal sealed partial class DiscoveryCore
             _announceCore?.OnPeerSynced(id, now);
             if (_catalog.GetSigned(id) is { Entry.IsRustPeer: true })
                 _announceCore?.OnRustPeerSynced(id, now);
-            OnPeerSeen(id, isDirect: true, now);
+            StopReconnectingIfReturned(id, isDirect: true, now);
         }
         else if (!isCompleted)
             _syncs.OnInboundSyncFailed(id);
@@ -308,7 +308,7 @@ internal sealed partial class DiscoveryCore
         if (outcome == SyncOutcome.Succeeded)
         {
             _announceCore?.OnPeerSynced(sync.Peer, now);
-            OnPeerSeen(sync.Peer, isDirect: true, now);
+            StopReconnectingIfReturned(sync.Peer, isDirect: true, now);
         }
         else if (outcome != SyncOutcome.Deferred)
         {
@@ -317,10 +317,10 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>Called when a ping requested through <see cref="DiscoveryEffects.RttProbes"/> has finished.</summary>
-    public void OnProbeFinished(PeerId id, DiscoveryTime now)
+    public void OnRttProbeFinished(PeerId id, DiscoveryTime now)
     {
         using var input = BeginInput(now);
-        _prober.OnProbeFinished(id);
+        _rttProber.OnProbeFinished(id);
     }
 
     /// <summary>Returns the delay until <see cref="HandleTimeout"/> must be called, or null if no timer is pending.</summary>
@@ -341,7 +341,7 @@ internal sealed partial class DiscoveryCore
         }
         if (_isOnline && _syncs.GetNextDueTime(now.Monotonic) is { } sync)
             next = Min(next, sync - now.Monotonic);
-        if (_isOnline && _prober.NextDueAt is { } rttProbeAt)
+        if (_isOnline && _rttProber.NextDueAt is { } rttProbeAt)
             next = Min(next, rttProbeAt - now.Monotonic);
         return next < TimeSpan.Zero ? TimeSpan.Zero : next;
     }
@@ -401,7 +401,7 @@ internal sealed partial class DiscoveryCore
     private void OnPeerLearned(PeerId id, DiscoveryTime now)
     {
         _syncs.AddCandidate(id, SyncReason.Learned, now.Monotonic, _options.PurgeAfter);
-        _announceCore?.OnPeerObserved(id, now);
+        _announceCore?.JoinIfIsolated(id, now);
     }
 
     private void OnDeparted(PeerId id)
@@ -414,7 +414,7 @@ internal sealed partial class DiscoveryCore
     {
         if (!_missingPeers.Contains(id))
             _syncs.RemovePeer(id);
-        _prober.RemovePeer(id);
+        _rttProber.RemovePeer(id);
         _announceCore?.OnUnreachable(id);
     }
 

@@ -7,9 +7,9 @@ namespace Mosaik.Discovery.Protocol;
 /// in the deviation. The calculation uses truncating integer division.
 /// </summary>
 /// <param name="SmoothedNs">The smoothed time.</param>
-/// <param name="VarianceNs">The smoothed deviation.</param>
+/// <param name="DeviationNs">The smoothed deviation.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct RttEstimate(long SmoothedNs, long VarianceNs)
+internal readonly record struct RttEstimate(long SmoothedNs, long DeviationNs)
 {
     public TimeSpan Smoothed => TimeSpan.FromTicks(SmoothedNs / TimeSpan.NanosecondsPerTick);
 
@@ -22,6 +22,6 @@ internal readonly record struct RttEstimate(long SmoothedNs, long VarianceNs)
         var difference = Math.Abs(SmoothedNs - sampleNs);
         return new RttEstimate(
             (SmoothedNs * 7 / 8) + (sampleNs / 8),
-            (VarianceNs * 3 / 4) + (difference / 4));
+            (DeviationNs * 3 / 4) + (difference / 4));
     }
 }

@@ -16,15 +16,15 @@ internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
     {
         while (!destination.IsEmpty)
         {
-            var read = RandomAccess.Read(_handle, destination, offset);
-            if (read == 0)
+            var bytesRead = RandomAccess.Read(_handle, destination, offset);
+            if (bytesRead == 0)
             {
                 destination.Clear();
                 return;
             }
 
-            destination = destination[read..];
-            offset += read;
+            destination = destination[bytesRead..];
+            offset += bytesRead;
         }
     }
 
@@ -32,7 +32,7 @@ internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
     public void Write(long offset, ReadOnlySpan<byte> bytes) => RandomAccess.Write(_handle, bytes, offset);
 
     /// <inheritdoc/>
-    public void Flush() => SystemFiles.Calls.Flush(_handle, path);
+    public void Flush() => SystemFiles.Operations.Flush(_handle, path);
 
     /// <inheritdoc/>
     public void Dispose() => _handle.Dispose();

@@ -7,7 +7,7 @@ namespace Mosaik.FileSystem.Driver;
 /// <summary>Selects the file operations for the current operating system.</summary>
 internal static class SystemFiles
 {
-    public static FileCalls Calls { get; } = OperatingSystem.IsWindows() ? new WindowsFiles()
+    public static FileOperations Operations { get; } = OperatingSystem.IsWindows() ? new WindowsFiles()
         : OperatingSystem.IsMacOS() || OperatingSystem.IsIOS() ? new AppleFiles()
         : new LinuxFiles();
 }

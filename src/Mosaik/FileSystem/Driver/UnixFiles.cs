@@ -11,41 +11,41 @@ namespace Mosaik.FileSystem.Driver;
 /// file locks are not sufficient either, because an environment variable disables them.
 /// </remarks>
 [UnsupportedOSPlatform("windows")]
-internal abstract class UnixFiles : FileCalls
+internal abstract class UnixFiles : FileOperations
 {
     /// <summary>EINVAL.</summary>
     protected const int InvalidArgument = 22;
 
     private const int Interrupted = 4;
     private const int NoSpace = 28;
-    private const int ExclusiveWithoutWaiting = 2 | 4;
-    private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    private const int ExclusiveNonBlockingLock = 2 | 4;
+    private const UnixFileMode OwnerReadWrite = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     /// <summary>EWOULDBLOCK.</summary>
     protected abstract int WouldBlock { get; }
 
     /// <summary>EDQUOT.</summary>
-    protected abstract int OverQuota { get; }
+    protected abstract int QuotaExceeded { get; }
 
-    public override void CreateFolder(string path) => Directory.CreateDirectory(path, Owner | UnixFileMode.UserExecute);
+    public override void CreateDirectory(string path) => Directory.CreateDirectory(path, OwnerReadWrite | UnixFileMode.UserExecute);
 
-    public override void CreateFile(string path) => CreatePrivate(path, FileMode.Create);
+    public override void CreateFile(string path) => CreateOwnerOnlyFile(path, FileMode.Create);
 
     public override void Flush(SafeFileHandle file, string path)
     {
-        while (FlushContent(file) < 0)
+        while (SyncFile(file) < 0)
             ThrowUnlessInterrupted(path);
     }
 
-    public override void FlushDirectory(string folder)
+    public override void FlushDirectory(string directory)
     {
-        using var handle = OpenFolder(folder);
+        using var handle = OpenDirectory(directory);
         if (handle.IsInvalid)
-            throw Error(folder);
+            throw CreateExceptionFromErrno(directory);
 
         // Some file systems cannot fsync a directory and return EINVAL. They offer no other way to make its entries durable.
         while (SyncDirectory(handle) < 0 && Marshal.GetLastPInvokeError() != InvalidArgument)
-            ThrowUnlessInterrupted(folder);
+            ThrowUnlessInterrupted(directory);
     }
 
     public override void Rename(string from, string to) => File.Move(from, to, overwrite: true);
@@ -58,7 +58,7 @@ internal abstract class UnixFiles : FileCalls
         try
         {
             if (!File.Exists(path))
-                CreatePrivate(path, FileMode.OpenOrCreate); // OpenHandle cannot set the mode
+                CreateOwnerOnlyFile(path, FileMode.OpenOrCreate); // OpenHandle cannot set the mode
             handle = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
         }
         catch (IOException e) when (e.HResult == WouldBlock)
@@ -66,39 +66,39 @@ internal abstract class UnixFiles : FileCalls
             return null;
         }
 
-        if (Lock(handle, ExclusiveWithoutWaiting) == 0)
+        if (Lock(handle, ExclusiveNonBlockingLock) == 0)
             return handle;
-        var error = Error(path);
+        var error = CreateExceptionFromErrno(path);
         handle.Dispose();
         return error.HResult == WouldBlock ? null : throw error;
     }
 
-    public override bool IsFull(IOException error) => error.HResult == NoSpace || error.HResult == OverQuota;
+    public override bool IsDiskFullError(IOException error) => error.HResult == NoSpace || error.HResult == QuotaExceeded;
 
-    protected abstract SafeFileHandle OpenFolder(string path);
+    protected abstract SafeFileHandle OpenDirectory(string path);
 
-    protected abstract int FlushContent(SafeFileHandle file);
+    protected abstract int SyncFile(SafeFileHandle file);
 
-    protected abstract int SyncDirectory(SafeFileHandle folder);
+    protected abstract int SyncDirectory(SafeFileHandle directory);
 
     protected abstract int Lock(SafeFileHandle file, int operation);
 
-    private static void CreatePrivate(string path, FileMode mode) => File.Open(path, new FileStreamOptions
+    private static void CreateOwnerOnlyFile(string path, FileMode mode) => File.Open(path, new FileStreamOptions
     {
         Mode = mode,
         Access = FileAccess.ReadWrite,
         Share = FileShare.ReadWrite | FileShare.Delete,
-        UnixCreateMode = Owner,
+        UnixCreateMode = OwnerReadWrite,
         BufferSize = 0,
     }).Dispose();
 
     private static void ThrowUnlessInterrupted(string path)
     {
         if (Marshal.GetLastPInvokeError() != Interrupted)
-            throw Error(path);
+            throw CreateExceptionFromErrno(path);
     }
 
-    private static IOException Error(string path)
+    private static IOException CreateExceptionFromErrno(string path)
     {
         var code = Marshal.GetLastPInvokeError();
         return new($"{Marshal.GetPInvokeErrorMessage(code)}: '{path}'", code);

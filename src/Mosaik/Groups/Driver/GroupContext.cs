@@ -18,7 +18,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     private ResolvedGroup _joinedGroup = new(definition.Id, definition.Safety);
     private (Incarnation? StartId, Incarnation Incarnation) _member = (null, Incarnation.Random(node.Random));
 
-    public GroupsContext Node { get; } = node;
+    public GroupsContext NodeContext { get; } = node;
 
     public GroupKey Key { get; } = key;
 
@@ -34,7 +34,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public Safety Safety => Volatile.Read(ref _joinedGroup).Safety;
 
     /// <summary>Whether the group's quorum is derived from the <c>Replicas</c> setting. All such groups run on the same nodes.</summary>
-    public bool UsesReplicasSetting => RequiresQuorum && Options.Safety == Node.DefaultSafety;
+    public bool UsesReplicasSetting => RequiresQuorum && Options.Safety == NodeContext.DefaultSafety;
 
     /// <summary>
     /// Whether the group is suspended on this node and therefore creates no bonds (connections to other members). Used only on the group's
@@ -46,14 +46,14 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// For a group registered with the .NET host, an id derived from the group's name and state machine signature (its version id);
     /// otherwise null. The id detects that a changed group key would leave existing data behind.
     /// </summary>
-    public UniqueId? Identity { get; init; }
+    public UniqueId? HostedId { get; init; }
 
     /// <summary>The contents of the metadata file (named <c>group</c>) in the group's directory.</summary>
     public GroupFile Metadata => new(Label, Safety.SettingValue, $"{Key.Secret.Hashed().Derive("folder")}")
     {
         Name = Options.Collection is { } collection ? collection.Name : Options.Name,
-        Definition = $"{Definition.Family}",
-        Identity = Identity?.ToString(null, null),
+        DefinitionFingerprint = $"{Definition.Family}",
+        RegistrationFingerprint = HostedId?.ToString(null, null),
     };
 
     /// <summary>
@@ -63,7 +63,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     public LayoutGuard? Layouts { get; set; }
 
     /// <summary>Samples the voters' clocks. Null if the group does not timestamp commands. Set before the loop starts.</summary>
-    public ClockSampler? Clocks { get; set; }
+    public ClockSampler? ClockSampler { get; set; }
 
     public GroupOptions Options { get; } = options;
 
@@ -106,23 +106,23 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>Whether the safety mode requires a quorum of voters, so that peers must announce their role and incarnation.</summary>
     public bool RequiresQuorum => Options.Safety.Digest is not null;
 
-    public NetworkId NetworkId => Node.NetworkId;
+    public NetworkId NetworkId => NodeContext.NetworkId;
 
-    public PeerId LocalId => Node.LocalId;
+    public PeerId LocalId => NodeContext.LocalId;
 
-    public NetworkDiscovery Discovery => Node.Discovery;
+    public NetworkDiscovery Discovery => NodeContext.Discovery;
 
-    public TimeProvider TimeProvider => Node.TimeProvider;
+    public TimeProvider TimeProvider => NodeContext.TimeProvider;
 
-    public TaskScheduler Scheduler => Node.Scheduler;
+    public TaskScheduler Scheduler => NodeContext.Scheduler;
 
-    public RandomSource Random => Node.Random;
+    public RandomSource Random => NodeContext.Random;
 
-    public ILogger Logger => Node.Logger;
+    public ILogger Logger => NodeContext.Logger;
 
-    public LogLimiter LogLimiter => Node.LogLimiter;
+    public LogLimiter LogLimiter => NodeContext.LogLimiter;
 
-    public TimeSpan Now => Node.Now;
+    public TimeSpan Now => NodeContext.Now;
 
     /// <summary>Switches to another group id. The node must have no bonds in the group.</summary>
     public void ChangeGroupId(GroupId id, Safety safety)

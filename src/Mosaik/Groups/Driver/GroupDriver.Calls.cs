@@ -32,19 +32,19 @@ internal sealed partial class GroupDriver
         }
     }
 
-    public void Submit(CommandCall call) => _calls.Submit(call, _batches.Current);
+    public void Submit(CommandCall call) => _calls.Submit(call, _effects.Current);
 
     /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestFeatureLevel"/>
-    public FeatureLevelBlocker? RequestFeatureLevel(int level) => IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestFeatureLevel(level, _context.Now, _batches.Current);
+    public FeatureLevelBlocker? RequestFeatureLevel(int level) => IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestFeatureLevel(level, _context.Now, _effects.Current);
 
     /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestSeal"/>
-    public FeatureLevelBlocker? RequestSeal(bool isSealed) => IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestSeal(isSealed, _context.Now, _batches.Current);
+    public FeatureLevelBlocker? RequestSeal(bool isSealed) => IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestSeal(isSealed, _context.Now, _effects.Current);
 
     /// <summary>Starts a strong query (leader read).</summary>
     public void SubmitQuery(StrongQueryCall call)
     {
         _calls.AddPending(call);
-        _core.Query(call, call.Query, isStrong: true, _context.Now, _batches.Current);
+        _core.Query(call, call.Query, isStrong: true, _context.Now, _effects.Current);
     }
 
     /// <summary>

@@ -13,7 +13,7 @@ namespace Mosaik.Groups.Driver;
 // Each command returns null on success, or the reason for a refusal.
 internal sealed partial class GroupDriver
 {
-    private HistoryGate? Gate => _membership.Gate;
+    private HistoryGate? Gate => _localMember.Gate;
 
     private DateTimeOffset WallTime => _context.TimeProvider.GetUtcNow();
 
@@ -21,7 +21,7 @@ internal sealed partial class GroupDriver
     public Task<string?> RecoverAsync() => RunOperatorCommandAsync(gate =>
     {
         var lastEntry = _core.LogPosition;
-        var refusalReason = gate.Recover(_context.Random, WallTime, _context.Now, _batches.Current);
+        var refusalReason = gate.Recover(_context.Random, WallTime, _context.Now, _effects.Current);
         if (refusalReason is null)
             HistoriesLog.Recovered(_context.Logger, GroupId, lastEntry);
         return refusalReason;
@@ -29,7 +29,7 @@ internal sealed partial class GroupDriver
 
     /// <inheritdoc cref="HistoryGate.KeepLocalHistory"/>
     public Task<string?> KeepHistoryAsync(IReadOnlyCollection<UniqueId> historiesToDiscard) =>
-        RunOperatorCommandAsync(gate => gate.KeepLocalHistory(historiesToDiscard, _context.Random, WallTime, _context.Now, _batches.Current));
+        RunOperatorCommandAsync(gate => gate.KeepLocalHistory(historiesToDiscard, _context.Random, WallTime, _context.Now, _effects.Current));
 
     /// <summary>Restores the group that this node leads to a point in its backup. Returns null on success, or the reason for a refusal.</summary>
     public async Task<string?> RollBackAsync(GroupRollback rollback, RestorePoint point, UniqueId expectedHistory, CancellationToken cancellationToken)
@@ -45,7 +45,7 @@ internal sealed partial class GroupDriver
             // This member is about to lose its data, which the group tolerates only if no other voter has failed.
             if (!_core.Voters.All(gate.HasClaim))
                 return "not all of its voters are connected";
-            result = rollback.Start(point, gate, _core, _batches.Current);
+            result = rollback.Start(point, gate, _core, _effects.Current);
             return null;
         }).ConfigureAwait(false);
         return result is null ? refusalReason : await result.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -72,11 +72,11 @@ internal sealed partial class GroupDriver
     {
         if (Gate is not { } gate)
             return;
-        gate.EndStep(_context.Now, _batches.Current);
+        gate.EndStep(_context.Now, _effects.Current);
         if (gate.NeedsId)
-            gate.AssignId(_context.Random, WallTime, _context.Now, _batches.Current);
-        if (gate.NeedsTime)
-            gate.RecordTime(WallTime, _context.Now, _batches.Current);
+            gate.AssignId(_context.Random, WallTime, _context.Now, _effects.Current);
+        if (gate.NeedsWallTime)
+            gate.RecordWallTime(WallTime, _context.Now, _effects.Current);
         Journal?.History = gate.Claim.History;
         Backup?.EndStep(_core, gate);
     }
@@ -91,6 +91,6 @@ internal sealed partial class GroupDriver
         if (!_components.Machine.TryReset())
             throw new GroupDivergedException(GroupId, LogCursor.Zero);
         if (discard.HasWrites)
-            _batches.Current.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, discard.Peer, [], IsRebuilt: true));
+            _effects.Current.Divergences.Add(new RaftDivergence(_core.Committed, LogCursor.Zero, discard.Peer, [], IsRebuilt: true));
     }
 }

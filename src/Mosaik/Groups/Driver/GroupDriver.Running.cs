@@ -16,16 +16,16 @@ namespace Mosaik.Groups.Driver;
 internal sealed partial class GroupDriver
 {
     /// <summary>The member's disk statistics, or null if it has no directory.</summary>
-    public DiskTotals? DiskStatistics => Journal?.Totals;
+    public DiskTotals? DiskTotals => Journal?.Totals;
 
-    public GroupQuota Quota => _membership.Quota;
+    public GroupQuota Quota => _localMember.Quota;
 
-    public SealHolders SealHolders => _membership.SealHolders;
+    public SealHolders SealHolders => _localMember.SealHolders;
 
-    /// <inheritdoc cref="GroupMembership.Backup"/>
-    public GroupBackup? Backup => _membership.Backup;
+    /// <inheritdoc cref="LocalMemberManager.Backup"/>
+    public GroupBackup? Backup => _localMember.Backup;
 
-    private JournalDriver? Journal => _membership.Journal;
+    private JournalDriver? Journal => _localMember.Journal;
 
     /// <summary>Whether input processing is paused until pending disk writes complete.</summary>
     private bool IsWaitingForDisk => Journal is { Outage: null } journal && (_isAwaitingFsync || journal.IsBacklogged);
@@ -37,7 +37,7 @@ internal sealed partial class GroupDriver
     public void ReclaimDisk()
     {
         if (_components.Machine.LargeState is not null)
-            _ = _loop.PostAsync(() => Journal?.Reclaim()).AsTask(); // a stopped loop returns false
+            _ = _loop.PostAsync(() => Journal?.RequestCompaction()).AsTask(); // a stopped loop returns false
     }
 
     private async Task RunAsync()
@@ -47,16 +47,16 @@ internal sealed partial class GroupDriver
         {
             do
             {
-                await _membership.CloseAsync(null).ConfigureAwait(false);
-                var (settings, openedJournal) = await _membership.StartAsync(_components).ConfigureAwait(false);
+                await _localMember.CloseAsync(null).ConfigureAwait(false);
+                var (settings, openedJournal) = await _localMember.StartAsync(_components).ConfigureAwait(false);
                 StartMember(settings, openedJournal);
                 await RunStepsAsync().ConfigureAwait(false);
                 while (Journal is { } journal && !TryDrain(journal))
-                    await _membership.WaitForDiskAsync(GetTimeUntil(journal.NextDeadline)).ConfigureAwait(false);
+                    await _localMember.WaitForDiskAsync(GetTimeUntil(journal.NextDeadline)).ConfigureAwait(false);
             }
             while (!_shutdown.ShouldStopLoop);
         }
-        catch (DiskHangsException) when (_shutdown.IsLeaving)
+        catch (DiskTimeoutException) when (_shutdown.IsLeaving)
         {
             // CloseAsync below logs that the disk is unresponsive.
         }
@@ -69,7 +69,7 @@ internal sealed partial class GroupDriver
 
         _logTailBudget.Release();
         Terminate(cause);
-        await _membership.CloseAsync(cause).ConfigureAwait(false);
+        await _localMember.CloseAsync(cause).ConfigureAwait(false);
         if (Backup is { } backup)
             await backup.DisposeAsync().ConfigureAwait(false);
     }
@@ -82,7 +82,7 @@ internal sealed partial class GroupDriver
             ContinuationChain.HasRunBuiltInStep = _components.Machine.LargeState is not null;
             var effects = Step();
             var hasWork = effects is null ? _loop.HasItems : FinishStep(effects);
-            if (effects is not null && _membership.MustRestart)
+            if (effects is not null && _localMember.MustRestart)
                 return;
             if (!hasWork)
                 await _loop.WaitAsync(GetTimeToNextDeadline()).ConfigureAwait(false);
@@ -99,24 +99,24 @@ internal sealed partial class GroupDriver
             if (Gate?.PendingDiscard is { } discard)
                 DiscardState(discard);
             _core = new RaftCore(settings, _components.Log, _components.Machine, _context.Random, _components.Sync);
-            _calls.Attach(_core, _batches.Current);
+            _calls.Attach(_core, _effects.Current);
             Backup?.Attach(_core);
             _logTailBudget.Enforce(_core);
-            openedJournal?.Load(_components.Sync?.SnapshotStore);
+            openedJournal?.RestoreStateMachine(_components.Sync?.SnapshotStore);
             if (openedJournal is null)
-                _core.Start(_context.Now, _batches.Current);
+                _core.Start(_context.Now, _effects.Current);
             else
-                _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _batches.Current);
-            _membership.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History) : null;
-            Gate?.SkipDiscardedNumbers(_context.Now, _batches.Current); // after a restore, avoids reusing log indexes and revisions
-            Gate?.RefreshClaim(_context.Now, _batches.Current);
+                _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _effects.Current);
+            _localMember.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History) : null;
+            Gate?.SkipDiscardedNumbers(_context.Now, _effects.Current); // after a restore, avoids reusing log indexes and revisions
+            Gate?.RefreshClaim(_context.Now, _effects.Current);
 
             // A node does not participate until its own tickets (credentials) have been validated.
             if (_context.Options.Tickets.Count > 0)
-                _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Current);
+                _core.SetAuthorized(isAuthorized: false, _context.Now, _effects.Current);
             UpdateQuota();
             _bonds.Start();
-            _membership.UpdateSuspension(_bonds);
+            _localMember.UpdateSuspension(_bonds);
         }
         catch (IOException error) when (error is not EndOfStreamException && Journal is { } journal)
         {
@@ -134,16 +134,16 @@ internal sealed partial class GroupDriver
     /// Suspends the member if necessary, and retires its Raft core if a restart is pending. Runs before the step's messages are sent,
     /// because a suspended or retired member must not send them.
     /// </summary>
-    private void EndMemberStep()
+    private void SuspendOrRetireIfNeeded()
     {
-        _membership.HandleHistoryChanges();
-        _membership.UpdateSuspension(_bonds);
-        if (_membership.MustRestart)
-            _core.Retire(_context.Now, _batches.Current);
+        _localMember.HandleHistoryChanges();
+        _localMember.UpdateSuspension(_bonds);
+        if (_localMember.MustRestart)
+            _core.Retire(_context.Now, _effects.Current);
     }
 
     private void UpdateQuota() =>
-        Quota.Update(_core, LogBytes, _components.Sync is { RetainsFullLog: false }, Journal?.Bytes ?? 0, Journal?.IsSavingSnapshot == true);
+        Quota.Update(_core, LogBytes, _components.Sync is { RetainsFullLog: false }, Journal?.StoredBytes ?? 0, Journal?.IsSavingSnapshot == true);
 
     private bool TryDrain(JournalDriver journal)
     {

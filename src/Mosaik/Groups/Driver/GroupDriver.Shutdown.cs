@@ -10,13 +10,13 @@ internal sealed partial class GroupDriver
 {
     private static readonly TimeSpan DepartureTimeout = TimeSpan.FromMilliseconds(500);
 
-    private static readonly TimeSpan TransferTimeout = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan AvailableModeTransferTimeout = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(500);
 
     // A leaving voter waits for a standby member to replace it (the vote handover). During this final part of the handover timeout, the
     // leader shrinks the voter set instead if no standby is available.
-    private static readonly TimeSpan UrgentPeriod = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan UrgentHandoverPeriod = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan StepDownTimeout = TimeSpan.FromSeconds(1);
 
@@ -56,8 +56,8 @@ internal sealed partial class GroupDriver
     private async Task LeaveAsync(bool isGraceful)
     {
         if (isGraceful)
-            await HandOverVoteAsync(_context.Node.VoteHandoverTimeout).ConfigureAwait(false);
-        Calls.Close(outcome => CreateTerminatedException(null, outcome));
+            await HandOverVoteAsync(_context.NodeContext.VoteHandoverTimeout).ConfigureAwait(false);
+        CallQueue.Close(outcome => CreateTerminatedException(null, outcome));
         if (isGraceful)
         {
             await TransferLeadershipAsync().ConfigureAwait(false);
@@ -83,22 +83,22 @@ internal sealed partial class GroupDriver
     {
         if (_context.Options.QuorumHoldTime < timeout)
             timeout = _context.Options.QuorumHoldTime.Value;
-        using var deadline = new Deadline(_context.TimeProvider, timeout, "Replacing a voter", null, null, _context.Node.Termination);
+        using var deadline = new Deadline(_context.TimeProvider, timeout, "Replacing a voter", null, null, _context.NodeContext.Termination);
         using var standbyDeadline = new Deadline(
-            _context.TimeProvider, timeout - TimeMath.Min(timeout / 4, UrgentPeriod), "Waiting for a standby", null, null, deadline.Token);
-        Calls.RejectNewCalls(outcome => CreateTerminatedException(null, outcome));
+            _context.TimeProvider, timeout - TimeMath.Min(timeout / 4, UrgentHandoverPeriod), "Waiting for a standby", null, null, deadline.Token);
+        CallQueue.RejectNewCalls(outcome => CreateTerminatedException(null, outcome));
         if (!await TryDrainAsync(deadline.Token).ConfigureAwait(false))
             return;
         try
         {
-            await _loop.PostAsync(() => _core.BeginLeaving(_context.Now, _batches.Current)).ConfigureAwait(false);
+            await _loop.PostAsync(() => _core.BeginLeaving(_context.Now, _effects.Current)).ConfigureAwait(false);
             await WaitForVoteHandoverAsync(standbyDeadline.Token, deadline.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
-            if (error is OperationCanceledException && _context.RequiresQuorum && Status.Current.IsVoter && !_context.Node.Termination.IsCancellationRequested)
+            if (error is OperationCanceledException && _context.RequiresQuorum && Status.Current.IsVoter && !_context.NodeContext.Termination.IsCancellationRequested)
                 GroupsLog.VoteNotHandedOver(_context.Logger, GroupId, timeout);
-            await _loop.PostAsync(() => _core.FinishLeaving(_context.Now, _batches.Current)).ConfigureAwait(false);
+            await _loop.PostAsync(() => _core.FinishLeaving(_context.Now, _effects.Current)).ConfigureAwait(false);
         }
     }
 
@@ -110,7 +110,7 @@ internal sealed partial class GroupDriver
         }
         catch (OperationCanceledException) when (!handoverTimeoutToken.IsCancellationRequested)
         {
-            await _loop.PostAsync(() => _core.MarkLeavingUrgent(_context.Now, _batches.Current)).ConfigureAwait(false);
+            await _loop.PostAsync(() => _core.MarkLeavingUrgent(_context.Now, _effects.Current)).ConfigureAwait(false);
             await Status.WaitAsync(static s => s.Core.Departure == DeparturePhase.Final, handoverTimeoutToken).ConfigureAwait(false);
         }
     }
@@ -123,8 +123,8 @@ internal sealed partial class GroupDriver
         Completion? drainCompletion = null;
         try
         {
-            using (var loopDeadline = new Deadline(_context.TimeProvider, _context.Node.VoteHandoverTimeout, "Reaching a group", null, null, cancellationToken))
-                await _loop.InvokeAsync(() => (drainCompletion = _calls.Drain()) is not null).AsTask().WaitAsync(loopDeadline.Token).ConfigureAwait(false);
+            using (var loopDeadline = new Deadline(_context.TimeProvider, _context.NodeContext.VoteHandoverTimeout, "Reaching a group", null, null, cancellationToken))
+                await _loop.InvokeAsync(() => (drainCompletion = _calls.GetDrainCompletion()) is not null).AsTask().WaitAsync(loopDeadline.Token).ConfigureAwait(false);
             using var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining calls", null, null, cancellationToken);
             if (drainCompletion is not null)
                 await drainCompletion.WaitAsync(deadline.Token).ConfigureAwait(false);
@@ -141,11 +141,11 @@ internal sealed partial class GroupDriver
     /// Transfers leadership if this node is the leader, and waits for the election because the successor may need this node's vote.
     /// Quorum-based groups wait longer, because a vote requires an fsync there.
     /// </summary>
-    private Task TransferLeadershipAsync() => TransferLeadershipAsync(_context.RequiresQuorum ? StepDownTimeout : TransferTimeout);
+    private Task TransferLeadershipAsync() => TransferLeadershipAsync(_context.RequiresQuorum ? StepDownTimeout : AvailableModeTransferTimeout);
 
     private async Task TransferLeadershipAsync(TimeSpan timeout)
     {
-        if (!await _loop.InvokeAsync(() => _core.TransferLeadership(_context.Now, _batches.Current)).ConfigureAwait(false))
+        if (!await _loop.InvokeAsync(() => _core.TransferLeadership(_context.Now, _effects.Current)).ConfigureAwait(false))
             return;
         using var deadline = new Deadline(_context.TimeProvider, timeout, "Transferring leadership");
         try
@@ -166,12 +166,12 @@ internal sealed partial class GroupDriver
         _loop.Enter();
         try
         {
-            Calls.Close(outcome => CreateTerminatedException(cause, outcome));
+            CallQueue.Close(outcome => CreateTerminatedException(cause, outcome));
             _loop.Close();
             _bonds.Close();
 
             // Publish pending rollback notifications, even if the state machine failed while it was being rebuilt after the rollback.
-            _publisher.Publish(_batches.Current.Divergences);
+            _publisher.Publish(_effects.Current.Divergences);
         }
         finally
         {
@@ -182,7 +182,7 @@ internal sealed partial class GroupDriver
     private void CompleteWaiters(Exception? cause)
     {
         var error = CreateTerminatedException(cause);
-        _batches.Current.Clear();
+        _effects.Current.Clear();
         _calls.FailAll(outcome => CreateTerminatedException(cause, outcome));
         _context.ApplyWatchdog.Dispose();
         Quota.Close();

@@ -32,13 +32,13 @@ namespace Mosaik.Groups.Driver;
 /// </remarks>
 internal sealed partial class GroupDriver : IBondObserver
 {
-    private const int MaxMessagesPerStep = 64;
+    private const int MaxMessagesPerBondPerStep = 64;
 
     private readonly GroupContext _context;
     private readonly GroupLoop _loop;
     private readonly RaftCoreComponents _components;
-    private readonly GroupMembership _membership;
-    private readonly RaftEffectsPool _batches = new();
+    private readonly LocalMemberManager _localMember;
+    private readonly RaftEffectsPool _effects = new();
     private readonly BondManager _bonds;
     private readonly CatalogChanges _catalogChanges = new();
     private readonly GroupCalls _calls;
@@ -60,18 +60,18 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <param name="registration">The group's registration on this node.</param>
     /// <param name="dataDirectory">The node's data directory, or null if the group is in memory.</param>
     /// <param name="onFailed">Called when the group has stopped because of a failure.</param>
-    public GroupDriver(GroupContext context, RaftCoreComponents components, OpenGroupRegistration registration, DataFolder? dataDirectory, Action<GroupDriver> onFailed)
+    public GroupDriver(GroupContext context, RaftCoreComponents components, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory, Action<GroupDriver> onFailed)
     {
         var (settings, log, machine, sync) = _components = components;
         _context = context;
         _shutdown = new GroupShutdown(context.Scheduler);
-        _membership = new GroupMembership(context, registration, dataDirectory, () => _shutdown.IsLeaving)
+        _localMember = new LocalMemberManager(context, registration, dataDirectory, () => _shutdown.IsLeaving)
         {
             Quota = new(context, machine.LargeState),
-            Backup = context.Node.Backup is { } backup && GroupBackup.GetExclusionReason(context) is null ? new GroupBackup(backup, context, components) : null,
+            Backup = context.NodeContext.Backup is { } backup && GroupBackup.GetExclusionReason(context) is null ? new GroupBackup(backup, context, components) : null,
         };
         _loop = context.Loop;
-        _logTailBudget = new(context.Node.Memory, _loop);
+        _logTailBudget = new(context.NodeContext.Memory, _loop);
         _onFailed = onFailed;
         _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until StartMember creates the real core
         _bonds = new BondManager(context, this);
@@ -90,7 +90,7 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>The event loop. State owned by the loop may be accessed only during a step.</summary>
     public GroupLoop Loop => _loop;
 
-    public CallQueue Calls => _calls.Queue;
+    public CallQueue CallQueue => _calls.Queue;
 
     public ObservedValue<GroupStatus> Status => _publisher.Status;
 
@@ -114,7 +114,7 @@ internal sealed partial class GroupDriver : IBondObserver
     public GroupTraces Traces { get; }
 
     /// <inheritdoc/>
-    BondTraits IBondObserver.Traits => _core.Traits;
+    BondTraits IBondObserver.Traits => _core.BootstrapTraits;
 
     /// <summary>The type layouts (serialization schemas) that the connected members have announced. Read only on the loop.</summary>
     public IEnumerable<Layout> PeerLayouts => _bonds.All.ToArray().Select(static bond => bond.Extension?.Layouts?.Data).OfType<Layout>();
@@ -161,12 +161,12 @@ internal sealed partial class GroupDriver : IBondObserver
     void IBondObserver.OnBondUp(BondConnection bond)
     {
         Invariant.Holds(_loop.IsCurrent);
-        _context.Clocks?.OnBondUp(bond);
+        _context.ClockSampler?.OnBondUp(bond);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.AllowsVoter(bond.PeerId);
-        if (Gate?.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _batches.Current) == false)
+        if (Gate?.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _effects.Current) == false)
             return;
         var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.SharedHeartbeat is null ? BondTraits.None : BondTraits.SharedHeartbeat);
-        _core.OnBondUp(bond.Number, bond.Member, bond.SupportsExtensions, isVoter, _context.Now, _batches.Current, traits, bond.Extension?.Profile ?? default);
+        _core.OnBondUp(bond.Number, bond.Member, bond.SupportsExtensions, isVoter, _context.Now, _effects.Current, traits, bond.Extension?.Profile ?? default);
     }
 
     /// <inheritdoc/>
@@ -177,19 +177,19 @@ internal sealed partial class GroupDriver : IBondObserver
         // Messages that arrived before the bond closed are still processed.
         while (bond.TryDequeue(out var message))
             Receive(bond, message);
-        _core.OnBondDown(bond.PeerId, bond.HasDeparted, _context.Now, _batches.Current, bond.LastReceivedAt);
-        Gate?.OnBondDown(bond.PeerId, _context.Now, _batches.Current);
+        _core.OnBondDown(bond.PeerId, bond.HasDeparted, _context.Now, _effects.Current, bond.LastReceivedAt);
+        Gate?.OnBondDown(bond.PeerId, _context.Now, _effects.Current);
     }
 
     /// <inheritdoc/>
     void IBondObserver.OnAuthorizationChanged(bool isAuthorized)
     {
         Invariant.Holds(_loop.IsCurrent);
-        _core.SetAuthorized(isAuthorized, _context.Now, _batches.Current);
+        _core.SetAuthorized(isAuthorized, _context.Now, _effects.Current);
     }
 
     /// <inheritdoc/>
-    void IBondObserver.OnExclusionChanged(bool isExcluded) => _core.SetExcluded(isExcluded, _context.Now, _batches.Current);
+    void IBondObserver.OnExclusionChanged(bool isExcluded) => _core.SetIsolatedByConnectionLimit(isExcluded, _context.Now, _effects.Current);
 
     /// <summary>
     /// Runs one step and returns its effects. Returns null if the effects must wait until the term and the vote have been persisted.
@@ -201,8 +201,8 @@ internal sealed partial class GroupDriver : IBondObserver
         {
             PollSharedHeartbeats();
             if (Journal?.Advance() is { } durableState)
-                _core.OnDurable(durableState, _context.Now, _batches.Current);
-            _membership.UpdateSuspension(_bonds);
+                _core.OnDurable(durableState, _context.Now, _effects.Current);
+            _localMember.UpdateSuspension(_bonds);
             _loop.RunItems();
             ProcessCatalogChanges();
             if (IsWaitingForDisk)
@@ -210,19 +210,19 @@ internal sealed partial class GroupDriver : IBondObserver
             else
                 ProcessInputs();
             var previousLastIndex = _core.LogPosition.Index;
-            _core.Flush(_context.Now, _batches.Current, hasMoreCommands: Calls.HasPendingCommand);
+            _core.Flush(_context.Now, _effects.Current, hasMoreCommands: CallQueue.HasPendingCommand);
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)
                 _calls.OnBatchAppended(_core.LogPosition.Index);
             UpdateHistory();
             _logTailBudget.Enforce(_core);
-            Journal?.Record(_core.VoterRecords);
+            Journal?.RecordVoters(_core.VoterRecords);
 
             // This is the only disk write that can delay the effects.
-            Journal?.Persist(_batches.Current.Write);
+            Journal?.Persist(_effects.Current.Write);
             UpdateQuota();
-            EndMemberStep();
+            SuspendOrRetireIfNeeded();
             _isAwaitingFsync = Journal?.MustSync == true;
-            return _isAwaitingFsync ? null : _batches.Complete(_bonds.WithFeatureLevelSuspension(_membership.AnnounceAndGetStatus(_core)));
+            return _isAwaitingFsync ? null : _effects.Complete(_bonds.WithFeatureLevelSuspension(_localMember.AnnounceAndGetStatus(_core)));
         }
         finally
         {
@@ -232,25 +232,25 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private void ProcessInputs()
     {
-        _context.Clocks?.Advance(_core, Status.Current.Core, _bonds.All, _batches.Current);
+        _context.ClockSampler?.Advance(_core, Status.Current.Core, _bonds.All, _effects.Current);
         ProcessMessages();
-        if (_promotion.IsDue(_core, _context.Now))
+        if (_promotion.CheckIfDue(_core, _context.Now))
         {
             _core.BecomeVoter();
             _bonds.ReconnectWithRole(GroupRole.Voter);
         }
 
-        Calls.SetPeerCount(_bonds.All.Length);
-        _calls.StartCalls(this, _calls.MustPauseCommands(_core, _promotion), _batches.Current);
-        if (SealHolders.UnsealScheduler.TryStartRequest(_core.IsSealed, SealHolders.HasHolders, _context.Now))
+        CallQueue.SetPeerCount(_bonds.All.Length);
+        _calls.StartCalls(this, _calls.MustPauseCommands(_core, _promotion), _effects.Current);
+        if (SealHolders.UnsealCoordinator.TryStartRequest(_core.IsSealed, SealHolders.HasHolders, _context.Now))
             RequestSeal(isSealed: false);
         PollLeaderActivity();
         _bonds.Advance();
         if (Gate is { } gate)
-            Backup?.Restore.CompleteIfLoaded(gate, _batches.Current);
-        _membership.Advance(_core, _bonds);
-        _core.SetAllMembersBonded(_core.MayStartEarly && _membership.MayBootstrap && _bonds.AreAllMembersBonded(), _context.Now, _batches.Current);
-        _core.Advance(_context.Now, _batches.Current);
+            Backup?.Restore.CompleteIfLoaded(gate, _effects.Current);
+        _localMember.Advance(_core, _bonds);
+        _core.SetAllMembersBonded(_core.MayStartEarly && _localMember.MayBootstrap && _bonds.AreAllMembersBonded(), _context.Now, _effects.Current);
+        _core.Advance(_context.Now, _effects.Current);
     }
 
     /// <summary>Applies the effects of a step. Returns whether more work is ready.</summary>
@@ -260,7 +260,7 @@ internal sealed partial class GroupDriver : IBondObserver
         try
         {
             ApplyEffects(effects);
-            _batches.Return(effects);
+            _effects.Return(effects);
             Traces.Advance();
             if (IsWaitingForDisk)
                 return _loop.HasItems;
@@ -316,7 +316,7 @@ internal sealed partial class GroupDriver : IBondObserver
         foreach (var bond in _bonds.All)
         {
             if (bond.SharedHeartbeat is { } heartbeat)
-                _core.OnSharedHeartbeat(bond.PeerId, ExtendToNextHeartbeat(heartbeat.LastReceivedAt), ExtendToNextHeartbeat(heartbeat.AcknowledgedAt), _context.Now, _batches.Current);
+                _core.OnSharedHeartbeat(bond.PeerId, ExtendToNextHeartbeat(heartbeat.LastReceivedAt), ExtendToNextHeartbeat(heartbeat.AcknowledgedAt), _context.Now, _effects.Current);
         }
 
         // Measure timeouts from when the next heartbeat is due, rather than from the last one. Otherwise an idle group would time out after
@@ -336,23 +336,23 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         foreach (var bond in _bonds.All)
         {
-            for (var i = 0; i < MaxMessagesPerStep && bond.TryDequeue(out var message); i++)
+            for (var i = 0; i < MaxMessagesPerBondPerStep && bond.TryDequeue(out var message); i++)
                 Receive(bond, message);
             if (bond.ReadAndResetProgress())
-                _core.OnTransferProgress(bond.PeerId, _context.Now, _batches.Current);
+                _core.OnLargeMessageProgress(bond.PeerId, _context.Now, _effects.Current);
             if (bond.SharedHeartbeat is { Connection.IsPortClosed: true })
-                _core.OnPortClosed(bond.PeerId, _context.Now, _batches.Current);
+                _core.OnPortClosed(bond.PeerId, _context.Now, _effects.Current);
         }
     }
 
     private void Receive(BondConnection bond, in InboundMessage message)
     {
-        if (!_membership.MustRestart) // a pending restart requires the state machine to stay in its initial state
+        if (!_localMember.MustRestart) // a pending restart requires the state machine to stay in its initial state
         {
             if (Gate is { } gate)
-                gate.Receive(bond.PeerId, bond.Number, message.Bytes, _context.Now, _batches.Current);
+                gate.Receive(bond.PeerId, bond.Number, message.Bytes, _context.Now, _effects.Current);
             else
-                _core.Receive(bond.PeerId, message.Bytes, _context.Now, _batches.Current);
+                _core.Receive(bond.PeerId, message.Bytes, _context.Now, _effects.Current);
         }
 
         message.Release();
@@ -367,7 +367,7 @@ internal sealed partial class GroupDriver : IBondObserver
         if (readAt == _lastLeaderReadAt)
             return;
         _lastLeaderReadAt = readAt;
-        _core.OnBytesReceived(leader, _context.Now, _batches.Current);
+        _core.OnBytesReceived(leader, _context.Now, _effects.Current);
     }
 
     private TimeSpan GetTimeToNextDeadline()
@@ -377,10 +377,10 @@ internal sealed partial class GroupDriver : IBondObserver
         if (IsWaitingForDisk)
             return GetTimeUntil(next);
         next = TimeMath.Min(next, _core.NextDeadline);
-        next = TimeMath.Min(next, _membership.NextDeadline);
+        next = TimeMath.Min(next, _localMember.NextDeadline);
         next = TimeMath.Min(next, Traces.NextDeadline);
-        next = TimeMath.Min(next, _context.Clocks?.NextDeadline ?? TimeSpan.MaxValue);
-        next = TimeMath.Min(next, SealHolders.UnsealScheduler.NextDeadline);
+        next = TimeMath.Min(next, _context.ClockSampler?.NextDeadline ?? TimeSpan.MaxValue);
+        next = TimeMath.Min(next, SealHolders.UnsealCoordinator.NextDeadline);
 
         // A quiescence deadline more than one heartbeat interval away needs no timer. The next heartbeat tick wakes the loop if the
         // deadline still applies.

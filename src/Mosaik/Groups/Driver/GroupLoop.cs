@@ -56,7 +56,7 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     /// <summary>
     /// Schedules a step to run next on the current thread. Use this method only when the caller is about to await and release the thread.
     /// </summary>
-    public void WakeNext() => _wakeSignal.SetAndRunNext();
+    public void WakeOnCurrentThread() => _wakeSignal.SetAndRunNext();
 
     /// <summary>Waits until the loop is woken or the timeout elapses. Only the loop may call this method.</summary>
     public ValueTask<bool> WaitAsync(TimeSpan timeout) => _wakeSignal.WaitAsync(timeout);

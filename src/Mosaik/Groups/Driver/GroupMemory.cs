@@ -16,7 +16,7 @@ internal sealed class GroupMemory
 
     private readonly Lock _lock = new();
     private readonly List<GroupLoop> _loops = [];
-    private long _tailLimit, _tailShare, _tailBytes;
+    private long _tailLimit, _tailLimitPerGroup, _tailBytes;
 
     public GroupMemory() => TailLimit = HeapLimit / 16;
 
@@ -59,7 +59,7 @@ internal sealed class GroupMemory
         {
             change();
             var share = Math.Max(2 * SmallTailBytes, _tailLimit / Math.Max(1, _loops.Count));
-            loopsToWake = share < Math.Min(Interlocked.Exchange(ref _tailShare, share), TailBytes) ? [.. _loops] : [];
+            loopsToWake = share < Math.Min(Interlocked.Exchange(ref _tailLimitPerGroup, share), TailBytes) ? [.. _loops] : [];
         }
 
         foreach (var loop in loopsToWake)
@@ -75,7 +75,7 @@ internal sealed class GroupMemory
         /// <summary>Trims the log tail to the group's share, and records the resulting size.</summary>
         public void Enforce(RaftCore core)
         {
-            var bytes = core.LimitRetainedEntries(Volatile.Read(ref memory._tailShare));
+            var bytes = core.LimitRetainedEntries(Volatile.Read(ref memory._tailLimitPerGroup));
             if (bytes == _bytes || (!_isCounted && bytes < SmallTailBytes))
                 return;
             Interlocked.Add(ref memory._tailBytes, bytes - _bytes);

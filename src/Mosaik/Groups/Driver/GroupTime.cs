@@ -7,27 +7,27 @@ namespace Mosaik.Groups.Driver;
 /// the wall time minus this node's monotonic time, in milliseconds. Only the group's event loop updates this class, but any thread may read
 /// it.
 /// </summary>
-internal sealed class GroupTime(GroupsContext node, bool followsWallClock)
+internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
 {
     private readonly Lock _lock = new();
     private readonly AgreedClock _clock = new() { FollowsWallClock = followsWallClock };
-    private readonly QuorumClock _quorumClock = new(QuorumClock.ToOffset(node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), node.Now));
+    private readonly QuorumClock _quorumClock = new(QuorumClock.ToOffset(context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), context.Now));
 
     /// <summary>The timestamp of the last applied command.</summary>
     public DateTimeOffset Current => DateTimeOffset.FromUnixTimeMilliseconds(_clock.Time);
 
     /// <summary>The Unix time in milliseconds according to this node's clock.</summary>
-    public long LocalTime => node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
+    public long LocalTimeMs => context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>The Unix time in milliseconds according to a quorum's clocks.</summary>
-    public long QuorumTime
+    public long QuorumTimeMs
     {
         get
         {
-            if (node.Policy.ApplicationTime is { } applicationClock)
+            if (context.Policy.ApplicationTime is { } applicationClock)
                 return applicationClock.GetUtcNow().ToUnixTimeMilliseconds();
-            var wallTime = LocalTime;
-            var localOffset = QuorumClock.ToOffset(wallTime, node.Now);
+            var wallTime = LocalTimeMs;
+            var localOffset = QuorumClock.ToOffset(wallTime, context.Now);
             lock (_lock)
                 return wallTime - localOffset + _quorumClock.GetOffset(localOffset);
         }
@@ -38,11 +38,11 @@ internal sealed class GroupTime(GroupsContext node, bool followsWallClock)
     {
         get
         {
-            var wallTime = QuorumTime;
-            if (node.Policy.ApplicationTime is not null)
+            var wallTime = QuorumTimeMs;
+            if (context.Policy.ApplicationTime is not null)
                 return Math.Max(wallTime, _clock.Time); // the replicated clock must not advance while the test's clock is paused
             lock (_lock)
-                return _clock.GetNextTimestamp(wallTime, node.Now);
+                return _clock.GetNextTimestamp(wallTime, context.Now);
         }
     }
 
@@ -52,14 +52,14 @@ internal sealed class GroupTime(GroupsContext node, bool followsWallClock)
     /// <summary>Whether an entry's timestamp changes <see cref="Current"/>.</summary>
     public bool IsChangedBy(ReadOnlySpan<byte> entry, out long timestamp) => AgreedClock.TryRead(ref entry, out timestamp) && timestamp > _clock.Time;
 
-    public (bool HasQuorum, bool NeedsRewind) Update(long localOffset, bool isVoter, ClockSample[] peerSamples, int voterCount, int level)
+    public (bool HasQuorum, bool NeedsRewind) Update(long localOffset, bool isVoter, ClockSample[] peerSamples, int voterCount, int featureLevel)
     {
         lock (_lock)
         {
             _quorumClock.Update(localOffset, isVoter, peerSamples, voterCount);
-            _clock.MayRewind = level >= AgreedClock.RewindLevel;
-            _clock.TrackSkew(_quorumClock.UpperBound, node.Now);
-            return (_quorumClock.UpperBound is not null, _clock.NeedsRewind(node.Now));
+            _clock.MayRewind = featureLevel >= AgreedClock.RewindLevel;
+            _clock.TrackSkew(_quorumClock.UpperBound, context.Now);
+            return (_quorumClock.UpperBound is not null, _clock.NeedsRewind(context.Now));
         }
     }
 
@@ -67,7 +67,7 @@ internal sealed class GroupTime(GroupsContext node, bool followsWallClock)
     public void Advance(long timestamp)
     {
         lock (_lock)
-            _clock.Advance(timestamp, node.Now);
+            _clock.Advance(timestamp, context.Now);
     }
 
     public void Reset()
@@ -82,6 +82,6 @@ internal sealed class GroupTime(GroupsContext node, bool followsWallClock)
     private void Load(ReadOnlySpan<byte> savedClock)
     {
         lock (_lock)
-            _clock.Load(savedClock, node.Now);
+            _clock.Load(savedClock, context.Now);
     }
 }

@@ -32,7 +32,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public GroupMemory Memory { get; } = new();
 
     /// <summary>The data directory, or null if groups are kept only in memory.</summary>
-    public DataFolder? Data { get; init; }
+    public NodeDataDirectory? DataDirectory { get; init; }
 
     /// <summary>The continuous backup, or null if neither a backup nor a restore is configured. Set before a group can be joined.</summary>
     public NodeBackup? Backup { get; set; }

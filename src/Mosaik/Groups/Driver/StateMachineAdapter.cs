@@ -58,7 +58,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public IDatumCodec<TResult> ResultCodec { get; }
 
     /// <inheritdoc cref="RaftSettings.MaxLevel"/>
-    public int MaxLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? 1;
+    public int MaxFeatureLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? 1;
 
     public GroupId GroupId => _context?.GroupId ?? default;
 
@@ -107,7 +107,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public virtual bool HasReplies => false;
 
     /// <summary>Creates the store that saves and loads snapshots. The state machine must be <see cref="ISnapshotable"/>.</summary>
-    public StateMachineSnapshotStore CreateStore(ILogger logger) => new(
+    public StateMachineSnapshotStore CreateSnapshotStore(ILogger logger) => new(
         () =>
         {
             _usage.HasState = true;
@@ -130,7 +130,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public ILargeState? LargeState => Machine as ILargeState;
 
     /// <inheritdoc/>
-    public IRenumberable? Renumberable => Machine as IRenumberable;
+    public ISkippableCounters? SkippableCounters => Machine as ISkippableCounters;
 
     /// <inheritdoc/>
     public bool CanReset => _factory is not null || Machine is IResettable;
@@ -186,7 +186,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             _batch = new TCommand[Math.Max(commands.Length, 2 * _batch.Length)];
         var firstIndex = context.Committed.Index.Value + 1;
         DateTimeOffset? startedAt = Tracing.IsEnabled ? Tracing.Now : null;
-        var first = 0;
+        var runStart = 0;
         for (int i = 0, end = AppliesInPlace && !HasHeaders ? 0 : commands.Length; i < end; i++)
         {
             var payload = commands[i].Span;
@@ -198,8 +198,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             if (Time is { } time && time.IsChangedBy(commands[i].Span, out var timestamp))
             {
                 // Commands that are applied together must have the same timestamp.
-                ApplyRun(commands, first, i, context);
-                first = i;
+                ApplyRun(commands, runStart, i, context);
+                runStart = i;
                 time.Advance(timestamp);
             }
 
@@ -212,11 +212,11 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             }
 
             // The command is a duplicate, so the state machine does not see it.
-            ApplyRun(commands, first, i, context);
-            first = i + 1;
+            ApplyRun(commands, runStart, i, context);
+            runStart = i + 1;
         }
 
-        ApplyRun(commands, first, commands.Length, context);
+        ApplyRun(commands, runStart, commands.Length, context);
         foreach (var (offset, id) in _newCallIds)
         {
             if (Deduplication!.FindAwaitedCall(id) is { } call) // these commands had ids, so the table exists
@@ -348,17 +348,17 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         _usage.HasState = false;
     }
 
-    private void ApplyRun(ReadOnlySpan<ReadOnlyMemory<byte>> entries, int first, int end, in RaftApplyContext context)
+    private void ApplyRun(ReadOnlySpan<ReadOnlyMemory<byte>> entries, int runStart, int end, in RaftApplyContext context)
     {
-        if (first == end)
+        if (runStart == end)
             return;
-        Watchdog?.Begin(_batch[first]?.GetType() ?? typeof(TCommand), end - first);
-        var applyContext = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LogPosition) { FeatureLevel = context.Level };
+        Watchdog?.Begin(_batch[runStart]?.GetType() ?? typeof(TCommand), end - runStart);
+        var applyContext = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LastLogEntry) { FeatureLevel = context.Level };
         if (Time is not null)
             applyContext = applyContext with { Time = Time.Current };
         if (_payloads.Count > 0)
             entries = CollectionsMarshal.AsSpan(_payloads);
-        Apply(_batch.AsSpan(first, end - first), entries[first..end], first, applyContext.Advance(first));
+        Apply(_batch.AsSpan(runStart, end - runStart), entries[runStart..end], runStart, applyContext.Advance(runStart));
         Watchdog?.End();
     }
 }

@@ -16,11 +16,11 @@ namespace Mosaik.Groups.Driver;
 /// </param>
 /// <param name="withGroupState">Prepends the state that the group maintains (replicated clock and deduplication ids) to a snapshot.</param>
 /// <param name="fullStore">The store that saves and loads full snapshots.</param>
-/// <param name="node">Provides the clock, the scheduler and the shutdown token.</param>
+/// <param name="linkContext">Provides the clock, the scheduler and the shutdown token.</param>
 /// <param name="logger">The logger for failures.</param>
 /// <param name="group">The group id, for log messages.</param>
 internal sealed partial class TransferStore(
-    IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withGroupState, IStateStore fullStore, LinkContext node, ILogger logger, GroupId group)
+    IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withGroupState, IStateStore fullStore, LinkContext linkContext, ILogger logger, GroupId group)
     : IFetchingStore
 {
     /// <summary>
@@ -37,7 +37,7 @@ internal sealed partial class TransferStore(
     /// </summary>
     public static IStateStore Create<TCommand, TQuery, TResult>(object machine, StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupsContext context)
     {
-        var fullStore = adapter.CreateStore(context.Logger);
+        var fullStore = adapter.CreateSnapshotStore(context.Logger);
         return machine is not IStateTransfer fetcher ? fullStore : new TransferStore(
             fetcher,
             adapter.WithGroupState,
@@ -74,9 +74,9 @@ internal sealed partial class TransferStore(
     public IStateFetch StartFetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> chunks)
     {
         _lastFetch?.Abandon();
-        var fetch = new StateFetch(node);
+        var fetch = new StateFetch(linkContext);
         ReadOnlyMemory<byte>[] offer = [.. chunks];
-        node.Scheduler.Post(() => RunAsync(fetch, source, offer));
+        linkContext.Scheduler.Post(() => RunAsync(fetch, source, offer));
         return _lastFetch = fetch;
     }
 
@@ -88,14 +88,14 @@ internal sealed partial class TransferStore(
     private async Task RunAsync(StateFetch fetch, PeerId source, ReadOnlyMemory<byte>[] chunks)
     {
         IReadOnlyList<ReadOnlyMemory<byte>>? state = null;
-        using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(node.Termination);
+        using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(linkContext.Termination);
         var watchTask = fetch.CancelWhenAbandonedAsync(cancellation);
         try
         {
             if (chunks.Length == 0)
                 throw new MosaikDecodeException("the state transfer contains no offer", 0);
             var fetchedChunks = await Deadline.RunAsync<IReadOnlyList<ReadOnlyMemory<byte>>>(
-                node.TimeProvider,
+                linkContext.TimeProvider,
                 machine.FetchTimeout,
                 "Fetching a snapshot",
                 source,
@@ -127,9 +127,9 @@ internal sealed partial class TransferStore(
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => machine.Load(pieces);
     }
 
-    private sealed class StateFetch(LinkContext node) : IStateFetch
+    private sealed class StateFetch(LinkContext linkContext) : IStateFetch
     {
-        private readonly Signal _pollSignal = new(node.Scheduler, node.TimeProvider);
+        private readonly Signal _pollSignal = new(linkContext.Scheduler, linkContext.TimeProvider);
         private volatile IReadOnlyList<ReadOnlyMemory<byte>>? _state;
         private volatile bool _isCompleted, _isAbandoned;
 

@@ -23,7 +23,7 @@ internal sealed class VoterPromotion
     public bool ShouldPauseCalls(TimeSpan now) => ReconnectDeadline > now;
 
     /// <summary>Updates <see cref="ReconnectDeadline"/>, and returns whether the node should be promoted now.</summary>
-    public bool IsDue(RaftCore core, TimeSpan now)
+    public bool CheckIfDue(RaftCore core, TimeSpan now)
     {
         if (core.IsVoter)
         {

@@ -10,23 +10,23 @@ namespace Mosaik.Groups;
 /// </summary>
 public abstract class GroupOfflineException : MosaikException
 {
-    private protected GroupOfflineException(GroupId group, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters)
+    private protected GroupOfflineException(GroupId group, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? detail)
         : base(reason == OfflineReason.ReplyLost
             ? $"The group {group:N} has executed the command ({reason}), but the state machine's reply is not "
                 + "available on this node."
             : $"The group {group:N} could not complete the command ({reason}): "
-                + $"{OfflineMessages.Describe(reason, missingVoters)}. {OfflineMessages.Describe(outcome, reason)}")
+                + $"{OfflineMessages.Describe(reason, detail)}. {OfflineMessages.Describe(outcome, reason)}")
     {
         Outcome = outcome;
         Reason = reason;
         Assigned = assigned;
-        MissingVoters = missingVoters;
+        Detail = detail;
     }
 
     /// <summary>
     /// The detail in the message, such as which voters are missing, for exceptions that wrap this exception. Null if there is no detail.
     /// </summary>
-    internal string? MissingVoters { get; }
+    internal string? Detail { get; }
 
     /// <inheritdoc/>
     public override bool IsTransient => Reason is not (OfflineReason.TooLarge or OfflineReason.Diverged);

@@ -7,8 +7,8 @@ namespace Mosaik.Groups;
 public sealed class GroupOfflineException<TCommand> : GroupOfflineException
 {
     internal GroupOfflineException(
-        GroupId group, IReadOnlyList<TCommand> commands, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? missingVoters = null)
-        : base(group, outcome, reason, assigned, missingVoters) => Commands = commands;
+        GroupId group, IReadOnlyList<TCommand> commands, OfflineOutcome outcome, OfflineReason reason, LogRange? assigned, string? detail = null)
+        : base(group, outcome, reason, assigned, detail) => Commands = commands;
 
     /// <summary>Gets the commands of the failed call.</summary>
     public IReadOnlyList<TCommand> Commands { get; }

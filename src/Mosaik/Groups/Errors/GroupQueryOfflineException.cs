@@ -9,8 +9,8 @@ namespace Mosaik.Groups;
 /// <typeparam name="TQuery">The type of the query.</typeparam>
 public sealed class GroupQueryOfflineException<TQuery> : MosaikException
 {
-    internal GroupQueryOfflineException(GroupId group, TQuery query, OfflineReason reason, string? missingVoters)
-        : base($"The group {group:N} did not answer the query ({reason}): {OfflineMessages.Describe(reason, missingVoters)}.")
+    internal GroupQueryOfflineException(GroupId group, TQuery query, OfflineReason reason, string? detail)
+        : base($"The group {group:N} did not answer the query ({reason}): {OfflineMessages.Describe(reason, detail)}.")
     {
         Query = query;
         Reason = reason;

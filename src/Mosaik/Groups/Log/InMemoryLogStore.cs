@@ -14,7 +14,7 @@ public sealed class InMemoryLogStore : ILogStore
     private const int SegmentLength = LogSegment.Capacity;
 
     private readonly List<LogSegment> _segments = [];
-    private readonly List<int> _gapBuffer = [];
+    private readonly List<int> _sharedEntryScratch = [];
 
     // The log index that precedes the first slot of the first segment.
     private ulong _baseIndex;
@@ -136,7 +136,7 @@ public sealed class InMemoryLogStore : ILogStore
         for (var slot = entries.Start.Value - 1 - _baseIndex; slot < entries.End.Value - _baseIndex && !values.IsEmpty; slot++)
         {
             var (segment, slotInSegment) = (_segments[(int)(slot / SegmentLength)], (int)(slot % SegmentLength));
-            segment.Replace(slotInSegment, SharedEntry.Create(segment.GetBytes(slotInSegment), ref values, _gapBuffer));
+            segment.Replace(slotInSegment, SharedEntry.Create(segment.GetBytes(slotInSegment), ref values, _sharedEntryScratch));
         }
     }
 

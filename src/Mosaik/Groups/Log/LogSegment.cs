@@ -20,7 +20,7 @@ internal sealed class LogSegment(LogSegment? previous)
 
     // The end offset of each entry in the block. A large entry is not copied, so its range is empty.
     private readonly int[] _endOffsets = new int[Capacity];
-    private byte[] _block = AllocateBlock(previous is null ? 0 : previous.BlockLength + (previous.BlockLength / 8));
+    private byte[] _block = AllocateBlock(previous is null ? 0 : previous.UsedBlockBytes + (previous.UsedBlockBytes / 8));
     private ReadOnlyMemory<byte>[]? _largeEntries;
 
     // In nearly all segments, every entry has the same term. The per-entry array is allocated only when a second term appears.
@@ -28,11 +28,11 @@ internal sealed class LogSegment(LogSegment? previous)
     private ulong[]? _terms;
     private int _count;
 
-    private int BlockLength => _count == 0 ? 0 : _endOffsets[_count - 1];
+    private int UsedBlockBytes => _count == 0 ? 0 : _endOffsets[_count - 1];
 
     public void Append(ulong term, ReadOnlyMemory<byte> entry)
     {
-        var start = BlockLength;
+        var start = UsedBlockBytes;
         var end = start;
         if (entry.Length > MaxCopiedBytes)
         {
@@ -81,7 +81,7 @@ internal sealed class LogSegment(LogSegment? previous)
     {
         _largeEntries?.AsSpan(from).Clear();
         _count = from;
-        Reallocate(BlockLength, BlockLength);
+        Reallocate(UsedBlockBytes, UsedBlockBytes);
     }
 
     /// <summary>Releases the memory of the pruned large entries in all slots below <paramref name="endSlot"/>.</summary>

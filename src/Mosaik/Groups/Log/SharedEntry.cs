@@ -10,21 +10,21 @@ namespace Mosaik.Groups;
 internal sealed class SharedEntry : MemoryManager<byte>
 {
     /// <summary>The minimum average value size. For smaller values, a reference saves too little memory compared with a copy.</summary>
-    private const int MinValueBytes = 64;
+    private const int MinAverageValueBytes = 64;
 
     private readonly ReadOnlyMemory<byte>[] _values;
-    private readonly int[] _gaps;
+    private readonly int[] _gapLengths;
     private readonly byte[] _unsharedBytes;
     private readonly int _length;
 
-    private SharedEntry(ReadOnlySpan<byte> entry, ReadOnlyMemory<byte>[] values, int[] gaps, int unsharedLength)
+    private SharedEntry(ReadOnlySpan<byte> entry, ReadOnlyMemory<byte>[] values, int[] gapLengths, int unsharedLength)
     {
-        (_values, _gaps, _unsharedBytes, _length) = (values, gaps, new byte[unsharedLength], entry.Length);
+        (_values, _gapLengths, _unsharedBytes, _length) = (values, gapLengths, new byte[unsharedLength], entry.Length);
         var unshared = _unsharedBytes.AsSpan();
         for (var i = 0; i < values.Length; i++)
         {
-            Write(ref unshared, entry[..gaps[i]]);
-            entry = entry[(gaps[i] + values[i].Length)..];
+            Write(ref unshared, entry[..gapLengths[i]]);
+            entry = entry[(gapLengths[i] + values[i].Length)..];
         }
 
         entry.CopyTo(unshared);
@@ -42,23 +42,23 @@ internal sealed class SharedEntry : MemoryManager<byte>
     /// The values written by this entry and later entries. Values are matched by content, so passing a wrong value cannot corrupt the
     /// entry.
     /// </param>
-    /// <param name="gaps">A reusable buffer for the number of unshared bytes that precede each value.</param>
-    public static ReadOnlyMemory<byte> Create(ReadOnlyMemory<byte> entry, ref ReadOnlySpan<ReadOnlyMemory<byte>> values, List<int> gaps)
+    /// <param name="gapLengths">A reusable buffer for the number of unshared bytes that precede each value.</param>
+    public static ReadOnlyMemory<byte> Create(ReadOnlyMemory<byte> entry, ref ReadOnlySpan<ReadOnlyMemory<byte>> values, List<int> gapLengths)
     {
-        gaps.Clear();
+        gapLengths.Clear();
         var sharedBytes = 0;
-        for (var unread = entry.Span; gaps.Count < values.Length && values[gaps.Count] is var value && unread.IndexOf(value.Span) is >= 0 and var gap;)
+        for (var unread = entry.Span; gapLengths.Count < values.Length && values[gapLengths.Count] is var value && unread.IndexOf(value.Span) is >= 0 and var gap;)
         {
-            gaps.Add(gap);
+            gapLengths.Add(gap);
             sharedBytes += value.Length;
             unread = unread[(gap + value.Length)..];
         }
 
-        var matchedValues = values[..gaps.Count];
-        values = values[gaps.Count..];
-        return sharedBytes <= Math.Max(LogSegment.MaxCopiedBytes, (long)matchedValues.Length * MinValueBytes)
+        var matchedValues = values[..gapLengths.Count];
+        values = values[gapLengths.Count..];
+        return sharedBytes <= Math.Max(LogSegment.MaxCopiedBytes, (long)matchedValues.Length * MinAverageValueBytes)
             ? entry
-            : new SharedEntry(entry.Span, matchedValues.ToArray(), [.. gaps], entry.Length - sharedBytes).Memory;
+            : new SharedEntry(entry.Span, matchedValues.ToArray(), [.. gapLengths], entry.Length - sharedBytes).Memory;
     }
 
     public override Span<byte> GetSpan() => Assemble();
@@ -87,9 +87,9 @@ internal sealed class SharedEntry : MemoryManager<byte>
         Span<byte> target = entry, unshared = _unsharedBytes;
         for (var i = 0; i < _values.Length; i++)
         {
-            Write(ref target, unshared[.._gaps[i]]);
+            Write(ref target, unshared[.._gapLengths[i]]);
             Write(ref target, _values[i].Span);
-            unshared = unshared[_gaps[i]..];
+            unshared = unshared[_gapLengths[i]..];
         }
 
         unshared.CopyTo(target);

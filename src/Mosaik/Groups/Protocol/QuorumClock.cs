@@ -51,17 +51,17 @@ internal sealed class QuorumClock(long initialOffset)
         UpperBound = null;
         if (clocks.Length < _quorumSize)
             return;
-        var lower = clocks.Select(static clock => clock.Earliest).OrderDescending().ElementAt(_quorumSize - 1);
-        var upper = clocks.Select(static clock => clock.Latest).Order().ElementAt(_quorumSize - 1);
+        var lower = clocks.Select(static clock => clock.MinOffset).OrderDescending().ElementAt(_quorumSize - 1);
+        var upper = clocks.Select(static clock => clock.MaxOffset).Order().ElementAt(_quorumSize - 1);
 
         // The initial offset came from the local clock alone, so the first quorum of samples replaces it, capped at the highest offset that
         // a quorum may have reached. With just enough samples for a quorum, that cap is the slowest clock, so no data expires prematurely.
-        _offset = _hasSampledQuorum ? Math.Clamp(_offset, lower, upper) : Math.Clamp(localOffset, lower, GetLowestQuorumOffset(clocks));
+        _offset = _hasSampledQuorum ? Math.Clamp(_offset, lower, upper) : Math.Clamp(localOffset, lower, GetHighestOffsetReachedByQuorum(clocks));
         _hasSampledQuorum |= _peerSamples.Length > 0;
         UpperBound = upper;
     }
 
-    private long GetLowestQuorumOffset(ClockSample[] clocks) => clocks.Select(static clock => clock.Latest).OrderDescending().ElementAt(_quorumSize - 1);
+    private long GetHighestOffsetReachedByQuorum(ClockSample[] clocks) => clocks.Select(static clock => clock.MaxOffset).OrderDescending().ElementAt(_quorumSize - 1);
 }
 
 /// <summary>
@@ -69,7 +69,7 @@ internal sealed class QuorumClock(long initialOffset)
 /// for a clock jump.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct ClockSample(long Earliest, long Latest)
+internal readonly record struct ClockSample(long MinOffset, long MaxOffset)
 {
-    public bool AgreesWith(long offset) => offset - Earliest <= QuorumClock.ToleranceMs && Latest - offset <= QuorumClock.ToleranceMs;
+    public bool AgreesWith(long offset) => offset - MinOffset <= QuorumClock.ToleranceMs && MaxOffset - offset <= QuorumClock.ToleranceMs;
 }

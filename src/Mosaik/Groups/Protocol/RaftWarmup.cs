@@ -48,7 +48,7 @@ internal sealed class RaftWarmup
 
     private void SubmitWrite(WarmupNode caller)
     {
-        caller.Core.Submit(caller, [new byte[1]], SubmitMode.AppendedCall, _now, caller.Effects);
+        caller.Core.Submit(caller, [new byte[1]], SubmitMode.WaitForCommit, _now, caller.Effects);
         Deliver();
     }
 

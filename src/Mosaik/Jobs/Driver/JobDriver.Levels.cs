@@ -22,14 +22,14 @@ internal sealed partial class JobDriver
     {
         if (_activation is null)
         {
-            if (!call.RequiresLevelTwo || Group.When.Status.Current.Core.ActiveLevel >= JobLimits.MaxLevel)
+            if (!call.RequiresLevelTwo || Group.When.Status.Current.Core.ActiveLevel >= JobLimits.MaxFeatureLevel)
                 return false;
             var activation = _activation = new Activation([], new(StringComparer.Ordinal));
             _ = Context.Scheduler.Start(() => SubmitDeferredAsync(activation)); // the task reports its errors through the calls
         }
 
         // A job that does not need the level must still not overtake a deferred job with the same id or ordering key.
-        string?[] idAndKey = call.IsJob ? [JobBody.DecodeHeader(new JobBody(call.Job.Body).Id), JobBody.DecodeHeader(new JobBody(call.Job.Body).Key)] : [];
+        string?[] idAndKey = call.IsJob ? [JobBody.ToStringOrNull(new JobBody(call.Job.Body).Id), JobBody.ToStringOrNull(new JobBody(call.Job.Body).Key)] : [];
         if (!call.RequiresLevelTwo && !_activation.IdsAndKeys.Overlaps(idAndKey.OfType<string>()))
             return false;
         _activation.IdsAndKeys.UnionWith(idAndKey.OfType<string>());
@@ -43,7 +43,7 @@ internal sealed partial class JobDriver
         Exception? activationError = null;
         try
         {
-            await Group.ActivateFeatureLevelAsync(JobLimits.MaxLevel).ConfigureAwait(false);
+            await Group.ActivateFeatureLevelAsync(JobLimits.MaxFeatureLevel).ConfigureAwait(false);
         }
         catch (Exception error)
         {

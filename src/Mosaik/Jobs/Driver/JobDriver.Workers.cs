@@ -16,7 +16,7 @@ internal sealed partial class JobDriver
     /// Describes a collection or group of this node that is not ready, or returns null. The queue itself is excluded, because its lease
     /// already decides whether a job may start.
     /// </summary>
-    public string? FindUnusableComponent() => Context.Discovery.Driver.Readiness.DescribeUnusableComponent(Context.Now, excludedComponent: Group.Readiness);
+    public string? DescribeUnusableComponent() => Context.Discovery.Driver.Readiness.DescribeUnusableComponent(Context.Now, excludedComponent: Group.Readiness);
 
     /// <summary>Runs a worker until the token is canceled or the queue is closed, and then waits for the running handlers to return.</summary>
     public async Task ProcessAsync(JobWorker worker, CancellationToken cancellationToken)
@@ -144,6 +144,6 @@ internal sealed partial class JobDriver
                 return null;
         }
 
-        return FindUnusableComponent() is null;
+        return DescribeUnusableComponent() is null;
     }
 }

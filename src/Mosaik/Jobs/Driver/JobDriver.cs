@@ -52,7 +52,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     public JobScheduler Schedules { get; }
 
-    public long WallTime => Group.Time.QuorumTime;
+    public long WallTime => Group.Time.QuorumTimeMs;
 
     protected override TimeSpan NextBatchAt => _session.NextCommandAt;
 
@@ -143,7 +143,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     {
         var effects = _session.Effects;
         foreach (var attempt in effects.SettledAttempts)
-            (attempt.Execution as JobExecution)?.SettlementCompletion?.TrySetResult(attempt.IsAccepted == true);
+            (attempt.Execution as JobExecution)?.SettlementCompletion?.TrySetResult(attempt.IsSettlementAccepted == true);
         foreach (var attempt in effects.AttemptsToStart)
             attempt.Execution = JobExecution.Start(this, attempt);
         foreach (var attempt in effects.AttemptsToCancel)
@@ -169,7 +169,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             _session.InstallReplica(replica, Context.Now);
 
             // A replica that was reset (to level 1) is empty, which must not be mistaken for its jobs having finished.
-            if (replica.Level > 1)
+            if (replica.FeatureLevel > 1)
                 NotifyWaiters([.. _waiters.Keys]);
         }
 
@@ -179,11 +179,11 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     /// <summary>The queue's state machine. Its class name appears in status reports.</summary>
     [WireName(QueueType.MachineName)]
     private sealed class WorkQueue(JobDriver driver)
-        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IKeepAliveClassifier<JobCommand>, ILargeState, IRenumberable, IFeatureLevels<JobCommand>
+        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IKeepAliveClassifier<JobCommand>, ILargeState, ISkippableCounters, IFeatureLevels<JobCommand>
     {
         public UniqueId Signature => driver.Identity.Signature;
 
-        public int MaxFeatureLevel => JobLimits.MaxLevel;
+        public int MaxFeatureLevel => JobLimits.MaxFeatureLevel;
 
         public long StateBytes => driver.Read(static replica => replica.Bytes);
 

@@ -47,7 +47,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         if (outcome == Outcome.DeadLetter)
         {
             _failure = ("dead_letter", JobText.Truncate(error, JobLimits.MaxErrorLength));
-            JobsLog.DeadLetter(driver.Logger, null, driver.Name, Job.Number, Group, Job.CountAttempts() + 1);
+            JobsLog.DeadLetter(driver.Logger, null, driver.Name, Job.Number, Group, Job.CountFailedAttempts() + 1);
         }
 
         return settleTask;
@@ -56,17 +56,17 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     /// <summary>Cancels the handler. Runs under the driver's lock.</summary>
     public void Cancel()
     {
-        var isLost = attempt.IsLeaseLost;
-        if (isLost)
+        var isLeaseLost = attempt.IsLeaseLost;
+        if (isLeaseLost)
             SettlementCompletion?.TrySetResult(false);
-        CancelHandler(isLost);
+        CancelHandler(isLeaseLost);
     }
 
     private static bool IsBackpressure(Exception? error) => error is AggregateException { InnerExceptions: [_, ..] causes }
         ? causes.All(IsBackpressure)
         : error is WorkQueueFullException or QuotaExceededException || (error is not null && IsBackpressure(error.InnerException));
 
-    private void CancelHandler(bool isLost) => driver.Context.Scheduler.Post(async () =>
+    private void CancelHandler(bool isLeaseLost) => driver.Context.Scheduler.Post(async () =>
     {
         try
         {
@@ -77,7 +77,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             JobsLog.HandlerFailedLate(driver.Logger, error, driver.Name, Job.Number);
         }
 
-        if (isLost)
+        if (isLeaseLost)
             JobsLog.Lost(driver.Logger, driver.Name, Job.Number);
     });
 
@@ -106,7 +106,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         {
             // An exception thrown after cancellation does not count as a failed attempt, because many libraries report cancellation with
             // their own exception types. A timeout does count.
-            var (error, hasFailed) = _hasTimedOut ? (CreateTimeoutError(exception), true) : (exception, !attempt.IsCanceled);
+            var (error, hasFailed) = _hasTimedOut ? (CreateTimeoutError(exception), true) : (exception, !attempt.IsHandlerCanceled);
             if (hasFailed || attempt.IsLeaseLost)
                 _failure ??= (error.GetType().FullName, error.Message);
             if (hasFailed && TryClaimResult())
@@ -127,7 +127,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         if (!_hasTimedOut)
         {
             _hasTimedOut = true;
-            CancelHandler(isLost: false);
+            CancelHandler(isLeaseLost: false);
         }
         else if (TryClaimResult())
         {
@@ -155,7 +155,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private (Outcome, TimeSpan, string) Fail(Exception error)
     {
-        var (attemptNumber, options) = (Job.CountAttempts() + 1, _policy ?? worker.Options);
+        var (attemptNumber, options) = (Job.CountFailedAttempts() + 1, _policy ?? worker.Options);
         if (attemptNumber >= options.MaxAttempts)
             return options.DiscardsFailedJobs ? Discard(error) : MoveToDeadLetters(error);
         var delay = ComputeBackoff(options.RetryDelay, options.MaxRetryDelay, attemptNumber - 1);
@@ -175,7 +175,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private (Outcome, TimeSpan, string) MoveToDeadLetters(Exception error)
     {
-        JobsLog.DeadLetter(driver.Logger, error, driver.Name, Job.Number, Group, Job.CountAttempts() + 1);
+        JobsLog.DeadLetter(driver.Logger, error, driver.Name, Job.Number, Group, Job.CountFailedAttempts() + 1);
         return (Outcome.DeadLetter, default, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 

@@ -45,7 +45,7 @@ internal sealed class JobScheduler(JobDriver driver)
             var schedules = ReadSchedules();
 
             // Payload factories may read the node's data, and a release that never becomes ready must not change any schedule.
-            if (!driver.Group.IsOnline || !_core.HasWork(schedules) || driver.FindUnusableComponent() is not null)
+            if (!driver.Group.IsOnline || !_core.HasWork(schedules) || driver.DescribeUnusableComponent() is not null)
                 return _nextPlanAt;
             var input = new ScheduleInput(driver.WallTime, now, driver.Group.IsLeader, GetPeerHashes());
             foreach (var change in _core.Plan(schedules, input))

@@ -44,8 +44,8 @@ internal sealed class JobTelemetry(GroupsContext context, string queue)
         if (!Tracing.IsEnabled)
             return null;
         var body = new JobBody(attempt.Job.Body);
-        var header = JobBody.DecodeHeader(body.TraceState);
-        var hasParent = ActivityContext.TryParse(JobBody.DecodeHeader(body.TraceParent), JobBaggage.GetTraceState(header), isRemote: true, out var parent);
+        var header = JobBody.ToStringOrNull(body.TraceState);
+        var hasParent = ActivityContext.TryParse(JobBody.ToStringOrNull(body.TraceParent), JobBaggage.GetTraceState(header), isRemote: true, out var parent);
         tags.Add("messaging.message.id", attempt.Job.Number.ToString(CultureInfo.InvariantCulture));
         var span = Tracing.StartSpan($"process {queue}", ActivityKind.Consumer, hasParent ? parent : default, tags, hasParent ? [new(parent)] : null);
         JobBaggage.Restore(header, span);

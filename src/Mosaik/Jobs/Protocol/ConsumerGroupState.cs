@@ -5,7 +5,7 @@ namespace Mosaik.Jobs.Protocol;
 /// Jobs with the same ordering key run one at a time. When a job becomes due, it acquires its key, or is blocked if another job owns the
 /// key. A job keeps its key across retries, so a pending job with a <c>History</c> of attempts already owns its key.
 /// </remarks>
-internal sealed class ConsumerGroupState(ConsumerGroupCounters totals)
+internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 {
     private readonly SortedSet<StoredJob>[] _lists = [.. Enum.GetValues<JobListKind>().Select(static _ => new SortedSet<StoredJob>(StoredJob.DueTimeComparer))];
     private readonly HashSet<byte[]> _ownedKeys = new(JobBody.OrderingKeyComparer);
@@ -15,9 +15,9 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters totals)
     private Dictionary<long, StoredJob>? _jobsByNumber;
     private int _unloadedWaitingCount, _unloadedDelayedCount;
 
-    public ConsumerGroupCounters Totals { get; } = totals;
+    public ConsumerGroupCounters Counters { get; } = counters;
 
-    public string Name => Totals.Name;
+    public string Name => Counters.Name;
 
     public GroupPolicy Policy { get; set; } = new(Subscription.Unrestricted, null, IsPaused: false, FormerTypes: []);
 
@@ -155,7 +155,7 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters totals)
         _ownedKeys.Clear();
     }
 
-    public void Restore(JobListKind list, StoredJob job)
+    public void AddFromSnapshot(JobListKind list, StoredJob job)
     {
         if (IsKeyOwner(list, job))
             TryAcquireKey(job);

@@ -20,7 +20,7 @@ internal readonly ref struct JobBody
     public JobBody(byte[] bytes)
     {
         var reader = new PostcardReader(bytes);
-        _isValid = (!HasCustomHeaders(bytes) || (reader.TryReadRaw(CustomHeadersMarker.Length, out _) && reader.TryReadBytes(JobLimits.MaxHeadersBytes, out _customHeaders)))
+        _isValid = (!HasCustomHeaders(bytes) || (reader.TryReadRaw(CustomHeadersMarker.Length, out _) && reader.TryReadBytes(JobLimits.MaxCustomHeadersBytes, out _customHeaders)))
             && reader.TryReadBytes(MaxHeaderBytes, out Id) && reader.TryReadBytes(MaxHeaderBytes, out Key)
             && reader.TryReadBytes(MaxHeaderBytes, out TraceParent) && reader.TryReadBytes(MaxHeaderBytes, out TraceState);
         Payload = reader.Unread;
@@ -42,7 +42,7 @@ internal readonly ref struct JobBody
 
     public static bool IsValid(byte[] bytes) => new JobBody(bytes) is { _isValid: true, Payload.Length: <= JobLimits.MaxPayloadBytes };
 
-    public static string? DecodeHeader(ReadOnlySpan<byte> header) => header.IsEmpty ? null : Encoding.UTF8.GetString(header);
+    public static string? ToStringOrNull(ReadOnlySpan<byte> header) => header.IsEmpty ? null : Encoding.UTF8.GetString(header);
 
     public static byte[] Encode(
         ReadOnlySpan<byte> payload, string? id = null, string? key = null, string? traceParent = null, string? traceState = null,
@@ -75,7 +75,7 @@ internal readonly ref struct JobBody
         }
     }
 
-    public IReadOnlyDictionary<string, string> ReadHeaders()
+    public IReadOnlyDictionary<string, string> ReadCustomHeaders()
     {
         if (_customHeaders.IsEmpty)
             return ReadOnlyDictionary<string, string>.Empty;

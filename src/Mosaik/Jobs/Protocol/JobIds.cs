@@ -49,7 +49,7 @@ internal sealed class JobIds
         if (entry.Number == job.Number && outcome >= entry.Outcome)
         {
             var isCompleted = outcome == JobState.Completed;
-            entry = entry with { Outcome = outcome, Attempts = job.CountAttempts() + (isCompleted ? 1 : 0), Error = isCompleted ? "" : entry.Error };
+            entry = entry with { Outcome = outcome, Attempts = job.CountFailedAttempts() + (isCompleted ? 1 : 0), Error = isCompleted ? "" : entry.Error };
         }
 
         Set(entry.CopyCount > 1 ? entry with { CopyCount = entry.CopyCount - 1 } : MarkFinished(entry, now));

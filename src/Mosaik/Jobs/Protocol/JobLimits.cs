@@ -3,7 +3,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>The limits of a work queue. They affect the state machine's behavior, so all members must use the same values.</summary>
 internal static class JobLimits
 {
-    public const int MaxLevel = 2;
+    public const int MaxFeatureLevel = 2;
     public const int MaxPayloadBytes = 1024 * 1024;
     public const int MaxNameLength = 64;
 
@@ -11,7 +11,7 @@ internal static class JobLimits
     public const int MaxTextLength = 512;
 
     public const int MaxErrorLength = 2000;
-    public const int MaxHeadersBytes = 16 * 1024;
+    public const int MaxCustomHeadersBytes = 16 * 1024;
     public const int MaxTypes = 256;
     public const int MaxGroups = 64;
     public const int MaxSchedules = 1024;

@@ -52,9 +52,9 @@ internal static class JobQueries
                 ReadFrom(replica.Ids.FinishedEntries, new IdEntry(previousKey.Name, 0, previousKey.Time, 0, state)).Where(entry => entry.Outcome == state)
                     .Select(static entry => (new SortKey(entry.WindowOrExpiresAt, 0, entry.Id), new JobStatus(entry))),
             ],
-            _ => replica.SelectGroups(group).SelectMany(backlog => backlog.GetLists(state), (backlog, jobs) =>
+            _ => replica.SelectGroups(group).SelectMany(consumerGroup => consumerGroup.GetLists(state), (consumerGroup, jobs) =>
                 ReadFrom(jobs, new StoredJob(previousKey.Number, previousKey.Time, [], null))
-                    .Select(job => (new SortKey(job.DueAt, job.Number, backlog.Name), CreateStatus(replica, backlog.Name, job, state)))),
+                    .Select(job => (new SortKey(job.DueAt, job.Number, consumerGroup.Name), CreateStatus(replica, consumerGroup.Name, job, state)))),
         };
         var count = int.CreateSaturating(limit + 1L);
         var rows = sources.SelectMany(source => source.SkipWhile(row => SortKey.Comparer.Compare(row.Key, previousKey) <= 0).Take(count))

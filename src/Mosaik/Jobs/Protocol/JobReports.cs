@@ -21,15 +21,15 @@ internal static class JobReports
     public static JobStatus[] GetDeadLetters(QueueReplicaCore replica, string? group, int limit) =>
     [
         .. replica.SelectGroups(group)
-            .SelectMany(backlog => backlog.DeadLetters.Values.Take(limit), static (backlog, job) => new JobStatus(JobState.DeadLetter, backlog.Name, job, node: null, job.History?.Error))
+            .SelectMany(consumerGroup => consumerGroup.DeadLetters.Values.Take(limit), static (consumerGroup, job) => new JobStatus(JobState.DeadLetter, consumerGroup.Name, job, node: null, job.History?.Error))
             .OrderBy(static job => job.Number).Take(limit),
     ];
 
     private static ConsumerGroupStatistics GetGroupStatistics(QueueReplicaCore replica, ConsumerGroupState group, long now, long maxBytes)
     {
-        var totals = group.Totals with { };
-        totals.SampleIfDue(now);
-        var seconds = Math.Max(1, (now - totals.OlderSample.TakenAt) / 1000.0);
+        var counters = group.Counters with { };
+        counters.SampleIfDue(now);
+        var seconds = Math.Max(1, (now - counters.OlderSample.TakenAt) / 1000.0);
 
         // An idle worker has a long lease, but reacts to a ready job immediately. If the worker has not reacted, it has probably crashed.
         var isWakeUpOverdue = !group.Policy.IsPaused && group.OldestReadyAt < now - WakeUpTimeoutMs;
@@ -43,9 +43,9 @@ internal static class JobReports
             Delayed = group.Delayed,
             Running = replica.Processes.Sum(process => process.CountRunning(group.Name)),
             DeadLetters = group.DeadLetters.Count,
-            Completed = totals.CompletedCount,
-            Enqueued = totals.EnqueuedCount,
-            Failed = totals.FailedCount,
+            Completed = counters.CompletedCount,
+            Enqueued = counters.EnqueuedCount,
+            Failed = counters.FailedCount,
             FailuresSinceCompletion = group.RecentFailures.Count,
             LastError = group.RecentFailures.LastError,
             Bytes = group.Bytes,
@@ -53,9 +53,9 @@ internal static class JobReports
             IsPaused = group.Policy.IsPaused,
             OldestRunningAge = TimeSpan.FromMilliseconds(now - earliestStartedAt),
             OldestAge = TimeSpan.FromMilliseconds(now - Math.Min(now, group.OldestDueAt)),
-            EnqueuedPerSecond = (totals.EnqueuedCount - totals.OlderSample.EnqueuedCount) / seconds,
-            CompletedPerSecond = (totals.CompletedCount - totals.OlderSample.CompletedCount) / seconds,
-            FailedPerSecond = (totals.FailedCount - totals.OlderSample.FailedCount) / seconds,
+            EnqueuedPerSecond = (counters.EnqueuedCount - counters.OlderSample.EnqueuedCount) / seconds,
+            CompletedPerSecond = (counters.CompletedCount - counters.OlderSample.CompletedCount) / seconds,
+            FailedPerSecond = (counters.FailedCount - counters.OlderSample.FailedCount) / seconds,
         };
     }
 }

@@ -41,7 +41,7 @@ internal sealed partial class JobSessionCore
         foreach (var worker in _workers)
         {
             if (Replica.FindGroup(worker.Offer.Group) is { Policy.IsPaused: false } group)
-                (enqueuedCount, hasWork) = (enqueuedCount + group.Totals.EnqueuedCount, hasWork || group.OldestReadyAt != long.MaxValue);
+                (enqueuedCount, hasWork) = (enqueuedCount + group.Counters.EnqueuedCount, hasWork || group.OldestReadyAt != long.MaxValue);
         }
 
         if (hasWork || enqueuedCount != _lastEnqueuedCount || _lastBusyAt is null)

@@ -49,7 +49,7 @@ internal sealed partial class JobSessionCore
         attempt.Worker = null;
     }
 
-    private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsAccepted: not true };
+    private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsSettlementAccepted: not true };
 
     // Returns the capacity that each worker offers to the queue. A lingering handler, which keeps running after its job was revoked or
     // settled, still occupies a slot.
@@ -71,7 +71,7 @@ internal sealed partial class JobSessionCore
             if (attempt.Worker is { } worker)
                 CancelIfNeeded(attempt, worker, isLeaseValid);
             else if (attempt is { IsAssigned: true, Settlement: null })
-                TryStart(attempt, isLeaseFresh);
+                StartOrReturnJob(attempt, isLeaseFresh);
         }
 
         _attempts.RemoveAll(attempt => attempt is { IsAssigned: false, Worker: null } && _fencingTokens.Remove(attempt.Assignment.FencingToken));
@@ -111,24 +111,24 @@ internal sealed partial class JobSessionCore
         {
             if (attempt is not { Worker: not null, IsAssigned: false, IsLingering: false })
                 continue;
-            var releasedAt = attempt.ReleasedAt ??= now;
-            attempt.IsLingering = attempt.IsLeaseLost || attempt.Settlement is null || now - releasedAt >= HandlerReturnTimeout;
-            if (!attempt.IsLingering && releasedAt < _nextReturnDeadline - HandlerReturnTimeout)
-                _nextReturnDeadline = releasedAt + HandlerReturnTimeout;
+            var unassignedAt = attempt.UnassignedAt ??= now;
+            attempt.IsLingering = attempt.IsLeaseLost || attempt.Settlement is null || now - unassignedAt >= HandlerReturnTimeout;
+            if (!attempt.IsLingering && unassignedAt < _nextReturnDeadline - HandlerReturnTimeout)
+                _nextReturnDeadline = unassignedAt + HandlerReturnTimeout;
         }
     }
 
     private void CancelIfNeeded(LocalAttempt attempt, LocalWorker worker, bool isLeaseValid)
     {
-        var isRevoked = attempt is { IsAssigned: false, Settlement: null } or { IsAccepted: false };
+        var isRevoked = attempt is { IsAssigned: false, Settlement: null } or { IsSettlementAccepted: false };
         var isLost = DependsOnLease(attempt) && (isRevoked || !isLeaseValid);
-        if (!isLost && (attempt.IsCanceled || !(worker is { IsStopping: true, DrainDeadline: null } || attempt.IsWithdrawn)))
+        if (!isLost && (attempt.IsHandlerCanceled || !(worker is { IsStopping: true, DrainDeadline: null } || attempt.IsWithdrawn)))
             return;
-        (attempt.IsCanceled, attempt.IsLeaseLost) = (true, isLost);
+        (attempt.IsHandlerCanceled, attempt.IsLeaseLost) = (true, isLost);
         Effects.AttemptsToCancel.Add(attempt);
     }
 
-    private void TryStart(LocalAttempt attempt, bool isLeaseFresh)
+    private void StartOrReturnJob(LocalAttempt attempt, bool isLeaseFresh)
     {
         if (_workers.Find(worker => worker.Offer.Group == attempt.Assignment.Group) is not { IsStopping: false } worker || IsSuspended || attempt.IsWithdrawn || IsOverbooked(worker))
         {
@@ -154,7 +154,7 @@ internal sealed partial class JobSessionCore
         foreach (var result in results)
         {
             var attempt = _attemptsToSettle.Dequeue();
-            attempt.IsAccepted = result == JobReply.Accepted;
+            attempt.IsSettlementAccepted = result == JobReply.Accepted;
             Effects.SettledAttempts.Add(attempt);
         }
     }

@@ -44,7 +44,7 @@ internal sealed partial class JobSessionCore
     public JobEffects Effects { get; } = new();
 
     /// <summary>Whether a local worker has a subscription that cannot be sent before feature level 2 is active.</summary>
-    public bool IsAwaitingLevelTwo => Replica.Level == 1 && _workers.Exists(static worker => worker.Subscription is not null);
+    public bool IsAwaitingLevelTwo => Replica.FeatureLevel == 1 && _workers.Exists(static worker => worker.Subscription is not null);
 
     /// <summary>
     /// The time at which this process next has a command to send. Only the leader sends commands in order to expire leases or to make
@@ -57,7 +57,7 @@ internal sealed partial class JobSessionCore
             if (_inFlightCommand is not null)
                 return TimeSpan.MaxValue;
             var localProcess = Replica.FindProcess(_sessionId);
-            if (_attemptsToSettle.Count > 0 || !GetOffers().SequenceEqual(localProcess?.Heartbeat.Offers ?? []) || (Replica.Level > 1 && FindChangedSubscriptions() is not null))
+            if (_attemptsToSettle.Count > 0 || !GetOffers().SequenceEqual(localProcess?.Heartbeat.Offers ?? []) || (Replica.FeatureLevel > 1 && FindChangedSubscriptions() is not null))
                 return TimeSpan.Zero;
             var next = Min(_requests.GetNextSendTime(Replica), localProcess is null ? TimeSpan.MaxValue : GetRenewalTime(localProcess));
             if (_leaderSince is null)
@@ -113,7 +113,7 @@ internal sealed partial class JobSessionCore
         var maxBytes = _requests.StartBatch(Replica, now);
 
         // The extension is built before the jobs, so that a concurrent cancellation can never leave a job without its details.
-        var extension = Replica.Level > 1 || _requests.BatchRequiresLevelTwo ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
+        var extension = Replica.FeatureLevel > 1 || _requests.BatchRequiresLevelTwo ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
         return _inFlightCommand = new JobCommand(
             Replica.Sessions.CreateCommandNumber(_sessionId, ++_lastCommandNumber),
             new WorkerHeartbeat(NodeName, _lastRenewal, LeaseMs, [.. GetOffers()]),
@@ -171,7 +171,7 @@ internal sealed partial class JobSessionCore
         var (settlements, errorBytes) = (_attemptsToSettle.Take(JobLimits.MaxBatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault()).ToArray(), 0L);
         foreach (ref var settlement in settlements.AsSpan())
         {
-            if (Replica.Level == 1 && settlement.Outcome == Outcome.Discarded)
+            if (Replica.FeatureLevel == 1 && settlement.Outcome == Outcome.Discarded)
                 settlement = settlement with { Outcome = Outcome.DeadLetter };
             if (settlement is { Outcome: not Outcome.DeadLetter, Error.Length: > MaxRetryErrorLength })
                 settlement = settlement with { Error = JobText.Truncate(settlement.Error, MaxRetryErrorLength) };

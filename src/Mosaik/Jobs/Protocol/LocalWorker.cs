@@ -35,7 +35,7 @@ internal sealed class LocalAttempt(Assignment assignment)
     /// <summary>Whether the replicated queue state still assigns the job to this process.</summary>
     public bool IsAssigned { get; set; } = true;
 
-    public bool IsCanceled { get; set; }
+    public bool IsHandlerCanceled { get; set; }
 
     public bool IsLeaseLost { get; set; }
 
@@ -43,7 +43,7 @@ internal sealed class LocalAttempt(Assignment assignment)
     public bool IsWithdrawn { get; set; }
 
     /// <summary>The time at which the queue stopped assigning the job to this process, if the handler was still running.</summary>
-    public TimeSpan? ReleasedAt { get; set; }
+    public TimeSpan? UnassignedAt { get; set; }
 
     /// <summary>Whether the handler still runs, and occupies a slot, although its job is no longer assigned to this process.</summary>
     public bool IsLingering { get; set; }
@@ -52,7 +52,7 @@ internal sealed class LocalAttempt(Assignment assignment)
     public Settlement? Settlement { get; set; }
 
     /// <summary>Whether the queue accepted the reported result. Null until the queue has replied.</summary>
-    public bool? IsAccepted { get; set; }
+    public bool? IsSettlementAccepted { get; set; }
 
     /// <summary>The driver's state for the attempt.</summary>
     public object? Execution { get; set; }

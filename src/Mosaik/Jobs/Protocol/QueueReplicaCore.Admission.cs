@@ -15,7 +15,7 @@ internal sealed partial class QueueReplicaCore
     public List<string> DroppedTypes { get; } = [];
 
     public long GetRequiredBytes(NewJob job, string? type = null) =>
-        ((long)CountSubscribers(type) * (JobLimits.OverheadBytes + job.Body.Length)) + JobIds.GetSize(JobBody.DecodeHeader(new JobBody(job.Body).Id));
+        ((long)CountJobCopies(type) * (JobLimits.OverheadBytes + job.Body.Length)) + JobIds.GetSize(JobBody.ToStringOrNull(new JobBody(job.Body).Id));
 
     /// <summary>
     /// Truncates an error to fit into the queue. Errors are stored in full until they use an eighth of the queue's size limit, and are then
@@ -27,17 +27,17 @@ internal sealed partial class QueueReplicaCore
     /// <param name="senderCount">The number of processes that may be filling the same space concurrently.</param>
     public string TruncateError(string error, long maxBytes, long pendingBytes = 0, int senderCount = 1)
     {
-        var length = Math.Min(CountCharacters(maxBytes - Bytes), Math.Max(
-            CountCharacters((maxBytes / 8) - _errorBytes), Math.Min(ShortErrorLength, CountCharacters((maxBytes / 4) - _errorBytes))));
+        var length = Math.Min(CountCharactersThatFit(maxBytes - Bytes), Math.Max(
+            CountCharactersThatFit((maxBytes / 8) - _errorBytes), Math.Min(ShortErrorLength, CountCharactersThatFit((maxBytes / 4) - _errorBytes))));
         return error.Length <= length ? error : JobText.Truncate(error, (int)length);
 
-        long CountCharacters(long freeBytes) => Math.Max(0, (freeBytes / senderCount) - pendingBytes) / 2;
+        long CountCharactersThatFit(long freeBytes) => Math.Max(0, (freeBytes / senderCount) - pendingBytes) / 2;
     }
 
     /// <summary>Returns the maximum body size that a job of this type could have if the queue were empty.</summary>
     public long GetMaxJobBytes(string? type, long maxBytes) => _groups.Select(static group => group.Policy.Subscription)
         .Where(item => item.MaxBytes > 0 && item.Includes(type)).Select(static item => item.MaxBytes)
-        .Append(maxBytes / Math.Max(1, CountSubscribers(type))).Min() - JobLimits.OverheadBytes;
+        .Append(maxBytes / Math.Max(1, CountJobCopies(type))).Min() - JobLimits.OverheadBytes;
 
     /// <summary>Returns the subscriber of a type that has the least space left in its quota.</summary>
     public ConsumerGroupState? FindFullestGroup(string? type, long maxBytes) => _groups.Where(group => group.Policy.Subscription.Includes(type))
@@ -57,16 +57,16 @@ internal sealed partial class QueueReplicaCore
     private int EnqueuePreparedJob(PreparedJob job, AdmissionSettings admission)
     {
         var isFull = false;
-        return Array.TrueForAll(admission.Groups, TryAddGroup)
+        return Array.TrueForAll(admission.Groups, TryEnsureGroup)
             ? Enqueue(new NewJob(job.Body, job.DelayMs, null), job.Details, JobOrigin.Publisher, admission, ref isFull)
             : JobReply.TooManyGroups;
     }
 
     private int Enqueue(NewJob job, JobDetails details, JobOrigin origin, AdmissionSettings admission, ref bool isFull)
     {
-        var id = JobBody.DecodeHeader(new JobBody(job.Body).Id);
+        var id = JobBody.ToStringOrNull(new JobBody(job.Body).Id);
         var existingEntry = _ids.Find(id);
-        if (existingEntry is { IsReusable: false } && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && IsActive(existingEntry))))
+        if (existingEntry is { IsReusable: false } && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && HasUnfinishedCopy(existingEntry))))
             return JobReply.Ignored;
         if (job.ScheduleOccurrence is { } scheduledRun && (scheduledRun.Time > Time || scheduledRun.Time <= FindScheduleProgress(scheduledRun.Name)?.Time || _storedSchedules.ContainsKey(scheduledRun.Name)))
             return JobReply.Ignored;
@@ -87,32 +87,32 @@ internal sealed partial class QueueReplicaCore
         if (exceedsQuota)
             return JobReply.GroupFull;
         if (_groups.Count == 0)
-            TryAddGroup("");
+            TryEnsureGroup("");
         if (existingEntry is not null)
             Withdraw(existingEntry, WithdrawalReason.Replaced);
         if (job.ScheduleOccurrence is { } occurrence)
             RecordScheduleProgress(occurrence.Name, occurrence.Definition);
-        if (details.Type is { } type && CountSubscribers(type) == 0 && DroppedTypes.Count < JobLimits.MaxTypes && !DroppedTypes.Contains(type))
+        if (details.Type is { } type && CountJobCopies(type) == 0 && DroppedTypes.Count < JobLimits.MaxTypes && !DroppedTypes.Contains(type))
             DroppedTypes.Add(type);
         var storedJob = new StoredJob(++_lastJobNumber, Time + job.DelayMs, job.Body, null);
         if (id is not null)
-            _ids.Assign(id, storedJob.Number, CountSubscribers(details.Type), admission.DeduplicationWindowMs, Time);
+            _ids.Assign(id, storedJob.Number, CountJobCopies(details.Type), admission.DeduplicationWindowMs, Time);
         foreach (var group in _groups)
         {
             if (!group.Policy.Subscription.Includes(details.Type))
                 continue;
-            if (existingEntry is not null && MustAwaitPredecessor(group, storedJob, existingEntry.Id))
+            if (existingEntry is not null && MustWaitForReplacedJob(group, storedJob, existingEntry.Id))
                 group.AddToList(JobListKind.Successor, storedJob);
             else
                 group.Add(storedJob, Time);
-            group.Totals.EnqueuedCount++;
+            group.Counters.EnqueuedCount++;
             AdjustSize(group, storedJob, 1);
         }
 
         return JobReply.Accepted;
     }
 
-    private int CountSubscribers(string? type)
+    private int CountJobCopies(string? type)
     {
         var count = _groups.Count == 0 ? 1 : 0;
         foreach (var group in _groups)
@@ -123,11 +123,11 @@ internal sealed partial class QueueReplicaCore
     private bool ExceedsQuota(ConsumerGroupState group, long growth, JobOrigin origin, AdmissionSettings admission) =>
         growth > 0 && group.Bytes + growth > JobLimits.GetLimitWithReserve(GetQuota(group, admission.MaxBytes), origin, growth);
 
-    private bool IsActive(IdEntry entry) => entry.CopyCount > _groups.Count(group => group.DeadLetters.ContainsKey(entry.Number));
+    private bool HasUnfinishedCopy(IdEntry entry) => entry.CopyCount > _groups.Count(group => group.DeadLetters.ContainsKey(entry.Number));
 
     // Whether a new job (the successor) must wait for the running job with the same id that it replaces. It need not if both jobs have the
     // same ordering key, which already prevents an overlap and also keeps the new job's position among that key's jobs.
-    private bool MustAwaitPredecessor(ConsumerGroupState group, StoredJob job, string id) => FindRunning(id).Exists(attempt =>
+    private bool MustWaitForReplacedJob(ConsumerGroupState group, StoredJob job, string id) => FindRunning(id).Exists(attempt =>
         attempt.Group == group.Name && (new JobBody(job.Body).Key.IsEmpty || !JobBody.OrderingKeyComparer.Equals(attempt.Job.Body, job.Body)));
 
     private StoredJob UpdateJob(ConsumerGroupState group, StoredJob job, long dueAt, JobHistory? history)
@@ -138,7 +138,7 @@ internal sealed partial class QueueReplicaCore
         return updatedJob;
     }
 
-    private void Release(ConsumerGroupState group, StoredJob job, JobState outcome)
+    private void ReleaseBytesAndId(ConsumerGroupState group, StoredJob job, JobState outcome)
     {
         AdjustSize(group, job, -1);
         if (job.ReadId() is not { } id)

@@ -20,7 +20,7 @@ internal sealed partial class QueueReplicaCore
             _processes.Add(session, process = new WorkerProcess(session, heartbeat));
         (process.Heartbeat, process.LastSeenAt, process.Subscriptions) = (heartbeat, Time, subscriptions ?? process.Subscriptions);
         foreach (var offer in heartbeat.Offers)
-            TryAddGroup(offer.Group); // on failure, the sender sees that the group is missing and fails its worker
+            TryEnsureGroup(offer.Group); // on failure, the sender sees that the group is missing and fails its worker
         UpdateSubscriptions(previousOffers, heartbeat.Offers, subscriptions is not null);
         return process;
     }
@@ -33,7 +33,7 @@ internal sealed partial class QueueReplicaCore
         var isWithdrawn = sender.WithdrawnJobs.Remove(settlement.Token);
         if (settlement.Outcome == Outcome.Completed)
         {
-            group.Totals.CompletedCount++;
+            group.Counters.CompletedCount++;
             group.RecentFailures = (0, "");
             Finish(group, job, JobState.Completed, isWithdrawn);
             return JobReply.Accepted;
@@ -82,17 +82,17 @@ internal sealed partial class QueueReplicaCore
     /// <summary>Counts a failed attempt, and returns the part of the error that is stored with the job.</summary>
     private string RecordFailure(ConsumerGroupState group, StoredJob job, string error, bool isDeadLetter, AdmissionSettings admission)
     {
-        group.Totals.FailedCount++;
+        group.Counters.FailedCount++;
         group.RecentFailures = (group.RecentFailures.Count + 1, error.Length > 0 ? error : group.RecentFailures.LastError);
         _ids.RecordError(job, error);
-        return Level > 1 ? TruncateError(error, admission.MaxBytes) : isDeadLetter ? error : "";
+        return FeatureLevel > 1 ? TruncateError(error, admission.MaxBytes) : isDeadLetter ? error : "";
     }
 
     /// <summary>Removes a job after its last attempt, and unblocks the jobs that were waiting for that attempt.</summary>
     private void Finish(ConsumerGroupState group, StoredJob job, JobState outcome, bool isWithdrawn)
     {
         group.ReleaseKey(job);
-        Release(group, job, outcome);
+        ReleaseBytesAndId(group, job, outcome);
         if (isWithdrawn && _ids.Find(job.ReadId()) is { } entry && group.Find(entry.Number) is { } successor && group.GetListKind(successor) == JobListKind.Successor)
             group.Add(group.Take(JobListKind.Successor, successor), Time);
     }
@@ -118,7 +118,7 @@ internal sealed partial class QueueReplicaCore
         if (!group.HasReadyJobs)
             return;
         var candidates = new Queue<(WorkerProcess Process, WorkerOffer Offer, int FreeSlots)>();
-        foreach (var process in Processes.OrderBy(process => process.Session <= group.Totals.LastAssignedSession))
+        foreach (var process in Processes.OrderBy(process => process.Session <= group.Counters.LastAssignedSession))
         {
             var isResponsive = Time - process.LastSeenAt <= process.Heartbeat.LeaseMs / 4;
             if (isResponsive && process.FindOffer(group.Name) is { } offer && offer.Slots - process.CountRunning(group.Name) is > 0 and var freeSlots)
@@ -128,7 +128,7 @@ internal sealed partial class QueueReplicaCore
         for (var permits = CountPermits(group); permits > 0 && group.HasReadyJobs && candidates.TryDequeue(out var candidate); permits--)
         {
             Assign(candidate.Process, candidate.Offer, group.TakeFirst(JobListKind.Ready));
-            group.Totals.LastAssignedSession = candidate.Process.Session;
+            group.Counters.LastAssignedSession = candidate.Process.Session;
             if (--candidate.FreeSlots > 0)
                 candidates.Enqueue(candidate);
         }

@@ -100,7 +100,7 @@ internal sealed partial class QueueReplicaCore
 
     private void Delete(ConsumerGroupState group, StoredJob job)
     {
-        Release(group, job, group.DeadLetters.ContainsKey(job.Number) ? JobState.Discarded : JobState.Canceled);
+        ReleaseBytesAndId(group, job, group.DeadLetters.ContainsKey(job.Number) ? JobState.Discarded : JobState.Canceled);
         group.Remove(job);
     }
 
@@ -132,7 +132,7 @@ internal sealed partial class QueueReplicaCore
     private void ApplyRetention(ConsumerGroupState group)
     {
         for (var i = 0; i < promotionLimit && group.NextDeadLetterExpiresAt <= Time; i++)
-            Release(group, group.TakeFirst(JobListKind.DeadLetters), JobState.Discarded);
+            ReleaseBytesAndId(group, group.TakeFirst(JobListKind.DeadLetters), JobState.Discarded);
         if (group.Policy.TypeRetentionDeadline is not { } deadline || deadline > Time)
             return;
         group.Policy = group.Policy with { TypeRetentionDeadline = null };
@@ -142,7 +142,7 @@ internal sealed partial class QueueReplicaCore
     /// <summary>Updates the subscriptions of the groups that a process has joined or left, or for which it has sent a subscription.</summary>
     private void UpdateSubscriptions(WorkerOffer[] previousOffers, WorkerOffer[] currentOffers, bool hasNewSubscriptions)
     {
-        if (Level == 1)
+        if (FeatureLevel == 1)
             return;
         foreach (var group in _groups)
         {

@@ -10,7 +10,7 @@ internal sealed partial class QueueReplicaCore
     private ImmutableSortedDictionary<string, StoredSchedule> _storedSchedules = ImmutableSortedDictionary.Create<string, StoredSchedule>(StringComparer.Ordinal);
     private long _scheduleBytes;
 
-    public ScheduleSet GetSchedules() => new(_storedSchedules, [.. _levelOneSchedules.Values], Level);
+    public ScheduleSet GetSchedules() => new(_storedSchedules, [.. _levelOneSchedules.Values], FeatureLevel);
 
     private int ChangeSchedule(ScheduleChange change, AdmissionSettings admission)
     {

@@ -16,7 +16,7 @@ internal sealed partial class QueueReplicaCore
     /// <summary>Takes a shallow copy of the state immediately, and serializes the copy lazily as the chunks are enumerated.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
-        var header = new SavedHeader(Time, _lastJobNumber, _lastFencingToken, [.. _groups.Select(static group => group.Totals with { })], [.. _levelOneSchedules.Values]);
+        var header = new SavedHeader(Time, _lastJobNumber, _lastFencingToken, [.. _groups.Select(static group => group.Counters with { })], [.. _levelOneSchedules.Values]);
         List<IEnumerable<SavedChunk>> parts = [[new SavedChunk { Header = header }]];
         foreach (var process in Processes)
         {
@@ -30,12 +30,12 @@ internal sealed partial class QueueReplicaCore
                 parts.Add(Split(jobs, static job => job.CountBytes()).Select(chunk => new SavedChunk { Group = index, ListKind = list, Jobs = chunk }));
         }
 
-        if (Level == 1)
+        if (FeatureLevel == 1)
             parts.Add(SplitIds().Select(static chunk => new SavedChunk { Ids = Array.ConvertAll(chunk, static entry => new LevelOneIdEntry(entry.Id, entry.CopyCount, entry.WindowOrExpiresAt)) }));
         var chunks = parts.SelectMany(static part => part);
         return Sessions.Save()
-            .Concat((Level > 1 && _groups.Count > 1 ? OmitRepeatedBodies(chunks) : chunks).Select(static chunk => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(chunk)))
-            .Concat((Level > 1 ? SaveExtensions() : []).Select(static chunk => new ReadOnlyMemory<byte>([.. CommandExtension.Marker, .. PostcardSerializer.Default.Encode(chunk)])));
+            .Concat((FeatureLevel > 1 && _groups.Count > 1 ? OmitRepeatedBodies(chunks) : chunks).Select(static chunk => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(chunk)))
+            .Concat((FeatureLevel > 1 ? SaveExtensions() : []).Select(static chunk => new ReadOnlyMemory<byte>([.. CommandExtension.Marker, .. PostcardSerializer.Default.Encode(chunk)])));
     }
 
     /// <summary>Loads a snapshot into this empty replica. Each chunk is dequeued as it is read, so that it can be garbage-collected.</summary>
@@ -107,7 +107,7 @@ internal sealed partial class QueueReplicaCore
     private void LoadExtension(SavedExtension chunk)
     {
         if (chunk.Queue is { } queue)
-            (Level, IsPaused, ConcurrencyLimit) = (2, queue.IsPaused, queue.ConcurrencyLimit);
+            (FeatureLevel, IsPaused, ConcurrencyLimit) = (2, queue.IsPaused, queue.ConcurrencyLimit);
         if (chunk.Group is { } group)
             (FindGroup(group.Name) ?? throw new InvalidDataException("The snapshot of the work queue refers to an unknown consumer group.")).Policy = group.Policy;
         if (chunk.Worker is { } worker)
@@ -131,7 +131,7 @@ internal sealed partial class QueueReplicaCore
         if (chunk.Header is { } header)
         {
             (Time, _lastJobNumber, _lastFencingToken) = (header.Time, header.LastNumber, header.LastToken);
-            _groups.AddRange(header.Groups.Select(static totals => new ConsumerGroupState(totals)));
+            _groups.AddRange(header.Groups.Select(static counters => new ConsumerGroupState(counters)));
             foreach (var schedule in header.Schedules)
                 _levelOneSchedules[schedule.Name] = schedule;
         }
@@ -149,7 +149,7 @@ internal sealed partial class QueueReplicaCore
         foreach (var job in chunk.Jobs)
         {
             Require(chunk.Group >= 0 && chunk.Group < _groups.Count && chunk.ListKind <= JobListKind.Successor, job);
-            _groups[chunk.Group].Restore(chunk.ListKind, RegisterJob(_groups[chunk.Group], job));
+            _groups[chunk.Group].AddFromSnapshot(chunk.ListKind, RegisterJob(_groups[chunk.Group], job));
         }
 
         foreach (var (id, copies, time) in chunk.Ids)

@@ -24,7 +24,7 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
     public long Time { get; private set; }
 
     /// <summary>The command format version. The first level 2 command raises it, so an offline replica can derive it from the log.</summary>
-    public int Level { get; private set; } = 1;
+    public int FeatureLevel { get; private set; } = 1;
 
     public JobIds Ids => _ids;
 
@@ -71,13 +71,13 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
         FinishedIds.Clear();
         var extension = command.Extension;
         if (extension is not null)
-            Level = 2;
+            FeatureLevel = 2;
         var sender = RenewLease(command.Number.Session, command.WorkerHeartbeat, extension?.Subscriptions);
-        var hasGroups = Array.TrueForAll(command.AdmissionSettings.Groups, TryAddGroup);
+        var allGroupsExist = Array.TrueForAll(command.AdmissionSettings.Groups, TryEnsureGroup);
         _ids.Expire(Time);
         foreach (var group in _groups)
         {
-            group.Totals.SampleIfDue(Time);
+            group.Counters.SampleIfDue(Time);
             group.PromoteDueJobs(Time, promotionLimit);
             ApplyRetention(group);
         }
@@ -88,7 +88,7 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
         var isFull = false;
         var origin = extension?.Origin ?? JobOrigin.Publisher;
         for (var i = 0; i < command.Jobs.Length; i++)
-            results.Add(hasGroups ? Enqueue(command.Jobs[i], extension?.Details[i] ?? default, origin, command.AdmissionSettings, ref isFull) : JobReply.TooManyGroups);
+            results.Add(allGroupsExist ? Enqueue(command.Jobs[i], extension?.Details[i] ?? default, origin, command.AdmissionSettings, ref isFull) : JobReply.TooManyGroups);
         results.AddRange(command.Operations.Select(ApplyOperation));
         foreach (var control in extension?.Controls ?? [])
             results.Add(ApplyControl(control, command.AdmissionSettings));
@@ -102,7 +102,7 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
         Invariant.Always(_jobBytes >= 0, "a job is released only once");
     }
 
-    private bool TryAddGroup(string name)
+    private bool TryEnsureGroup(string name)
     {
         if (FindGroup(name) is not null)
             return true;
@@ -110,8 +110,8 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
             return false;
         if (_groups is not [{ Name: "" }])
             _groups.Add(new ConsumerGroupState(new ConsumerGroupCounters()) { Policy = new(Subscription.Unrestricted, null, IsPaused, []) });
-        _groups[^1].Totals.Name = name;
-        _groups[^1].Totals.SampleIfDue(Time);
+        _groups[^1].Counters.Name = name;
+        _groups[^1].Counters.SampleIfDue(Time);
         return true;
     }
 
@@ -147,7 +147,7 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
         if (Processes.Any(process => process.FindOffer(group.Name) is not null || process.CountRunning(group.Name) > 0))
             return JobReply.GroupInUse;
         foreach (var job in group.CopyLists().SelectMany(static part => part.Jobs))
-            Release(group, job, group.DeadLetters.ContainsKey(job.Number) ? JobState.Discarded : JobState.Canceled);
+            ReleaseBytesAndId(group, job, group.DeadLetters.ContainsKey(job.Number) ? JobState.Discarded : JobState.Canceled);
         _groups.Remove(group);
         return JobReply.Accepted;
     }

@@ -30,8 +30,8 @@ internal sealed record QueueType() : DataType("work-queue", "value")
         List<(string Group, string State, StoredJob Job)> jobs =
         [
             .. replica.Processes.SelectMany(static process => process.RunningJobs.Values, static (_, attempt) => (attempt.Group, "running", attempt.Job)),
-            .. replica.Groups.SelectMany(static backlog => backlog.CopyLists().SelectMany(static part => part.Jobs, (part, job) =>
-                (backlog.Name, part.Place switch { JobListKind.DeadLetters => "dead", JobListKind.Delayed or JobListKind.Successor => "delayed", _ => "waiting" }, job))),
+            .. replica.Groups.SelectMany(static group => group.CopyLists().SelectMany(static part => part.Jobs, (part, job) =>
+                (group.Name, part.Place switch { JobListKind.DeadLetters => "dead", JobListKind.Delayed or JobListKind.Successor => "delayed", _ => "waiting" }, job))),
         ];
         return new(jobs.Count, jobs.OrderBy(static row => row.Job.Number).ThenBy(static row => row.Group, StringComparer.Ordinal).Select(ToExportedItem));
     }
@@ -54,10 +54,10 @@ internal sealed record QueueType() : DataType("work-queue", "value")
         writer.WriteNumber("job", row.Job.Number);
         writer.WriteString("group", row.Group);
         writer.WriteString("state", row.State);
-        writer.WriteString("id", JobBody.DecodeHeader(body.Id));
-        writer.WriteString("key", JobBody.DecodeHeader(body.Key));
+        writer.WriteString("id", JobBody.ToStringOrNull(body.Id));
+        writer.WriteString("key", JobBody.ToStringOrNull(body.Key));
         writer.WriteString("dueAt", DateTimeOffset.FromUnixTimeMilliseconds(row.Job.DueAt));
-        writer.WriteNumber("attempts", row.Job.CountAttempts());
+        writer.WriteNumber("attempts", row.Job.CountFailedAttempts());
         writer.WriteString("error", row.Job.History?.Error is [_, ..] error ? error : null);
         writer.WriteEndObject();
     }))], 0);

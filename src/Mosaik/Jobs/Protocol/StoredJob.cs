@@ -13,10 +13,10 @@ internal sealed record StoredJob(long Number, long DueAt, byte[] Body, JobHistor
     public static IComparer<StoredJob> DueTimeComparer { get; } =
         Comparer<StoredJob>.Create(static (left, right) => left.DueAt != right.DueAt ? left.DueAt.CompareTo(right.DueAt) : left.Number.CompareTo(right.Number));
 
-    public string? ReadId() => JobBody.DecodeHeader(new JobBody(Body).Id);
+    public string? ReadId() => JobBody.ToStringOrNull(new JobBody(Body).Id);
 
     /// <summary>Includes the attempts that a crash has interrupted.</summary>
-    public int CountAttempts() => History is null ? 0 : History.FailureCount + History.CrashCount;
+    public int CountFailedAttempts() => History is null ? 0 : History.FailureCount + History.CrashCount;
 
     /// <summary>Returns the job's size as counted against the queue's limit, with two bytes per character of the error.</summary>
     public long CountBytes() => JobLimits.OverheadBytes + Body.Length + (2L * (History?.Error.Length ?? 0));

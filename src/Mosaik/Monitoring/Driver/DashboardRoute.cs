@@ -8,15 +8,15 @@ namespace Mosaik.Monitoring.Driver;
 /// The dashboard and hosting packages do not reference each other, and routes are mapped after the service container has been built.
 /// Both packages therefore identify the application by its <c>IHostApplicationLifetime</c> instance.
 /// </remarks>
-/// <param name="Key">The service key of the node.</param>
+/// <param name="NodeKey">The service key of the node.</param>
 /// <param name="Path">The path of the dashboard.</param>
-internal sealed record DashboardRoute(string? Key, string Path)
+internal sealed record DashboardRoute(string? NodeKey, string Path)
 {
     private static readonly ConditionalWeakTable<object, ConcurrentQueue<DashboardRoute>> Routes = [];
 
     /// <summary>Returns the first path that the application has mapped for the node, or null.</summary>
-    public static string? Find(object application, string? key) =>
-        Routes.TryGetValue(application, out var routes) ? routes.FirstOrDefault(route => route.Key == key)?.Path : null;
+    public static string? Find(object application, string? nodeKey) =>
+        Routes.TryGetValue(application, out var routes) ? routes.FirstOrDefault(route => route.NodeKey == nodeKey)?.Path : null;
 
     public void Register(object application) => Routes.GetValue(application, static _ => []).Enqueue(this);
 }

@@ -61,15 +61,15 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
         {
             do
                 await delayTimer.WaitAsync(SelectionInterval, _node.Termination).ConfigureAwait(false);
-            while (RefreshOrStop(isStopping: false));
+            while (TryContinueProbing(isStopping: false));
         }
         catch (OperationCanceledException)
         {
-            RefreshOrStop(isStopping: true);
+            TryContinueProbing(isStopping: true);
         }
     }
 
-    private bool RefreshOrStop(bool isStopping)
+    private bool TryContinueProbing(bool isStopping)
     {
         lock (_lock)
         {

@@ -177,7 +177,7 @@ internal sealed class StatusSource(
             Name = group.Statistics.Name ?? "",
             Type = report.Machine,
             Store = report.Store,
-            ConfiguredVoters = group.Options.Safety.VoterCount,
+            ConfiguredVoterCount = group.Options.Safety.VoterCount,
         };
     }
 
@@ -186,7 +186,7 @@ internal sealed class StatusSource(
         if (groups.Find(id) is not { } group)
             return null; // the node is leaving the group
         var status = group.Status.Current;
-        var collection = group.Options.Service is ServiceInstance { Count: not null } service ? service : null;
+        var collection = group.Options.OwningService is ServiceInstance { Count: not null } service ? service : null;
         return new GroupFigures
         {
             Id = id,
@@ -195,13 +195,13 @@ internal sealed class StatusSource(
             IsOnline = status.IsOnline,
             Leader = status.Leader,
             Committed = status.Committed.Index,
-            LogEnd = status.Log.Index,
+            LogEnd = status.LogPosition.Index,
             Bonds = group.Bonds.Count,
             Store = collection?.StoreId,
             Items = collection?.Count,
-            MissingVoters = MissingVotersText.Describe(status.Core),
-            Persistence = status.Voters.Count > 0 || group.DiskStatistics is not null
-                ? new PersistenceStatus([.. status.Voters.Select(static voter => voter.PeerId)], group.DiskStatistics)
+            MissingVoters = UnavailabilityText.Describe(status.Core),
+            Persistence = status.Voters.Count > 0 || group.DiskTotals is not null
+                ? new PersistenceStatus([.. status.Voters.Select(static voter => voter.PeerId)], group.DiskTotals)
                 : null,
         };
     }

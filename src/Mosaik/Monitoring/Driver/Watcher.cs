@@ -169,7 +169,7 @@ internal sealed class Watcher : IAsyncDisposable
             if (_polledPeers.Count >= _settings.MaxPolledNodes)
                 return null;
             var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout);
-            _polledPeers[peer.Id] = polledPeer = new PolledPeer(new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), OnReport), peer.Entry);
+            _polledPeers[peer.Id] = polledPeer = new PolledPeer(new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), RecordReportAndKeepConnection), peer.Entry);
             polledPeer.Poller.Start();
         }
 
@@ -207,7 +207,7 @@ internal sealed class Watcher : IAsyncDisposable
             return new StatusRequest(StatusDepth.Details, ProbeDuration, _core.GetLastEventSequence(peer));
     }
 
-    private bool OnReport(NodeFigures report)
+    private bool RecordReportAndKeepConnection(NodeFigures report)
     {
         lock (_lock)
             _core.OnReport(report, _node.Now);

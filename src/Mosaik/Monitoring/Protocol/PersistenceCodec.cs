@@ -47,7 +47,7 @@ internal static class PersistenceCodec
         var count = reader.TryReadSectionTag(SectionTag) ? reader.ReadCount(groups.Length, MinItemBytes) : 0;
         for (var i = 0; i < count && reader.TryReadVariant((uint)groups.Length, out var index); i++)
         {
-            var reason = StatusCodec.ReadName(ref reader, MaxReasonLength);
+            var reason = StatusCodec.ReadSanitizedText(ref reader, MaxReasonLength);
             var voters = reader.ReadList(MaxVoters, PostcardFields.ReadPeerUnchecked, PeerId.Length);
             DiskTotals? disk = reader.ReadBool() ? new(reader.ReadNumber(), reader.ReadNumber(), reader.ReadDuration()) : null;
             groups[index] = groups[index] with

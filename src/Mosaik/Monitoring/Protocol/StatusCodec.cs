@@ -49,7 +49,7 @@ internal static class StatusCodec
         {
             Peer = peer,
             Uptime = TimeSpan.FromMilliseconds(reader.ReadUInt64(MaxUptimeMs)),
-            Version = ReadName(ref reader),
+            Version = ReadSanitizedText(ref reader),
             Streams = reader.ReadList(MaxListLength, ReadStream, MinStreamBytes),
             Groups = groups = reader.ReadList(MaxListLength, ReadGroup, MinGroupBytes),
             Omitted = (int)Math.Min(reader.ReadUInt32(), int.MaxValue),
@@ -75,7 +75,7 @@ internal static class StatusCodec
     private static StreamFigures ReadStream(ref PostcardReader reader) => new()
     {
         Id = (StreamId)reader.ReadId(),
-        Datum = ReadName(ref reader),
+        Datum = ReadSanitizedText(ref reader),
         IsProducer = (reader.ReadByte() & IsProducerFlag) != 0,
         Connected = (int)reader.ReadNumber(int.MaxValue),
         Datums = reader.ReadNumber(),
@@ -102,7 +102,7 @@ internal static class StatusCodec
 
     private static GroupFigures ReadGroup(ref PostcardReader reader)
     {
-        var (id, machine, flags) = (reader.ReadId(), ReadName(ref reader), reader.ReadByte());
+        var (id, machine, flags) = (reader.ReadId(), ReadSanitizedText(ref reader), reader.ReadByte());
         return new GroupFigures
         {
             Id = (GroupId)id,
@@ -119,7 +119,7 @@ internal static class StatusCodec
     }
 
     /// <summary>Reads a string, and replaces the characters that a terminal could interpret.</summary>
-    public static string ReadName(ref PostcardReader reader, int maxLength = MaxNameLength) =>
+    public static string ReadSanitizedText(ref PostcardReader reader, int maxLength = MaxNameLength) =>
         string.Concat(reader.ReadString(maxLength).Select(static c => IsSafeToDisplay(c) ? c : '?'));
 
     /// <summary>Truncates a string with an ellipsis, without splitting a surrogate pair.</summary>

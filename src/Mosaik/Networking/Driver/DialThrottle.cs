@@ -73,11 +73,11 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
         }
     }
 
-    public void OnAddressChanged()
+    public void OnLocalAddressChanged()
     {
         lock (_lock)
         {
-            _budget.OnAddressChanged();
+            _budget.OnLocalAddressChanged();
             foreach (var waiter in _waiters)
                 waiter.Wake.Set();
         }

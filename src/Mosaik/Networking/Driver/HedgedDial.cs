@@ -10,7 +10,7 @@ namespace Mosaik.Networking.Driver;
 /// <remarks>
 /// The first attempt runs to completion, because the path may be slow. Each additional attempt runs in parallel for <see cref="HedgeTimeout"/>
 /// and sends its first message once. A local address change starts another full attempt, because earlier packets may have been lost
-/// (<see cref="OnAddressChanged"/>). The first result, whether success or refusal, wins and cancels the other attempts. An instance can run only
+/// (<see cref="OnLocalAddressChanged"/>). The first result, whether success or refusal, wins and cancels the other attempts. An instance can run only
 /// once.
 /// </remarks>
 /// <param name="connect">Performs one attempt.</param>
@@ -82,7 +82,7 @@ internal sealed class HedgedDial(
     }
 
     /// <summary>Called when this host's address changes. Thread-safe.</summary>
-    public void OnAddressChanged()
+    public void OnLocalAddressChanged()
     {
         Interlocked.Increment(ref _addressChangeCount);
         _stateChanged.Set();

@@ -82,7 +82,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     }
 
     /// <summary>Fills the buffer, and verifies that the stream ends immediately afterwards.</summary>
-    private static async ValueTask<bool> ReadToEndAsync(ITransportStream stream, Memory<byte> buffer, CancellationToken token) =>
+    private static async ValueTask<bool> TryReadExactlyToEndAsync(ITransportStream stream, Memory<byte> buffer, CancellationToken token) =>
         await TryReadExactlyAsync(stream, buffer, token).ConfigureAwait(false) && await stream.ReadAsync(new byte[1], token).ConfigureAwait(false) == 0;
 
     private async ValueTask<ITransportConnection> AuthenticateAsClientAsync(ValueTask<ITransportConnection> connectTask, CancellationToken token)
@@ -93,7 +93,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
             var (binding, response) = (GetChannelBinding(connection), new byte[NetworkKey.ProofLength]);
             var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
             await stream.WriteAsync(key.CreateOffer(binding), completeWrites: true, token).ConfigureAwait(false);
-            if (await ReadToEndAsync(stream, response, token).ConfigureAwait(false) && key.VerifyResponse(binding, response))
+            if (await TryReadExactlyToEndAsync(stream, response, token).ConfigureAwait(false) && key.VerifyResponse(binding, response))
                 return OnAuthenticated(connection);
         }
         catch (TransportException e) when (e.CloseInfo?.RemoteCode is { } code && (code == CloseCode.WrongKey || code == CloseCode.ProtocolViolation))
@@ -180,7 +180,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
         var stream = await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
         if (!await TryReadExactlyAsync(stream, offer.AsMemory(..NetworkKey.MarkerLength), token).ConfigureAwait(false) || !NetworkKey.StartsWithMarker(offer))
             return NoKeyReason;
-        if (!await ReadToEndAsync(stream, offer.AsMemory(NetworkKey.MarkerLength), token).ConfigureAwait(false)
+        if (!await TryReadExactlyToEndAsync(stream, offer.AsMemory(NetworkKey.MarkerLength), token).ConfigureAwait(false)
             || key.CreateResponse(GetChannelBinding(connection), offer) is not { } response)
         {
             return DifferentKeyReason;

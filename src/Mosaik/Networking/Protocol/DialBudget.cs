@@ -58,7 +58,7 @@ internal sealed class DialBudget
     }
 
     /// <summary>Resets all per-peer limits, because failures from the previous local address are no longer meaningful.</summary>
-    public void OnAddressChanged() => _peerLimits.Clear();
+    public void OnLocalAddressChanged() => _peerLimits.Clear();
 
     /// <summary>Resets a peer's limit after a successful attempt.</summary>
     public void OnSuccess(PeerId peer) => _peerLimits.Remove(peer);

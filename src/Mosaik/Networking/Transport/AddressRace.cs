@@ -52,7 +52,7 @@ internal sealed class AddressRace(
         var attempts = new List<Task>(addresses.Count);
         try
         {
-            var startedAt = timeProvider.GetTimestamp();
+            var lastAttemptAt = timeProvider.GetTimestamp();
             while (true)
             {
                 var (winner, runningCount, error) = ReadState();
@@ -66,10 +66,10 @@ internal sealed class AddressRace(
                 {
                     delay = nextIndex == 0 || runningCount == 0
                         ? TimeSpan.Zero
-                        : GetAttemptDelay(addresses, nextIndex) - timeProvider.GetElapsedTime(startedAt);
+                        : GetAttemptDelay(addresses, nextIndex) - timeProvider.GetElapsedTime(lastAttemptAt);
                     if (delay <= TimeSpan.Zero)
                     {
-                        startedAt = timeProvider.GetTimestamp();
+                        lastAttemptAt = timeProvider.GetTimestamp();
                         lock (_lock)
                             _runningCount++;
                         attempts.Add(AttemptAsync(addresses[nextIndex], stop.Token));

@@ -37,7 +37,7 @@ public sealed partial class QuicTransport : ITransport
         RefreshLocalAddresses();
         if (relays is not null)
         {
-            relays.HomeChanged = () =>
+            relays.HomeRelayChanged = () =>
             {
                 _natTraverser?.OnRelayFound();
                 LocalAddressesChanged?.Invoke(this, EventArgs.Empty);

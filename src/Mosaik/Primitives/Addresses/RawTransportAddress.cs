@@ -18,7 +18,7 @@ internal ref struct RawTransportAddress
     private const int AddressFamilyCount = 2, CustomEncodingCount = 2;
 
     private uint _kind;
-    private uint _subVariant; // the address family of an IP address; for a custom address, 0 if inline and 1 if length-prefixed
+    private uint _familyOrEncoding; // the address family of an IP address; for a custom address, 0 if inline and 1 if length-prefixed
     private ulong _transportId;
     private int _portOrLength; // the port of an IP address, or the data length of an inline custom address
     private ReadOnlySpan<byte> _bytes;
@@ -34,8 +34,8 @@ internal ref struct RawTransportAddress
             case RelayKind:
                 return reader.TryReadBytes(out address._bytes);
             case IpKind:
-                if (!reader.TryReadVariant(AddressFamilyCount, out address._subVariant)
-                    || !reader.TryReadRaw(address._subVariant == 0 ? 4 : 16, out address._bytes)
+                if (!reader.TryReadVariant(AddressFamilyCount, out address._familyOrEncoding)
+                    || !reader.TryReadRaw(address._familyOrEncoding == 0 ? 4 : 16, out address._bytes)
                     || !reader.TryReadUInt16(out var port))
                 {
                     return false;
@@ -43,9 +43,9 @@ internal ref struct RawTransportAddress
                 address._portOrLength = port;
                 return true;
             default:
-                if (!reader.TryReadUInt64(out address._transportId) || !reader.TryReadVariant(CustomEncodingCount, out address._subVariant))
+                if (!reader.TryReadUInt64(out address._transportId) || !reader.TryReadVariant(CustomEncodingCount, out address._familyOrEncoding))
                     return false;
-                return address._subVariant == 1
+                return address._familyOrEncoding == 1
                     ? reader.TryReadBytes(out address._bytes)
                     : TryReadInline(ref reader, out address._portOrLength, out address._bytes);
         }
@@ -58,7 +58,7 @@ internal ref struct RawTransportAddress
             return _kind.CompareTo(other._kind);
         var order = _transportId.CompareTo(other._transportId);
         if (order == 0)
-            order = _subVariant.CompareTo(other._subVariant);
+            order = _familyOrEncoding.CompareTo(other._familyOrEncoding);
         if (order != 0)
             return order;
         var bytesOrder = _bytes.SequenceCompareTo(other._bytes);
@@ -78,7 +78,7 @@ internal ref struct RawTransportAddress
             ? new TransportAddress.Relay(url)
             : null,
         IpKind => new TransportAddress.Ip(new IPAddress(_bytes), _portOrLength),
-        _ => new TransportAddress.Custom(_transportId, _subVariant == 0, _bytes, _subVariant == 0 ? _portOrLength : _bytes.Length),
+        _ => new TransportAddress.Custom(_transportId, _familyOrEncoding == 0, _bytes, _familyOrEncoding == 0 ? _portOrLength : _bytes.Length),
     };
 
     private static string? ValidateUrl(string text) =>

@@ -109,7 +109,7 @@ internal sealed class ComparedMembers
         return new(GetMemberName(property), property.CustomConverter is null ? getter : static _ => null, property.GetValueContract(),
             $"Make the constructor and the setter keep the value, write it even if it is null or the default, {IgnoreAdvice}")
         {
-            Filter = property.GetIgnoreCondition() is null ? property.ShouldSerialize : null,
+            ShouldSerialize = property.GetIgnoreCondition() is null ? property.ShouldSerialize : null,
         };
     }
 
@@ -128,6 +128,6 @@ internal sealed class ComparedMembers
     /// <summary>A compared member. <c>Fix</c> is the advice to show if its value is lost.</summary>
     internal sealed record Member(string Name, Func<object, object?> Getter, JsonTypeInfo? Contract, string Fix)
     {
-        public Func<object, object?, bool>? Filter { get; init; }
+        public Func<object, object?, bool>? ShouldSerialize { get; init; }
     }
 }

@@ -44,7 +44,7 @@ internal static class JsonContracts
         || (!type.IsDeserialized(property) && property.AttributeProvider switch
         {
             PropertyInfo { SetMethod.IsPublic: true } => true,
-            MemberInfo member when MemberStorage.IsTransient(member) => true,
+            MemberInfo member when MemberStorage.IsPendingEventList(member) => true,
             _ when property.PropertyType != typeof(string) && property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable)) => false,
             FieldInfo => type.Options.IgnoreReadOnlyFields,
             _ => type.Options.IgnoreReadOnlyProperties,

@@ -21,7 +21,7 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     public JsonTypeInfo<T> ReadContract => field ??= (JsonTypeInfo<T>)readOptions.GetTypeInfo(typeof(T));
 
     /// <summary>Like <see cref="ReadContract"/>, but for the underlying type if <typeparamref name="T"/> is a nullable value type.</summary>
-    public JsonTypeInfo? Contract => field ??= readOptions.FindContract(typeof(T));
+    public JsonTypeInfo? UnderlyingReadContract => field ??= readOptions.FindContract(typeof(T));
 
     /// <summary>Returns a codec that does not restore members without a public setter (see <see cref="JsonSetters"/>).</summary>
     public JsonDatumCodec<T> WithoutNonPublicSetters() => new(type, type.Options);
@@ -33,7 +33,7 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
         // may use a different type. The receiver reports its own decoding errors.
         var bytes = Encode(datum);
         if (_isDeserializable.Value && TryDecode(bytes, out var copy))
-            RoundTripVerifier.Verify(datum, copy, Contract);
+            RoundTripVerifier.Verify(datum, copy, UnderlyingReadContract);
         writer.Write(bytes);
     }
 

@@ -30,14 +30,14 @@ internal static class MemberStorage
     /// Whether a member is meant to be excluded from serialization: it is a list of pending domain events, or it has <c>[NonSerialized]</c>
     /// or any attribute with "Ignore" in its name.
     /// </summary>
-    public static bool IsIgnored(MemberInfo member) => IsTransient(member) || member.CustomAttributes.Any(static attribute =>
+    public static bool IsIgnored(MemberInfo member) => IsPendingEventList(member) || member.CustomAttributes.Any(static attribute =>
         attribute.AttributeType == typeof(NonSerializedAttribute) || attribute.AttributeType.Name.Contains("Ignore", StringComparison.Ordinal));
 
     /// <summary>
     /// Whether a member's name indicates a domain entity's list of pending events. Such lists are not deserialized, because the application
     /// would dispatch the events a second time.
     /// </summary>
-    public static bool IsTransient(MemberInfo member) => member.Name is "DomainEvents" or "UncommittedEvents";
+    public static bool IsPendingEventList(MemberInfo member) => member.Name is "DomainEvents" or "UncommittedEvents";
 
     /// <summary>
     /// Whether an accessor's IL references the given field or property getter. Does not detect references to members of generic types or of

@@ -126,7 +126,7 @@ internal sealed class RoundTripVerifier
             // Ignore a difference if the getter is not deterministic, for example because it reads the clock. A second call on the original
             // detects that.
             var original = member.Getter(value);
-            if (member.Filter?.Invoke(value, original) != false && Compare(original, member.Getter(copy), member.Contract, depth + 1) is { } loss
+            if (member.ShouldSerialize?.Invoke(value, original) != false && Compare(original, member.Getter(copy), member.Contract, depth + 1) is { } loss
                 && new RoundTripVerifier().Compare(original, member.Getter(value), member.Contract, depth + 1) is null)
                 return new Loss($".{member.Name}{loss.Path}", loss.Effect, loss.Fix ?? member.Fix);
         }

@@ -18,7 +18,7 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
     {
         var bytes = EncodeToArray(datum);
         if (codec is JsonDatumCodec<T> json)
-            RoundTripVerifier.Verify(datum, json.Decode(bytes, out var jsonCopy) is { } error ? throw new InvalidDataException($"Its JSON cannot be read back: {error.Message}", error) : jsonCopy, json.Contract);
+            RoundTripVerifier.Verify(datum, json.Decode(bytes, out var jsonCopy) is { } error ? throw new InvalidDataException($"Its JSON cannot be read back: {error.Message}", error) : jsonCopy, json.UnderlyingReadContract);
         else if (codec.TryDecode(bytes, out var copy))
             RoundTripVerifier.Verify(datum, copy, bytes, EncodeToArray);
         else

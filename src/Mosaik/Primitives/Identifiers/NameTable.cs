@@ -11,7 +11,7 @@ internal sealed class NameTable(int generationSize)
 {
     private readonly Lock _lock = new();
     private volatile ConcurrentDictionary<UniqueId, string> _current = new(), _previous = new();
-    private int _count;
+    private int _currentGenerationCount;
 
     public void Add(UniqueId id, string text)
     {
@@ -20,11 +20,11 @@ internal sealed class NameTable(int generationSize)
         var name = text.Length == 0 ? "\"\"" : SettingText.Visible(text);
         lock (_lock)
         {
-            if (!_current.ContainsKey(id) && _count++ == generationSize)
+            if (!_current.ContainsKey(id) && _currentGenerationCount++ == generationSize)
             {
                 _previous = _current; // write _previous first, so that a concurrent Find cannot miss these names
                 _current = new();
-                _count = 1;
+                _currentGenerationCount = 1;
             }
 
             _current[id] = name;

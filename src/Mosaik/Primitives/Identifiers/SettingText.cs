@@ -86,14 +86,14 @@ public static class SettingText
     /// <returns>The text to show.</returns>
     public static string Visible(string text) => EscapeAndTruncate(text, 0);
 
-    /// <summary>Like <see cref="Visible"/>, but shows at least <paramref name="minLength"/> characters before it truncates the text.</summary>
-    internal static string EscapeAndTruncate(string text, int minLength)
+    /// <summary>Like <see cref="Visible"/>, but shows at least <paramref name="minLengthBeforeTruncation"/> characters before it truncates the text.</summary>
+    internal static string EscapeAndTruncate(string text, int minLengthBeforeTruncation)
     {
         ArgumentNullException.ThrowIfNull(text);
         var builder = new StringBuilder();
         foreach (var rune in text.EnumerateRunes())
         {
-            if (builder.Length >= Math.Max(minLength, MaxDisplayLength))
+            if (builder.Length >= Math.Max(minLengthBeforeTruncation, MaxDisplayLength))
                 return builder.Append('…').ToString();
             if (rune.IsBmp && rune.Value != ' ' && IsInvisible((char)rune.Value))
                 builder.Append(CultureInfo.InvariantCulture, $"\\u{rune.Value:X4}");

@@ -21,7 +21,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     /// The timeout for exchanging message layouts (schemas). The peer responds only after authorizing this node, which may require a ping
     /// of up to 5 s.
     /// </summary>
-    private static readonly TimeSpan ExchangeTimeout = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LayoutExchangeTimeout = TimeSpan.FromSeconds(15);
 
     private readonly Lock _lock = new();
     private readonly List<CustomProtocolAcceptor> _acceptors = [];
@@ -152,7 +152,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     /// <summary>Exchanges the message layouts and checks that they are compatible. Disposes the link before throwing.</summary>
     private async ValueTask VerifyLayoutsAsync(Link link, WireProtocol protocol, LinkLayouts layouts, CancellationToken cancellationToken)
     {
-        using var deadline = new Deadline(Time, ExchangeTimeout, "Comparing the message types", link.RemoteId, null, cancellationToken);
+        using var deadline = new Deadline(Time, LayoutExchangeTimeout, "Comparing the message types", link.RemoteId, null, cancellationToken);
         try
         {
             if (await layouts.ExchangeAsync(link, deadline).ConfigureAwait(false) is not { } conflict)

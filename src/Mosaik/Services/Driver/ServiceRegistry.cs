@@ -28,7 +28,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
     /// <param name="definition">Identifies the instance, together with the options.</param>
     /// <param name="options">The options of the handle.</param>
     /// <param name="create">
-    /// Creates the instance. The callback must join the group with the given options, with <see cref="GroupOptions.Service"/> set to the
+    /// Creates the instance. The callback must join the group with the given options, with <see cref="GroupOptions.OwningService"/> set to the
     /// new instance.
     /// </param>
     /// <param name="onAlreadyOpen">Called if the instance is already open. Must throw if the new handle is incompatible with the instance.</param>
@@ -45,7 +45,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         var id = GroupIdentity.WithSafety(type.ComputeBaseId(store, wireNames, groupOptions), groupOptions.Safety);
         lock (_lock)
         {
-            if (_openInstances.TryGetValue(id, out var instance) && Array.Exists(groups.Drivers, driver => driver.Options.Service == instance))
+            if (_openInstances.TryGetValue(id, out var instance) && Array.Exists(groups.Drivers, driver => driver.Options.OwningService == instance))
             {
                 if (instance.HandleCount == 0)
                     throw new InvalidOperationException($"\"{store:N}\" is still closing on this node. Await its DisposeAsync before you open it again.");

@@ -111,7 +111,7 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
     }
 
     /// <summary>Terminates all channels, and then fails the waits that can no longer be satisfied.</summary>
-    public void Close(CloseCode? reason, Func<Exception> error)
+    public void Close(CloseCode? reason, Func<Exception> createException)
     {
         lock (_lock)
         {
@@ -125,9 +125,9 @@ internal sealed class ChannelSet(TaskScheduler scheduler)
                 Notify(channel, previousState);
             }
 
-            ClosedExceptionFactory = error;
+            ClosedExceptionFactory = createException;
             foreach (var condition in EnumerateLiveConditions(_conditions.Count))
-                condition.OnClosed(error);
+                condition.OnClosed(createException);
             _conditions.Clear();
         }
     }

@@ -216,7 +216,7 @@ internal sealed partial class ConsumerDriver<T>
             // After a restart of the producer, the old connection is dead and the subscription must be replaced. However, a clock jump also
             // looks like a restart. If the peer entry's content is unchanged, keep the subscription and check whether its connection is
             // alive.
-            if (subscription is not null && (!restarted || (!contentChanged && !peer.Entry.IsRustPeer && subscription.TryCheckLiveness())))
+            if (subscription is not null && (!restarted || (!contentChanged && !peer.Entry.IsRustPeer && subscription.TryStartLivenessCheck())))
             {
                 subscription.Update(peer.Entry, contentChanged);
                 return;
@@ -224,8 +224,8 @@ internal sealed partial class ConsumerDriver<T>
 
             StopSubscription(subscription);
             var previousStopTask = _stopTasks.GetValueOrDefault(id, Task.CompletedTask);
-            var checksRtt = verdict.DependsOnRtt && peer.Rtt is null;
-            _candidates[id] = new IncomingSubscription<T>(this, peer.Entry, previousStopTask, checksRtt);
+            var needsRttCheck = verdict.DependsOnRtt && peer.Rtt is null;
+            _candidates[id] = new IncomingSubscription<T>(this, peer.Entry, previousStopTask, needsRttCheck);
         }
         else if (subscription is not null)
         {

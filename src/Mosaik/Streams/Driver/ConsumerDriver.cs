@@ -213,7 +213,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     }
 
     /// <summary>Changes a channel's state and updates the gauge of connected producers.</summary>
-    public void SetState(ChannelInfo channel, ChannelState state, CloseCode? reason = null)
+    public void SetChannelState(ChannelInfo channel, ChannelState state, CloseCode? reason = null)
     {
         if (Channels.SetState(channel, state, reason) is not { } previousState)
             return;

@@ -52,8 +52,8 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
 
     public static (InProcessConnection Dialler, InProcessConnection Acceptor) CreatePair(PeerId node, TaskScheduler scheduler)
     {
-        var (toServer, toClient, closed) = (new InProcessPipe(scheduler), new InProcessPipe(scheduler), new Completion<InProcessCloseEvent>(scheduler));
-        return (new InProcessConnection(node, isDialler: true, toClient, toServer, closed), new InProcessConnection(node, isDialler: false, toServer, toClient, closed));
+        var (toAcceptor, toDialler, closed) = (new InProcessPipe(scheduler), new InProcessPipe(scheduler), new Completion<InProcessCloseEvent>(scheduler));
+        return (new InProcessConnection(node, isDialler: true, toDialler, toAcceptor, closed), new InProcessConnection(node, isDialler: false, toAcceptor, toDialler, closed));
     }
 
     /// <inheritdoc/>
@@ -126,9 +126,9 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
     private bool TryTakeStream(TransportStreamDirection direction) => direction == Direction && Interlocked.Exchange(ref _isStreamTaken, 1) == 0;
 
     private TransportCloseInfo ToCloseInfo(InProcessCloseEvent closeEvent) =>
-        new(TransportCloseKind.Application, IsRemote: closeEvent.IsClosedByClient != IsDialler, closeEvent.Code, closeEvent.Reason);
+        new(TransportCloseKind.Application, IsRemote: closeEvent.IsClosedByDialler != IsDialler, closeEvent.Code, closeEvent.Reason);
 
     private TransportException CreateClosedException() => new(TransportErrorKind.ConnectionClosed, $"The connection was {CloseInfo}.", CloseInfo);
 
-    private sealed record InProcessCloseEvent(bool IsClosedByClient, CloseCode Code, string Reason);
+    private sealed record InProcessCloseEvent(bool IsClosedByDialler, CloseCode Code, string Reason);
 }

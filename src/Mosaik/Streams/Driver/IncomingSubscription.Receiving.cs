@@ -52,7 +52,7 @@ internal sealed partial class IncomingSubscription<T>
     /// Starts checking that the connected producer process is still alive. If it is not, the subscription reconnects immediately. Returns
     /// false if there is no connection.
     /// </summary>
-    public bool TryCheckLiveness()
+    public bool TryStartLivenessCheck()
     {
         if (_disconnectSignal is null)
             return false;
@@ -91,7 +91,7 @@ internal sealed partial class IncomingSubscription<T>
             if ((await link.Connection.WaitClosedAsync(receiveCancellation).ConfigureAwait(false)).RemoteCode != CloseCode.TooSlow)
                 return;
             _hasReportedTooSlow = true;
-            _consumer.SetState(channel, ChannelState.Connecting);
+            _consumer.SetChannelState(channel, ChannelState.Connecting);
             ReportTooSlow();
         }
         catch (OperationCanceledException)
@@ -231,14 +231,14 @@ internal sealed partial class IncomingSubscription<T>
         if (shouldLog)
         {
             StreamsLog.UndecodableSkipped(_context.Logger, _consumer.Name, ProducerId, problem, _undecodableCount, _receivedCount, suppressed);
-            RecordUndecodable();
+            RecordUndecodableEvent();
         }
 
         _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, problem);
         return false;
     }
 
-    private void RecordUndecodable() => _context.RecordEvent(
+    private void RecordUndecodableEvent() => _context.RecordEvent(
         new NodeEvent(NodeEventKind.Undecodable, ProducerId) { Subject = _consumer.StreamId, SubjectName = _consumer.StreamId.Name ?? "" });
 
     /// <summary>Describes why a message could not be decoded, using the codec's own explanation if it has one.</summary>

@@ -136,7 +136,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
             if (_stop.IsCancellationRequested || outcome == SubscriptionEndReason.Unsuitable)
                 break;
-            var nextAttempt = ScheduleNextAttempt(() => _schedule.OnAttemptEnded(_context.Now, outcome, code, wasHealthy));
+            var nextAttempt = PlanNextAttempt(() => _schedule.OnAttemptEnded(_context.Now, outcome, code, wasHealthy));
             if (_livenessCheckFailed)
                 nextAttempt = nextAttempt with { Delay = TimeSpan.Zero }; // the producer has restarted
             _livenessCheckFailed = false;
@@ -150,7 +150,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             UpdateChannelAfterDisconnect(nextAttempt.TerminatesChannel, code);
             if (nextAttempt.NeedsCatalogSync && !await TrySyncCatalogAsync().ConfigureAwait(false))
             {
-                nextAttempt = ScheduleNextAttempt(() => _schedule.OnSyncFailed(_context.Now));
+                nextAttempt = PlanNextAttempt(() => _schedule.OnSyncFailed(_context.Now));
                 UpdateChannelAfterDisconnect(nextAttempt.TerminatesChannel, code);
             }
 
@@ -161,7 +161,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     }
 
     /// <summary>Runs a scheduling decision. The backoff may be user code, and if it throws, it is treated as exhausted.</summary>
-    private NextAttempt ScheduleNextAttempt(Func<NextAttempt> decision)
+    private NextAttempt PlanNextAttempt(Func<NextAttempt> decision)
     {
         try
         {
@@ -184,7 +184,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             link = await Deadline.RunAsync(
                 _context.TimeProvider, _context.Options.ConnectTimeout, "Connecting", ProducerId,
                 OpenLinkAsync, _stop.Token).ConfigureAwait(false);
-            if (_needsRttCheck && !IsEligible(link.Rtt))
+            if (_needsRttCheck && !CheckEligibility(link.Rtt))
             {
                 await link.CloseAsync(CloseCode.Cancelled).ConfigureAwait(false);
                 _consumer.OnIneligible(this);
@@ -205,7 +205,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             var channel = GetOrAddChannel();
             _isRepeatedFailure = false;
             _disconnectSignal = new Signal(_context.Scheduler, _context.TimeProvider);
-            _consumer.SetState(channel, ChannelState.Connected);
+            _consumer.SetChannelState(channel, ChannelState.Connected);
             StreamsLog.ProducerConnected(_context.Logger, _consumer.Name, ProducerId);
             await ReceiveAsync(link, channel).ConfigureAwait(false);
             return (SubscriptionEndReason.Lost, CloseCode.Cancelled, IsHealthy());
@@ -219,7 +219,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             // A message could not be decoded, and the link has closed with code 400.
             _context.Metrics.RecordUndecodable(_consumer.Labels);
             StreamsLog.Undecodable(_context.Logger, _consumer.Name, ProducerId, error.Message);
-            RecordUndecodable();
+            RecordUndecodableEvent();
             return (SubscriptionEndReason.Refused, CloseCode.ProtocolViolation, IsHealthy());
         }
         catch (MosaikException error)
@@ -243,7 +243,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         : _context.OpenLinkAsync(_entry.Address, cancellationToken);
 
     /// <summary>Evaluates the producer with this connection's round-trip time, before the handshake is sent.</summary>
-    private bool IsEligible(TimeSpan? rtt)
+    private bool CheckEligibility(TimeSpan? rtt)
     {
         var smoothedRtt = _context.Discovery.PreviewSmoothedRtt(ProducerId, rtt);
         if (rtt is { } sample)
@@ -301,7 +301,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if (_logLimiter.ShouldLog(nameof(CheckLayoutCompatibility), out _))
         {
             StreamsLog.ProducerIncompatible(_context.Logger, _consumer.Name, ProducerId, conflict);
-            RecordUndecodable();
+            RecordUndecodableEvent();
         }
 
         _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, $"The producer has an incompatible type. {conflict}");
@@ -357,13 +357,13 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if (isTerminated)
             TerminateChannel(code);
         else if (_channel is not null)
-            _consumer.SetState(_channel, ChannelState.Connecting);
+            _consumer.SetChannelState(_channel, ChannelState.Connecting);
     }
 
     private void TerminateChannel(CloseCode? code)
     {
         if (_channel is not null)
-            _consumer.SetState(_channel, ChannelState.Terminated, code);
+            _consumer.SetChannelState(_channel, ChannelState.Terminated, code);
         _channel = null;
     }
 }

@@ -5,7 +5,7 @@ namespace Mosaik.Streams.Driver;
 /// <content>Sends messages to selected subscriptions.</content>
 internal sealed partial class ProducerDriver<T>
 {
-    private int _queuedAddressedSends;
+    private int _queuedAddressedSendCount;
 
     /// <summary>
     /// Sends a message to selected subscriptions, identified by their backlogs (outgoing queues), and completes once it is buffered. The
@@ -24,7 +24,7 @@ internal sealed partial class ProducerDriver<T>
         lock (_lock)
         {
             isClosed = _isClosed || handle.IsClosed;
-            if (!isClosed && _sendQueue.Count == _queuedAddressedSends && !recipients.Exists(static backlog => backlog.QueuedSendCount > 0) && _core.HasCapacityFor(recipients))
+            if (!isClosed && _sendQueue.Count == _queuedAddressedSendCount && !recipients.Exists(static backlog => backlog.QueuedSendCount > 0) && _core.HasCapacityFor(recipients))
             {
                 _core.PublishTo(recipients, frame, ref effects);
                 if (effects.HasWritersToWake)
@@ -51,7 +51,7 @@ internal sealed partial class ProducerDriver<T>
     {
         if (recipients is not null)
         {
-            _queuedAddressedSends += delta;
+            _queuedAddressedSendCount += delta;
             foreach (var backlog in recipients)
                 backlog.QueuedSendCount += delta;
         }

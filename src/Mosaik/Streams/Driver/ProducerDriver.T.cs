@@ -43,7 +43,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private volatile bool _isOnline;
     private volatile bool _isClosed;
     private int _handleCount = 1;
-    private (long Datums, long Bytes, long Missed) _closedTotals;
+    private (long Datums, long Bytes, long Missed) _closedSubscriptionTotals;
 
     /// <summary>Creates a stream with one open handle.</summary>
     public ProducerDriver(StreamContext context, StreamId streamId, StreamId? alias, ProducerOptions<T> options)
@@ -81,7 +81,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         {
             lock (_lock)
             {
-                var (messageCount, bytes, missedCount) = _closedTotals;
+                var (messageCount, bytes, missedCount) = _closedSubscriptionTotals;
                 foreach (var subscription in _subscriptions)
                     (messageCount, bytes, missedCount) = subscription.AddToTotals(messageCount, bytes, missedCount);
                 return new StreamTrafficCounters(StreamId, DisplayedType, IsProducer: true, Channels.ConnectedCount, messageCount, bytes, missedCount);
@@ -273,7 +273,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _criteria.Remove(subscription.Backlog.FilterIndex);
             _subscriptions.Remove(subscription);
             channel.SetDropped(reason == CloseCode.TooSlow ? missedCount : subscription.Backlog.DroppedCount);
-            _closedTotals = subscription.AddToTotals(_closedTotals.Datums + lostMessages.Count, _closedTotals.Bytes + lostMessages.Bytes, _closedTotals.Missed); // totals must never decrease
+            _closedSubscriptionTotals = subscription.AddToTotals(_closedSubscriptionTotals.Datums + lostMessages.Count, _closedSubscriptionTotals.Bytes + lostMessages.Bytes, _closedSubscriptionTotals.Missed); // totals must never decrease
             subscription.Flushes.CompleteAll();
             if (reason == CloseCode.TooSlow)
                 RecordMissed(channel.ConsumerId, missedCount);
@@ -372,8 +372,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
                 return refusal;
             }
 
-            var filter = _criteria.Add(matcher);
-            _subscriptions.Add(subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filter));
+            var filterIndex = _criteria.Add(matcher);
+            _subscriptions.Add(subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filterIndex));
         }
 
         _context.Metrics.OnSubscriptionAccepted(Labels);

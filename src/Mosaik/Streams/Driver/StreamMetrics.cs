@@ -19,8 +19,8 @@ internal sealed class StreamMetrics
     private readonly GuardedCounter _itemsDropped;
     private readonly GuardedCounter _itemsUndelivered;
     private readonly GuardedCounter _itemsAbandoned;
-    private readonly GuardedCounter _itemsReceived;
-    private readonly GuardedCounter _bytesReceived;
+    private readonly GuardedCounter _itemsConsumed;
+    private readonly GuardedCounter _bytesConsumed;
     private readonly GuardedCounter _itemsDiscarded;
     private readonly GuardedCounter _itemsUndecodable;
     private readonly GuardedCounter _messagesTotal;
@@ -54,9 +54,9 @@ internal sealed class StreamMetrics
             "Messages that were not delivered to any consumer.");
         _itemsAbandoned = meter.CreateCounter<long>(
             "mosaik.streams.producer.items.abandoned", null, "Messages still waiting to be sent to a consumer when the stream was closed.");
-        _itemsReceived = meter.CreateCounter<long>(
+        _itemsConsumed = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.received", null, "Messages read by the application.");
-        _bytesReceived = meter.CreateCounter<long>("mosaik.streams.consumer.bytes.received", "By",
+        _bytesConsumed = meter.CreateCounter<long>("mosaik.streams.consumer.bytes.received", "By",
             "Payload bytes read by the application.");
         _itemsDiscarded = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.dropped", null, "Messages dropped because a consumer's queue was full.");
@@ -89,7 +89,7 @@ internal sealed class StreamMetrics
     public void OnConsumerOpened(StreamId stream, in TagList labels)
     {
         _consumersActive.Add(1, labels);
-        GuardedCounter.Initialize(labels, _itemsReceived, _bytesReceived, _itemsDiscarded, _itemsUndecodable, _messagesTotal, _bytesTotal);
+        GuardedCounter.Initialize(labels, _itemsConsumed, _bytesConsumed, _itemsDiscarded, _itemsUndecodable, _messagesTotal, _bytesTotal);
         AdjustProducerCount(stream, labels, 0);
     }
 
@@ -138,8 +138,8 @@ internal sealed class StreamMetrics
     /// <summary>Counts a message that the application read.</summary>
     public void RecordConsumed(in TagList labels, long bytes)
     {
-        _itemsReceived.Add(1, labels);
-        _bytesReceived.Add(bytes, labels);
+        _itemsConsumed.Add(1, labels);
+        _bytesConsumed.Add(bytes, labels);
     }
 
     private void AddToTotals(in TagList labels, long items, long bytes)

@@ -165,7 +165,7 @@ internal sealed class Backlog
     public bool OnBatchWritten()
     {
         (_batchCount, _batchBytes) = (0, 0);
-        _smallFrames.Free();
+        _smallFrames.FreeTaken();
         if (_isWritingInline)
             (_isWritingInline, _isIdle) = (false, _waitingCount == 0);
         CheckInvariants();
@@ -187,7 +187,7 @@ internal sealed class Backlog
         }
 
         _waitingBytes = 0;
-        _smallFrames.Clear();
+        _smallFrames.DiscardWaiting();
         CheckInvariants();
     }
 

@@ -11,7 +11,7 @@ namespace Mosaik.Streams.Protocol;
 /// <remarks>Not thread-safe: the owner of the channels must serialize the calls.</remarks>
 internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArray<Func<PeerEntry, bool>> predicates)
 {
-    private readonly Dictionary<long, bool?> _results = [];
+    private readonly Dictionary<long, bool?> _resultsByChannel = [];
     private int _matchCount;
     private int _errorCount;
 
@@ -30,13 +30,13 @@ internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArr
     {
         if (channel.IsConnected)
             AdjustCount(channel, -1); // subtract the cached result
-        _results.Remove(channel.Generation);
+        _resultsByChannel.Remove(channel.Generation);
         if (channel.IsConnected)
             AdjustCount(channel, 1);
     }
 
     /// <summary>Discards the cached result of a removed channel, which must already be disconnected.</summary>
-    public void OnRemoved(ChannelInfo channel) => _results.Remove(channel.Generation);
+    public void OnRemoved(ChannelInfo channel) => _resultsByChannel.Remove(channel.Generation);
 
     private void AdjustCount(ChannelInfo channel, int delta)
     {
@@ -47,13 +47,13 @@ internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArr
             return;
         }
 
-        if (!_results.TryGetValue(channel.Generation, out var matches))
-            _results[channel.Generation] = matches = Evaluate(channel.CurrentPeer);
+        if (!_resultsByChannel.TryGetValue(channel.Generation, out var matches))
+            _resultsByChannel[channel.Generation] = matches = Evaluate(channel.CurrentPeer);
         if (matches is null)
             _errorCount += delta;
         else if (matches.Value)
             _matchCount += delta;
-        Invariant.Holds(_matchCount >= 0 && _errorCount >= 0 && _matchCount + _errorCount <= _results.Count);
+        Invariant.Holds(_matchCount >= 0 && _errorCount >= 0 && _matchCount + _errorCount <= _resultsByChannel.Count);
     }
 
     /// <summary>Returns whether all predicates match, or null if one throws.</summary>

@@ -21,7 +21,7 @@ internal sealed class FanOutCore
     private static readonly TimeSpan MaxStallTimeout = TimeSpan.MaxValue / 2;
 
     /// <summary>Equal to <c>Timeout.InfiniteTimeSpan</c>. Classes in the I/O-free protocol layer may not reference <c>Timeout</c>.</summary>
-    private static readonly TimeSpan Never = TimeSpan.FromMilliseconds(-1);
+    private static readonly TimeSpan InfiniteTimeout = TimeSpan.FromMilliseconds(-1);
 
     private readonly int _bufferSize;
     private readonly long _maxBufferedBytes;
@@ -30,7 +30,7 @@ internal sealed class FanOutCore
     private readonly List<Backlog> _activeBacklogs = [];
 
     private TimeSpan? _blockedSince;
-    private bool _isStalled;
+    private bool _isBackpressureSuspended;
     private List<Backlog>? _nextRecipients;
 
     public FanOutCore(int bufferSize, long maxBufferedBytes, LagPolicy policy, TimeSpan stallTimeout)
@@ -40,7 +40,7 @@ internal sealed class FanOutCore
         _bufferSize = bufferSize;
         _maxBufferedBytes = Math.Min(maxBufferedBytes, long.MaxValue / 2); // the lag check doubles it
         _policy = policy;
-        _stallTimeout = stallTimeout > MaxStallTimeout ? Never : stallTimeout;
+        _stallTimeout = stallTimeout > MaxStallTimeout ? InfiniteTimeout : stallTimeout;
     }
 
     /// <summary>The number of subscriptions that currently receive messages.</summary>
@@ -53,7 +53,7 @@ internal sealed class FanOutCore
     {
         get
         {
-            if (_isStalled)
+            if (_isBackpressureSuspended)
                 return true;
             if (_nextRecipients is not null)
                 return HasCapacityFor(_nextRecipients);
@@ -81,7 +81,7 @@ internal sealed class FanOutCore
     {
         get
         {
-            if (_blockedSince is not { } blockedSince || _stallTimeout == Never)
+            if (_blockedSince is not { } blockedSince || _stallTimeout == InfiniteTimeout)
                 return null;
             TimeSpan? deadline = null;
             foreach (var backlog in _activeBacklogs)
@@ -144,7 +144,7 @@ internal sealed class FanOutCore
             if (!isMatch)
                 continue;
             matchCount++;
-            if (IsLagging(backlog) || (_isStalled && !IsBelowLimit(backlog)))
+            if (IsLagging(backlog) || (_isBackpressureSuspended && !IsBelowLimit(backlog)))
             {
                 backlog.RecordMissed();
                 if (_policy == LagPolicy.Disconnect)
@@ -234,8 +234,8 @@ internal sealed class FanOutCore
     public void OnConsumerProgress(Backlog backlog, TimeSpan now)
     {
         backlog.RecordProgress(now);
-        if (_isStalled && CanClearStall(backlog))
-            _isStalled = false;
+        if (_isBackpressureSuspended && CanResumeBackpressure(backlog))
+            _isBackpressureSuspended = false;
         CheckInvariants();
     }
 
@@ -249,7 +249,7 @@ internal sealed class FanOutCore
 
     /// <summary>
     /// Disconnects the stalled subscriptions once <see cref="StallDeadline"/> has passed. With the Skip policy, it instead suspends
-    /// backpressure until a subscription makes progress (see <see cref="CanClearStall"/>).
+    /// backpressure until a subscription makes progress (see <see cref="CanResumeBackpressure"/>).
     /// </summary>
     public void OnStallCheck(TimeSpan now, ref PublishEffects effects)
     {
@@ -257,7 +257,7 @@ internal sealed class FanOutCore
             return;
         if (_policy == LagPolicy.Skip)
         {
-            _isStalled = true;
+            _isBackpressureSuspended = true;
         }
         else
         {
@@ -293,7 +293,7 @@ internal sealed class FanOutCore
     /// Returns whether progress by this subscription turns backpressure back on. Progress by a subscription whose filter rarely matches is
     /// ignored, because the full subscriptions would immediately block senders again.
     /// </summary>
-    private bool CanClearStall(Backlog backlog)
+    private bool CanResumeBackpressure(Backlog backlog)
     {
         foreach (var other in _activeBacklogs)
             if (!IsBelowLimit(other) && backlog.MatchRate < other.MatchRate / 2)
@@ -320,7 +320,7 @@ internal sealed class FanOutCore
     [Conditional("CHECKED")]
     private void CheckInvariants()
     {
-        Invariant.Holds(!_isStalled || _policy == LagPolicy.Skip, "only the Skip policy suspends backpressure on a stall");
+        Invariant.Holds(!_isBackpressureSuspended || _policy == LagPolicy.Skip, "only the Skip policy suspends backpressure on a stall");
         foreach (var backlog in _activeBacklogs)
             Invariant.Holds(backlog.Count <= 2L * _bufferSize && backlog.MatchRate is >= 0 and <= 1);
     }

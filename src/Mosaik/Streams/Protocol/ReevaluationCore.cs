@@ -35,7 +35,7 @@ internal sealed class ReevaluationCore<TKey>
             _peers[key] = peer = new Peer();
         peer.EvaluatedAt = now;
         peer.DependsOnRtt = dependsOnRtt;
-        peer.IsMarked = false; // a stale entry in the immediate queue is skipped
+        peer.IsDueImmediately = false; // a stale entry in the immediate queue is skipped
         Schedule(key, peer, expiresAt);
         CheckInvariants();
     }
@@ -50,9 +50,9 @@ internal sealed class ReevaluationCore<TKey>
     /// <summary>Makes a peer due immediately.</summary>
     public void MarkDue(TKey key)
     {
-        if (!_peers.TryGetValue(key, out var peer) || peer.IsMarked)
+        if (!_peers.TryGetValue(key, out var peer) || peer.IsDueImmediately)
             return;
-        peer.IsMarked = true;
+        peer.IsDueImmediately = true;
         _immediateQueue.Enqueue(key);
     }
 
@@ -66,7 +66,7 @@ internal sealed class ReevaluationCore<TKey>
     /// <summary>Schedules a rate-limited re-evaluation if the peer's result depends on its round-trip time.</summary>
     public void OnRttChanged(TKey key)
     {
-        if (!_peers.TryGetValue(key, out var peer) || !peer.DependsOnRtt || peer.IsMarked)
+        if (!_peers.TryGetValue(key, out var peer) || !peer.DependsOnRtt || peer.IsDueImmediately)
             return;
         var dueAt = peer.EvaluatedAt + RttInterval;
         if (peer.Scheduled is not { } scheduled || dueAt < scheduled.At)
@@ -79,9 +79,9 @@ internal sealed class ReevaluationCore<TKey>
     {
         while (_immediateQueue.TryDequeue(out var markedKey))
         {
-            if (!_peers.TryGetValue(markedKey, out var peer) || !peer.IsMarked)
+            if (!_peers.TryGetValue(markedKey, out var peer) || !peer.IsDueImmediately)
                 continue;
-            peer.IsMarked = false;
+            peer.IsDueImmediately = false;
             key = markedKey;
             return true;
         }
@@ -126,7 +126,7 @@ internal sealed class ReevaluationCore<TKey>
 
         public bool DependsOnRtt { get; set; }
 
-        public bool IsMarked { get; set; }
+        public bool IsDueImmediately { get; set; }
 
         public (TimeSpan At, long Order)? Scheduled { get; set; }
     }

@@ -33,7 +33,7 @@ internal sealed class SmallFrameRing
         return true;
     }
 
-    /// <summary>Adds the oldest frames to a batch. Their memory stays valid until <see cref="Free"/>.</summary>
+    /// <summary>Adds the oldest frames to a batch. Their memory stays valid until <see cref="FreeTaken"/>.</summary>
     public void Take(int frameCount, int length, FrameBatch batch)
     {
         if (frameCount == 0)
@@ -46,10 +46,10 @@ internal sealed class SmallFrameRing
     }
 
     /// <summary>Makes the memory of the taken frames available for reuse.</summary>
-    public void Free() => _freedOffset = _takenOffset;
+    public void FreeTaken() => _freedOffset = _takenOffset;
 
     /// <summary>Discards the frames that were not taken.</summary>
-    public void Clear() => _endOffset = _takenOffset;
+    public void DiscardWaiting() => _endOffset = _takenOffset;
 
     private int IndexOf(long position) => (int)position & (_bytes.Length - 1);
 

@@ -13,7 +13,7 @@ internal static class StreamLayout
     // The space that remains within the 4,096-byte handshake limit.
     private const int MaxBytes = 3968;
 
-    private static ReadOnlySpan<byte> PlainMarker => "type\x01"u8;
+    private static ReadOnlySpan<byte> UncompressedMarker => "type\x01"u8;
 
     private static ReadOnlySpan<byte> CompressedMarker => "type\x02"u8;
 
@@ -22,7 +22,7 @@ internal static class StreamLayout
     {
         var bytes = layout.Encoded.Span;
         if (bytes.Length <= MaxBytes)
-            return CreateBlock(PlainMarker, bytes);
+            return CreateBlock(UncompressedMarker, bytes);
         var compressed = new byte[MaxBytes];
         return bytes.Length <= LayoutCodec.MaxBytes && BrotliEncoder.TryCompress(bytes, compressed, out var length, quality: 9, window: 16)
             ? CreateBlock(CompressedMarker, compressed.AsSpan(0, length))
@@ -36,7 +36,7 @@ internal static class StreamLayout
     public static Layout? Decode(ReadOnlySpan<byte> extension)
     {
         var isCompressed = StreamHandshake.TryConsumeMarker(ref extension, CompressedMarker);
-        if (!isCompressed && !StreamHandshake.TryConsumeMarker(ref extension, PlainMarker))
+        if (!isCompressed && !StreamHandshake.TryConsumeMarker(ref extension, UncompressedMarker))
             return null;
         var reader = new PostcardReader(extension);
         if (!reader.TryReadBytes(out var bytes))

@@ -150,7 +150,7 @@ internal sealed class TableDriver
     /// <summary>
     /// Removes this process's ephemeral rows before the node leaves the group. If the removal fails, the rows expire when the lease does.
     /// </summary>
-    public async Task ReleaseRowsAsync()
+    public async Task RemoveEphemeralRowsAsync()
     {
         if (!OwnsRows())
             return;
@@ -187,7 +187,7 @@ internal sealed class TableDriver
 
             // Pause expiration during a migration. The source table is sealed (read-only) and rejects all commands. The target table must
             // not lose rows during the copy, because the migration tracks its progress by the row count.
-            if (status.Core.IsSealed || _instance.Gate is { IsOpen: false, IsCopyComplete: false })
+            if (status.Core.IsSealed || _instance.MigrationGate is { IsOpen: false, IsCopyComplete: false })
             {
                 _expiration.ResetLeaseTimeouts();
                 return _context.Now + TimeSpan.FromSeconds(1);

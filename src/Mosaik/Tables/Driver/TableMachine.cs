@@ -15,7 +15,7 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomStateMachine, IInPlaceMachine<bool>, IWallClockStateMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<byte[]>
+    : ICustomStateMachine, IInPlaceMachine<bool>, IWallClockStateMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState, ISkippableCounters, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
 
@@ -39,7 +39,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public bool TryUnload() => driver.TryUnload();
 
-    public TableDriver Owner => driver;
+    public TableDriver Driver => driver;
 
     public Task Completion => driver.Completion;
 
@@ -47,7 +47,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public void Start() => driver.Start();
 
-    public Task BeforeLeavingAsync() => driver.ReleaseRowsAsync();
+    public Task PrepareToLeaveAsync() => driver.RemoveEphemeralRowsAsync();
 
     public Func<byte[], int> CreateScratchReplica()
     {

@@ -58,7 +58,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
         if (queue.Driver.Context != services.Groups.Context)
             throw new ArgumentException("The work queue must have been opened on the same node as the table.", nameof(queue));
         options = OutboxOrigin.AddHeader(options, instance.Group.Definition.BaseId);
-        return TableOutbox.CreateWrite(GetAddress(queue.Driver), OutboxForwarder.CreateId(queue.Driver.Context), queue.EncodeJob(value, options));
+        return TableOutbox.CreateWrite(GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), queue.EncodeJob(value, options));
     }
 
     public OutboxForwarder StartForwarder()
@@ -81,7 +81,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
 
     // Report no jobs while offline, because the replica may hold jobs that were rolled back or forwarded long ago. The status report
     // already shows the outage.
-    public ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken) =>
+    public ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken) =>
         new(instance.Group.IsOnline ? driver.ReadLocked(static core => core.Outbox.GetOldestJobTimes()) : []);
 
     public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) =>

@@ -159,7 +159,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     }
 
     private void Fail(PendingCall call, OfflineOutcome outcome) => call.Outcome.TrySetException(TranslateError(
-        call.Token.IsCancellationRequested ? new OperationCanceledException(call.Token)
+        call.CallerToken.IsCancellationRequested ? new OperationCanceledException(call.CallerToken)
         : IsClosed ? new GroupTerminatedException(Group.Id, "the table was closed.", Failure, outcome)
         : CreateOfflineException(outcome, call.IsCanceled ? OfflineReason.Overwritten : null)));
 
@@ -171,7 +171,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         _ => error,
     };
 
-    private sealed class PendingCall(Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken token, CancellationToken historyDiscarded) : SessionRequest
+    private sealed class PendingCall(Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken callerToken, CancellationToken historyDiscarded) : SessionRequest
     {
         public Proposal Proposal { get; } = proposal;
 
@@ -181,13 +181,13 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
         public int FirstProposalIndex { get; set; }
 
-        public CancellationToken Token => token;
+        public CancellationToken CallerToken => callerToken;
 
         public Completion<ulong?> Outcome { get; } = new(scheduler);
 
         public override bool IsCompleted => Outcome.IsCompleted;
 
-        public override bool IsCanceled => token.IsCancellationRequested || historyDiscarded.IsCancellationRequested;
+        public override bool IsCanceled => callerToken.IsCancellationRequested || historyDiscarded.IsCancellationRequested;
 
         public ulong? ReadOutcome(byte[] reply) => Chain is null ? TableCore.ReadOutcome(reply, FirstProposalIndex) : Chain.Complete(reply, FirstProposalIndex);
     }

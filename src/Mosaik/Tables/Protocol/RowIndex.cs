@@ -22,7 +22,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> getRank, Func<StoredItem,
     public TableItem? Find(ReadOnlySpan<byte> sortKey) => Tree.TryFind(RowProbe.FromSortKey(sortKey), out _, out var row) ? (TableItem?)row : null;
 
     public TableItem? FindFirstByRank(ulong rank) =>
-        Tree.PositionOf(new RowProbe(rank, [])) is var position && position < Count && getRank(this[position]) == rank ? this[position] : null;
+        Tree.FindPosition(new RowProbe(rank, [])) is var position && position < Count && getRank(this[position]) == rank ? this[position] : null;
 
     /// <summary>Adds a row, and returns the row that it replaces.</summary>
     public TableItem? Put(TableItem row) => getRank(row) is { } rank ? (TableItem?)Tree.Upsert(new RowProbe(rank, row.KeyBytes), row) : null;

@@ -16,7 +16,7 @@ internal sealed partial class TableCore
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         var header = new SavedTable(
-            Revision, _tombstoneHorizon, Time, (uint)(Count + _tombstones.Count), [.. _epochs], [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
+            Revision, _lastTrimmedRevision, Time, (uint)(Count + _tombstones.Count), [.. _epochs], [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
         return Sessions.Save().Append(PostcardSerializer.Default.Encode(header)).Concat(Outbox.Save())
             .Concat(EncodeChunks(_rows.Tree.Freeze())).Concat(EncodeChunks(_tombstonesByAge.Tree.Freeze()));
     }
@@ -32,7 +32,7 @@ internal sealed partial class TableCore
             for (var sessionChunkCount = LoadSessions(chunks); sessionChunkCount > 0; sessionChunkCount--)
                 chunks.Dequeue();
             var header = PostcardSerializer.Default.Decode<SavedTable>(chunks.TryDequeue(out var headerChunk) ? headerChunk.Span : [], PostcardForm.Canonical);
-            (Revision, _tombstoneHorizon, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
+            (Revision, _lastTrimmedRevision, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
             while (chunks.TryPeek(out var nextChunk) && nextChunk.Span is [TableOutbox.ChunkMarker, ..])
                 Outbox.Load(chunks.Dequeue().Span);
             foreach (var row in Enumerable.Range(0, chunks.Count)
@@ -81,7 +81,7 @@ internal sealed partial class TableCore
         foreach (var item in items)
         {
             var row = (TableItem)item;
-            rows.Add(row.SnapshotRow);
+            rows.Add(row.SnapshotCopy);
             bytes += row.Size + Proposal.OverheadBytes;
             if (--remainingCount > 0 && bytes < ChunkBytes)
                 continue;

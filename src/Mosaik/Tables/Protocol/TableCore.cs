@@ -26,7 +26,7 @@ internal sealed partial class TableCore(TableLimits limits)
     private readonly RowIndex _suspendedRows = new(GetOwner);
     private readonly SortedDictionary<ulong, ulong> _leases = [];
     private ImmutableArray<Epoch> _epochs = [Epoch.First];
-    private ulong _tombstoneHorizon, _term;
+    private ulong _lastTrimmedRevision, _term;
     private long _tombstoneBytes;
 
     public SessionTable Sessions { get; } = new();
@@ -74,7 +74,7 @@ internal sealed partial class TableCore(TableLimits limits)
 
     public bool HasSuspendedRows(ulong session) => _suspendedRows.FindFirstByRank(session) is not null;
 
-    public TableState Freeze() => new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _tombstoneHorizon, _epochs);
+    public TableState Freeze() => new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _lastTrimmedRevision, _epochs);
 
     /// <exception cref="InvalidDataException">The command is malformed.</exception>
     public void Apply(ReadOnlySpan<byte> command, ulong term, long time)
@@ -286,7 +286,7 @@ internal sealed partial class TableCore(TableLimits limits)
     {
         while (_tombstones.Count > limits.MaxTombstones || _tombstoneBytes > TableLimits.MaxTombstoneBytes)
         {
-            _tombstoneHorizon = _tombstonesByAge[0].Revision;
+            _lastTrimmedRevision = _tombstonesByAge[0].Revision;
             RemoveTombstone(_tombstonesByAge[0]);
         }
     }

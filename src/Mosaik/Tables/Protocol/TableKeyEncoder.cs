@@ -82,10 +82,10 @@ internal sealed class TableKeyEncoder
         if (prefix is null)
             throw new ArgumentNullException(nameof(prefix));
         var encoder = Create<TPrefix>();
-        if (encoder != this && !FormatFieldNames(_fields).StartsWith(FormatFieldNames(encoder._fields), StringComparison.Ordinal))
+        if (encoder != this && !FormatFieldTypes(_fields).StartsWith(FormatFieldTypes(encoder._fields), StringComparison.Ordinal))
         {
             throw new ArgumentException(
-                $"The prefix must have the types of the key's first members. The key is {FormatFieldNames(_fields)}, and the prefix is {FormatFieldNames(encoder._fields)}.",
+                $"The prefix must have the types of the key's first members. The key is {FormatFieldTypes(_fields)}, and the prefix is {FormatFieldTypes(encoder._fields)}.",
                 nameof(prefix));
         }
 
@@ -101,7 +101,7 @@ internal sealed class TableKeyEncoder
         return (new(lowerBound, []), new(incrementIndex < 0 ? [byte.MaxValue] : [.. lowerBound.AsSpan(0, incrementIndex), (byte)(lowerBound[incrementIndex] + 1)], []));
     }
 
-    private static string FormatFieldNames(Field[] fields) => string.Concat(fields.Select(static field => $"[{field.Name}]"));
+    private static string FormatFieldTypes(Field[] fields) => string.Concat(fields.Select(static field => $"[{field.Name}]"));
 
     private static bool Write(Field[] fields, ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnumOffsets)
     {
@@ -158,7 +158,7 @@ internal sealed class TableKeyEncoder
         where T : struct => new(name, (ref r, ref w, _) => CanonicalCodec<T>.Instance.Converter.TryRead(ref r, out var value) && WriteBytes(ref w, toBytes(value)));
 
     private static Field CreateOptionalField(Field[] inner) => new(
-        $"nullable {FormatFieldNames(inner)}", (ref r, ref w, enums) => r.TryReadOption(out var isSome) && WriteNumber(ref w, isSome ? 1 : 0) && (!isSome || Write(inner, ref r, ref w, enums)));
+        $"nullable {FormatFieldTypes(inner)}", (ref r, ref w, enums) => r.TryReadOption(out var isSome) && WriteNumber(ref w, isSome ? 1 : 0) && (!isSome || Write(inner, ref r, ref w, enums)));
 
     private Field[] CreateFields(Layout layout, int typeIndex)
     {

@@ -25,7 +25,7 @@ internal sealed class TableOutbox
     private readonly SortedDictionary<string, (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)> _queues = new(StringComparer.Ordinal);
 
     // The cursor at which the last restore was detected, for each queue. It only causes a warning, and is not part of the replicated state.
-    private readonly Dictionary<string, OutboxCursor> _restoreCursors = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, OutboxCursor> _cursorsAtDetectedRestore = new(StringComparer.Ordinal);
 
     public long HeapBytes { get; private set; }
 
@@ -51,7 +51,7 @@ internal sealed class TableOutbox
     public Dictionary<string, long> GetOldestJobTimes() => _queues.Where(static entry => !entry.Value.Rows.IsEmpty)
         .ToDictionary(static entry => entry.Key, static entry => entry.Value.Rows[0].CreatedAt, StringComparer.Ordinal);
 
-    public bool WasRestoreDetected(OutboxAck ack) => _restoreCursors.TryGetValue(ack.Queue, out var cursor) && cursor == ack.ExpectedCursor;
+    public bool WasRestoreDetected(OutboxAck ack) => _cursorsAtDetectedRestore.TryGetValue(ack.Queue, out var cursor) && cursor == ack.ExpectedCursor;
 
     public OutboxPage? Read(string queue, int maxRows) =>
         _queues.TryGetValue(queue, out var state) && !state.Rows.IsEmpty ? new(queue, state.Cursor, [.. state.Rows.Take(maxRows)]) : null;
@@ -67,7 +67,7 @@ internal sealed class TableOutbox
         _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, state.Rows.RemoveRange(deletedRows));
         HeapBytes -= deletedRows.Sum(CountBytes);
         if (ack.IndicatesRestore(deletedRows.Count))
-            _restoreCursors[ack.Queue] = ack.ExpectedCursor;
+            _cursorsAtDetectedRestore[ack.Queue] = ack.ExpectedCursor;
     }
 
     /// <summary>Takes a snapshot without copying any rows. A table that has never had a job has no chunks.</summary>

@@ -10,9 +10,9 @@ namespace Mosaik.Tables.Protocol;
 /// <param name="revision">The revision of the last change.</param>
 /// <param name="rows">The rows, in the order of their keys.</param>
 /// <param name="tombstones">The recent removals, in the order of their revisions.</param>
-/// <param name="tombstoneHorizon">The revision of the newest removal whose tombstone was discarded.</param>
+/// <param name="lastTrimmedRevision">The revision of the newest removal whose tombstone was discarded.</param>
 /// <param name="epochs">The recent epochs (one for each leader term), oldest first.</param>
-internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<StoredItem> tombstones, ulong tombstoneHorizon, ImmutableArray<Epoch> epochs)
+internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<StoredItem> tombstones, ulong lastTrimmedRevision, ImmutableArray<Epoch> epochs)
     : CollectionState(revision, rows, default)
 {
     private static readonly TableState Initial = new(0, default, default, 0, [Epoch.First]);
@@ -26,13 +26,13 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     public static TableState FromPublishedState(CollectionState state) => state as TableState ?? Initial;
 
     /// <summary>Returns this state with other rows, for a transaction that reads uncommitted writes.</summary>
-    public TableState WithRows(Tree<StoredItem> pendingRows) => new(Revision, pendingRows, tombstones, tombstoneHorizon, epochs);
+    public TableState WithRows(Tree<StoredItem> pendingRows) => new(Revision, pendingRows, tombstones, lastTrimmedRevision, epochs);
 
     /// <summary>
     /// Compares by reference, because every published table state contains a change. Comparing the rows would miss a change that only added
     /// a tombstone.
     /// </summary>
-    public override bool HasSameItemsAs(CollectionState right) => ReferenceEquals(this, right);
+    public override bool HasSameItemsAs(CollectionState other) => ReferenceEquals(this, other);
 
     /// <summary>
     /// Returns the latest change of each key after a checkpoint, in revision order. A null row signals a reset: the reader must discard its
@@ -43,9 +43,9 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     public IEnumerable<(TableItem? Row, TableCheckpoint Checkpoint)> GetChangesAfter(TableCheckpoint checkpoint, TableState? checkpointState)
     {
         var removalCutoff = Math.Max(checkpoint.DeliveredRevision, checkpoint.ScanStart);
-        var isReset = removalCutoff < tombstoneHorizon || !DescendsFrom(checkpoint);
+        var isReset = removalCutoff < lastTrimmedRevision || !DescendsFrom(checkpoint);
         var deliveredRevision = isReset ? 0 : checkpoint.DeliveredRevision;
-        var scanStart = !isReset ? checkpoint.ScanStart : tombstoneHorizon > 0 ? Revision : 0;
+        var scanStart = !isReset ? checkpoint.ScanStart : lastTrimmedRevision > 0 ? Revision : 0;
         var changes = TreeDifference.EnumerateChanges(isReset || checkpointState is null ? default : checkpointState.Items, Items, StoredItem.CompareKeys)
             .Select(static change => change.After).OfType<TableItem>().Where(row => row.Revision > deliveredRevision).ToList();
         if (isReset)

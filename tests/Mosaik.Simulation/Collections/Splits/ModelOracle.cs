@@ -312,6 +312,6 @@ internal sealed class ModelOracle(NodeWorld world, SplitsPlan plan) : ISplitsOra
         public void OnApplied(LogCursor entry, byte[] command, MergeMarker? marker, CollectionCore core) =>
             oracle.Apply(this, entry, command, marker, core);
 
-        public void OnInstalled(LogCursor anchor, Tree<StoredItem> items, Merge? merge) => oracle.Install(this, anchor, items, merge);
+        public void OnInstalled(LogCursor lastIncluded, Tree<StoredItem> items, Merge? merge) => oracle.Install(this, lastIncluded, items, merge);
     }
 }

@@ -67,7 +67,7 @@ internal sealed class Member
 
         bool Has(Primitives.GroupId group, int write)
         {
-            foreach (var item in (network.Groups.Find(group)?.Options.Service as Services.Driver.ServiceInstance)?.Export()?.Items ?? [])
+            foreach (var item in (network.Groups.Find(group)?.Options.OwningService as Services.Driver.ServiceInstance)?.Export()?.Items ?? [])
             {
                 if (item.Parts[0][0] == write)
                     return true;

@@ -57,7 +57,7 @@ internal sealed class Operator(DisastersWorld world)
     private async Task RecoverAsync(ClusterClient client, List<Member> members, MemberReport report)
     {
         var survivor = members.Single(member => member.Identity.PeerId == report.Node);
-        if (survivor.Status.Log == report.LastLogPosition)
+        if (survivor.Status.LastLogEntry == report.LastLogPosition)
             CheckDiagnosis(survivor, members);
         world.Note(FaultKind.Recovery, $"recover {survivor}");
         survivor.Ledger.ExpectRecovery(survivor, members);
@@ -73,7 +73,7 @@ internal sealed class Operator(DisastersWorld world)
         var running = status.Voters.Count(voter => members.Exists(member => member.Identity == voter));
 
         // An uncommitted entry may have changed the voter set.
-        if (status.Committed == status.Log && running > Math.Max(status.Voters.Count, world.Plan.Replicas) / 2)
+        if (status.Committed == status.LastLogEntry && running > Math.Max(status.Voters.Count, world.Plan.Replicas) / 2)
             world.FailWithState(Named, $"{survivor} is recovered although {running} of its voters answer");
         if (survivor.Server.Network?.CheckReadiness().IsReady == true)
             world.FailWithState(Named, $"{survivor} is ready without a quorum");

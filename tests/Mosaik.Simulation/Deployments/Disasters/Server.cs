@@ -99,6 +99,6 @@ internal sealed class Server(DisastersWorld world, int index, NodeDisk? volume)
         ? $"{Name} down"
         : $"{Name} {network.Local.Id:S} {(Volume is null ? "diskless" : "disk")} {network.CheckReadiness()} " + string.Join(' ', Members.Select(static member =>
             $"[{member.Ledger.Kind} history {member.Status.History?.Id:S} rival {member.Status.Conflict?.OtherHistoryId:S} leader {member.Status.Leader:S} "
-            + $"log {member.Status.Log} committed {member.Status.Committed.Index} bonds {member.Driver.Bonds.Count} "
+            + $"log {member.Status.LastLogEntry} committed {member.Status.Committed.Index} bonds {member.Driver.Bonds.Count} "
             + $"voters {string.Join(',', member.Status.Voters.Select(static voter => $"{voter.PeerId:S}"))}]"));
 }

@@ -95,9 +95,9 @@ internal static class EvidenceScenarios
         world.Require(LegacyJournalReader.CanRead(only.Folder), "an upgrade is reversible", "the journal has a new record before the activation");
 
         await only.Group.ActivateFeatureLevelAsync(2);
-        string[] segments = [.. only.Folder.List().Where(JournalFiles.IsSegment)];
+        string[] segments = [.. only.Folder.ListFiles().Where(JournalFiles.IsSegment)];
         world.Require(!LegacyJournalReader.CanRead(only.Folder), Refused, "the journal does not show the activation");
-        while (only.Folder.List().Any(segments.Contains))
+        while (only.Folder.ListFiles().Any(segments.Contains))
             await only.WriteAsync("b");
         world.Require(!LegacyJournalReader.CanRead(only.Folder), Refused, "the compacted journal does not show the activation");
     }

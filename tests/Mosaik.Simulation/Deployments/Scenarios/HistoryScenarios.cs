@@ -59,7 +59,7 @@ internal static class HistoryScenarios
 
         await world.StartAsync(restored);
         await world.ExpectStateAsync(Yields, "saved1", [.. world.Instances.Where(static instance => instance.IsRunning)]);
-        world.Require(all[0].Folder.List().Any(static name => name.Contains(".log.replaced-", StringComparison.Ordinal)), "replaced files are kept", "the old log is gone");
+        world.Require(all[0].Folder.ListFiles().Any(static name => name.Contains(".log.replaced-", StringComparison.Ordinal)), "replaced files are kept", "the old log is gone");
     }
 
     /// <summary>The later bootstrap gets the first write.</summary>

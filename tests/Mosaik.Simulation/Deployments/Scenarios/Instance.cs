@@ -99,7 +99,7 @@ internal sealed class Instance(ScenarioWorld world, int index)
     public void CopyFrom(Instance source)
     {
         var target = FolderOf(source.Group.Id);
-        foreach (var name in source.Folder.List())
+        foreach (var name in source.Folder.ListFiles())
         {
             using var from = source.Folder.OpenFile(name);
             using var to = target.CreateFile(name);
@@ -116,19 +116,19 @@ internal sealed class Instance(ScenarioWorld world, int index)
     public void Restore(GroupId group)
     {
         var about = GroupFile.Read(FolderOf(group)) ?? throw new InvalidOperationException($"{Name} has no backup.");
-        var folder = new GroupFolder(FolderOf(group), group, about, world.Replicas);
+        var folder = new GroupDirectory(FolderOf(group), group, about, world.Replicas);
         var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, world.Random, new SegmentSizes(8 * JournalBlock.Size, 32 * JournalBlock.Size));
         using var files = journal.Files;
         folder.StartHistory(journal, isRestore: true, world.Random, world.Time.GetUtcNow());
-        GroupFolder.Recover(journal, _key.PeerId);
+        GroupDirectory.Recover(journal, _key.PeerId);
     }
 
     public override string ToString() => IsRunning
         ? $"{Name} {_key.PeerId:S} release {Release} '{State}' history {Status.History?.Id:S} rival {Status.Conflict?.OtherHistoryId:S} leader {Status.Leader:S} "
-            + $"log {Status.Log} bonds {Group.Bonds.Count} voters {Status.Voters.Count} {Node.CheckReadiness()}"
+            + $"log {Status.LastLogEntry} bonds {Group.Bonds.Count} voters {Status.Voters.Count} {Node.CheckReadiness()}"
         : $"{Name} down";
 
     private static GroupKey KeyOf(string service) => GroupKey.FromSecret(UniqueId.From(service));
 
-    private IDisk FolderOf(GroupId group) => Volume.Disk.Root.Open(DataFolder.GroupsName).Open(group.ToString());
+    private IDisk FolderOf(GroupId group) => Volume.Disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).OpenDirectory(group.ToString());
 }

@@ -7,23 +7,23 @@ using Mosaik.Primitives;
 namespace Mosaik.Simulation.Deployments.Scenarios;
 
 /// <summary>Models a release without feature levels, which reports a newer format when a journal has a kind of record that it does not know.</summary>
-internal sealed class LegacyJournalReader : IJournalReader
+internal sealed class LegacyJournalReader : IJournalReplayTarget
 {
     private const byte LastKnownKind = 7;
 
-    public static bool CanRead(IDisk folder) => folder.List().Where(JournalFiles.IsSegment).All(name => CanReadSegment(folder, name));
+    public static bool CanRead(IDisk folder) => folder.ListFiles().Where(JournalFiles.IsSegment).All(name => CanReadSegment(folder, name));
 
     public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position) { }
 
-    public void Truncate(LogIndex at) { }
+    public void Truncate(LogIndex fromIndex) { }
 
     public void StartAfterSnapshot(LogCursor cursor) { }
 
-    public void Lineage(UniqueId? lineage, bool isMixed) { }
+    public void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer) { }
 
-    public void KnownPeers(IReadOnlyList<PeerId> peers) { }
+    public void SetKnownPeers(IReadOnlyList<PeerId> peers) { }
 
-    public void Watermarks(IReadOnlyList<DurableWatermark> marks) { }
+    public void SetWatermarks(IReadOnlyList<DurableWatermark> watermarks) { }
 
     private static bool CanReadSegment(IDisk folder, string name)
     {
@@ -38,7 +38,7 @@ internal sealed class LegacyJournalReader : IJournalReader
             // A record begins wherever the preceding bytes are complete records.
             for (var at = 0; at < body.Length; at++)
             {
-                if (body[at] > LastKnownKind && JournalBatch.TryRead(body[..at], new LegacyJournalReader()))
+                if (body[at] > LastKnownKind && JournalBatch.TryReplay(body[..at], new LegacyJournalReader()))
                     return false;
             }
         }

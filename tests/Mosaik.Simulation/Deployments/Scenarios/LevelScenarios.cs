@@ -42,7 +42,7 @@ internal static class LevelScenarios
         await all[0].WriteAsync("a");
         await UseFeatureAsync(world, all[0]);
         var state = "a1 new2";
-        for (var compacts = !world.Random.OneIn(3); compacts && !all[0].Folder.List().Any(JournalFiles.IsSnapshot); state += " b2")
+        for (var compacts = !world.Random.OneIn(3); compacts && !all[0].Folder.ListFiles().Any(JournalFiles.IsSnapshot); state += " b2")
             await all[0].WriteAsync("b");
         await world.PassAsync(1);
 

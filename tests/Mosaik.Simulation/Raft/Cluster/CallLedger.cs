@@ -15,11 +15,11 @@ internal sealed class CallLedger
         _open.Add(token, new Call(node, mode, commands, 0));
 
     public void Queried(ClusterNode node, ulong token, bool isStrong) =>
-        _open.Add(token, new Call(node, SubmitMode.AppendedCall, [], isStrong && node.Settings.IsMajority ? _acknowledged.Count : 0));
+        _open.Add(token, new Call(node, SubmitMode.WaitForCommit, [], isStrong && node.Settings.IsMajority ? _acknowledged.Count : 0));
 
     public void Completed(ClusterNode node, CommandCompletion done)
     {
-        if (!_open.Remove((ulong)done.Token, out var call) || !done.IsSuccess || call.Mode != SubmitMode.AppendedCall)
+        if (!_open.Remove((ulong)done.Token, out var call) || !done.IsSuccess || call.Mode != SubmitMode.WaitForCommit)
             return;
         if (!node.Machine.Answered.Remove(done.Token, out var answered) || answered != done.AssignedRange)
             throw new ClusterException($"{node}: the machine was not asked for its replies to {done.Token}.");

@@ -20,7 +20,7 @@ internal sealed partial class RaftCluster
     public Func<string, bool> Announces { get; set; } = static _ => false;
 
     /// <summary>The further capabilities of a node that <see cref="Announces"/>.</summary>
-    public Func<string, BondTraits> Traits { get; set; } = static _ => BondTraits.Reduction;
+    public Func<string, BondTraits> Traits { get; set; } = static _ => BondTraits.ReducedVoterSets;
 
     /// <summary>Links with something to deliver, in a fixed order.</summary>
     public IReadOnlyList<(string From, string To)> PendingLinks =>
@@ -224,7 +224,7 @@ internal sealed partial class RaftCluster
             foreach (var other in Nodes)
             {
                 var isExtended = !node.IsPlain && !other.IsPlain;
-                var isSkipped = outgoing.Kind.MayBeSkipped(isExtended) && SkipsEntries?.Invoke(node.Name, other.Name) == true;
+                var isSkipped = outgoing.Kind.MayBeDropped(isExtended) && SkipsEntries?.Invoke(node.Name, other.Name) == true;
                 if (isSkipped || !receivers.Contains(other.Peer)
                     || !_links.TryGetValue((node.Name, other.Name), out var queue))
                     continue;

@@ -128,9 +128,9 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         return new ClusterEvent(input, n => n.Core.Submit(token, encoded, mode, n.Now, n.Effects));
     }
 
-    public ulong Execute(string name, params string[] commands) => Submit(name, SubmitMode.AppendedCall, commands);
+    public ulong Execute(string name, params string[] commands) => Submit(name, SubmitMode.WaitForCommit, commands);
 
-    public ulong Feed(string name, params string[] commands) => Submit(name, SubmitMode.Feed, commands);
+    public ulong Feed(string name, params string[] commands) => Submit(name, SubmitMode.WaitForAppend, commands);
 
     /// <summary>Queries the whole state, or makes an unsupported query. Returns the query's token.</summary>
     public ulong Query(string name, bool isStrong, bool isUnknown = false)

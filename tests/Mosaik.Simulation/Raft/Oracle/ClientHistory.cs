@@ -79,7 +79,7 @@ internal sealed class ClientHistory
             call.End = step;
             call.Outcome = done;
             call.IsServed = done.IsSuccess;
-            if (done.IsSuccess && call.Mode == SubmitMode.AppendedCall)
+            if (done.IsSuccess && call.Mode == SubmitMode.WaitForCommit)
                 CheckExecuted(node, call, done);
         }
 
@@ -152,7 +152,7 @@ internal sealed class ClientHistory
             return;
         if (call.Outcome.Failure?.Outcome == OfflineOutcome.NotSubmitted && isThere)
             throw new InvariantViolationException("own-entry", $"{commands} is in the log although it was never submitted");
-        var isAcknowledged = call.Outcome.IsSuccess && call.Mode == SubmitMode.AppendedCall;
+        var isAcknowledged = call.Outcome.IsSuccess && call.Mode == SubmitMode.WaitForCommit;
         if (isAcknowledged && !isKept && (isMajority || (!call.IsReverted && !call.IsCrashed)))
             throw new InvariantViolationException("acknowledged", $"{commands} was acknowledged by {call.Node.Name} and is lost");
     }
@@ -163,7 +163,7 @@ internal sealed class ClientHistory
         List<(long Begin, long End, int From, int To, string What)> seen = [];
         foreach (var call in _calls.Values.Where(c => c.End is not null))
         {
-            if (call.Mode == SubmitMode.AppendedCall && call.Outcome.IsSuccess)
+            if (call.Mode == SubmitMode.WaitForCommit && call.Outcome.IsSuccess)
             {
                 seen.Add((call.Begin, call.End!.Value, position[call.Commands[0]], position[call.Commands[^1]] + 1,
                     string.Join(',', call.Commands)));
@@ -266,7 +266,7 @@ internal readonly record struct OpenCall(ulong Token, long Begin, TimeSpan At, S
     public TimeSpan? Timeout(RaftSettings settings) => Mode switch
     {
         null => settings.QueryTimeout,
-        SubmitMode.Feed => settings.ForwardTimeout,
+        SubmitMode.WaitForAppend => settings.ForwardTimeout,
         _ => null,
     };
 }

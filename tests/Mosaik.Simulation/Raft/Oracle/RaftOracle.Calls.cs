@@ -195,7 +195,7 @@ internal sealed partial class RaftOracle
         Require(isExplained, "CALL", view, $"ends {call.Description} with {done.Failure}, for which there is no reason");
         if (done is { Failure.Outcome: OfflineOutcome.Lost, AssignedRange: { } range } && range.End.Value <= (ulong)view.Log.Count)
             Require(CommandOf(view.Log[(int)range.End.Value - 1]) != call.Last, "CALL", view, $"says that {call.Description} is lost, and has it");
-        if (done is { IsSuccess: true, AssignedRange: { } place } && call.Mode == SubmitMode.Feed && node.Core.Role == RaftRole.Leader)
+        if (done is { IsSuccess: true, AssignedRange: { } place } && call.Mode == SubmitMode.WaitForAppend && node.Core.Role == RaftRole.Leader)
             Require(CommandOf(view.Log[(int)place.End.Value - 1]) == call.Last, "own-entry", view, $"says that {call.Description} is at {place}");
     }
 

@@ -21,7 +21,7 @@ internal sealed partial class RaftOracle
             CheckCalled(view, input, leads);
         foreach (var open in History.OpenOn(view.Node))
         {
-            if (open.Mode != SubmitMode.AppendedCall || !_assigned.Contains(open.Token) || view.Node.Commands.ContainsKey(open.Token))
+            if (open.Mode != SubmitMode.WaitForCommit || !_assigned.Contains(open.Token) || view.Node.Commands.ContainsKey(open.Token))
                 continue;
             Require(IndexOf(view, open.Last!) is not { } place || place > core.Committed.Index.Value, "call-outcome", view,
                 $"has committed {open.Last} and does not tell its caller");
@@ -47,7 +47,7 @@ internal sealed partial class RaftOracle
 
             if (!leads || input.Kind == InputKind.Query || node.Commands.ContainsKey(input.Token))
                 return;
-            Require(input.Mode == SubmitMode.AppendedCall, "CALL", view, $"has appended {input.Description} and does not say so");
+            Require(input.Mode == SubmitMode.WaitForCommit, "CALL", view, $"has appended {input.Description} and does not say so");
             _assigned.Add(input.Token);
         }
         else if (input.Kind == InputKind.Message && (RaftMessageKind)input.Message![0] == RaftMessageKind.Forward
@@ -73,7 +73,7 @@ internal sealed partial class RaftOracle
         switch (message)
         {
             case ForwardMessage.CommandAck ack when OpenRequest(node, ack.RequestId) is { } call:
-                if (call.Mode == SubmitMode.AppendedCall)
+                if (call.Mode == SubmitMode.WaitForCommit)
                     _assigned.Add(call.Token);
                 else
                     Require(node.Commands.TryGetValue(call.Token, out var done) && done.AssignedRange == ack.AssignedRange, "CALL", view,
@@ -94,7 +94,7 @@ internal sealed partial class RaftOracle
                 continue;
             foreach (var open in History.OpenOn(node))
             {
-                if (open.Token == token && open.Mode == SubmitMode.Feed)
+                if (open.Token == token && open.Mode == SubmitMode.WaitForAppend)
                     return (id, open.Commands.Length);
             }
         }

@@ -140,9 +140,9 @@ internal sealed partial class RaftOracle
             bytes += entry.Bytes.Length - (settings.IsMajority ? 1 : 0);
         var count = entries.Entries.Count;
         var isWithin = count <= settings.MaxBatchCommands && bytes <= settings.MaxBatchBytes;
-        var isCall = view.CallSizes.Any(size => size == count || (size > count && settings.MaxEntryBytes < SmallMessage));
+        var isCall = view.CallSizes.Any(size => size == count || (size > count && settings.MaxEntryBytesPerMessage < SmallMessage));
         Require(count == 1 || isWithin || isCall, "BATCH", view, $"sends {count} entries of {bytes} bytes at once");
-        Require(count == 1 || entries.Entries.Size <= settings.MaxEntryBytes, "limits", view,
+        Require(count == 1 || entries.Entries.Size <= settings.MaxEntryBytesPerMessage, "limits", view,
             $"sends {entries.Entries.Size} bytes of entries in one message");
     }
 

@@ -12,14 +12,14 @@ internal sealed partial class RaftOracle
         var core = view.Node.Core;
         if (!isMajority)
         {
-            Require(core.IsVoterSetComplete == core.IsOnline && core.IsEffectiveVoter, "ROSTER", view, "counts voters where there are none");
+            Require(core.IsVoterSetComplete == core.IsOnline && core.IsCommittedVoter, "ROSTER", view, "counts voters where there are none");
             return;
         }
 
         Require(HasSameMembers(core.CurrentVoters, view.VoterSetAt(ulong.MaxValue)?.VoterSet), "ROSTER", view, "counts by another roster than its log has");
         var committed = view.VoterSetAt(core.Committed.Index.Value)?.VoterSet;
         Require(HasSameMembers(core.Voters, committed), "ROSTER", view, "publishes other voters than its committed log has");
-        Require(core.IsEffectiveVoter == (committed?.Contains(view.Node.Member) == true), "ROSTER", view, "is mistaken about its own role");
+        Require(core.IsCommittedVoter == (committed?.Contains(view.Node.Member) == true), "ROSTER", view, "is mistaken about its own role");
         var isComplete = core.IsOnline && committed?.Count == view.Node.Settings.InitialVoterCount && committed.Members.All(view.IsPresent);
         Require(core.IsVoterSetComplete == isComplete, "ROSTER", view, $"says that its roster is {(isComplete ? "not " : "")}complete");
     }

@@ -24,7 +24,7 @@ internal sealed class SelectionWorld(ulong seed)
     public RaftCluster Cluster { get; } = new(seed)
     {
         Announces = static name => name != Blocker,
-        Traits = static _ => BondTraits.Reduction | BondTraits.SupportsBootstrapQuorum,
+        Traits = static _ => BondTraits.ReducedVoterSets | BondTraits.SupportsBootstrapQuorum,
     };
 
     private ClusterNode Latest => Cluster.Nodes.OrderBy(static node => node.Log.Last.Index).Last();
@@ -179,7 +179,7 @@ internal sealed class SelectionWorld(ulong seed)
         var nodes = Elect(Start(5, disks: 0));
         var stopped = _random.Pick(1, 4);
         Stop(nodes[..stopped]);
-        Cluster.Traits = name => nodes.Any(node => node.Name == name) ? BondTraits.Reduction : BondTraits.None;
+        Cluster.Traits = name => nodes.Any(node => node.Name == name) ? BondTraits.ReducedVoterSets : BondTraits.None;
         var earlier = Start(1, disks: 0)[0];
         Cluster.Settle();
         Stop(nodes[stopped..4]);

@@ -35,7 +35,7 @@ public sealed class LogMemoryTests : IDisposable
         using (var empty = Open())
             empty.Write(batch, Term.One, null, LogIndex.One);
         using var files = Open();
-        using var segment = disk.OpenFile(files.End.Name);
+        using var segment = disk.OpenFile(files.EndPosition.Name);
         segment.Write(JournalBlock.Size + 400, [1]);
         Assert.Throws<IOException>(() => log.TryGet(LogIndex.One, out _));
 

@@ -28,7 +28,7 @@ public sealed class ItemFormTests
         }
 
         static void Check<T>(ReadOnlySpan<byte> bytes) => Assert.Equal(
-            CanonicalCodec<T>.Instance.Converter.TryDecode(bytes, out _, PostcardForm.Canonical).IsSuccess, CanonicalCodec<T>.Instance.IsCanonical(bytes));
+            CanonicalCodec<T>.Instance.Converter.TryDecode(bytes, out _, PostcardForm.Canonical).IsSuccess, CanonicalCodec<T>.Instance.IsKnownCanonical(bytes));
     }
 
     [Theory, InlineData(2, true), InlineData(100, true), InlineData(5000, false)]

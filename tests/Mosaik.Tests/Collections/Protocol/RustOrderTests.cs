@@ -110,7 +110,7 @@ public sealed class RustOrderTests
 
             var snapshot = new RetainedSnapshot(chunk.LastIncluded, fetched.Build()!.Value);
             if (core.KeyCodec is { } keys)
-                Assert.True(snapshot.TrySortForRust(new RustKeyOrder(keys.RustHashInput!), Batch));
+                Assert.True(snapshot.SortForRustAndCheckTies(new RustKeyOrder(keys.RustHashInput!), Batch));
             var items = snapshot.GetChunk(0, chunk.Count, int.MaxValue, isForRust: true);
             Assert.Equal(response, SnapshotMessage.CreateChunkFrame(chunk.LastIncluded, 0, items).Payload);
         }
@@ -126,8 +126,8 @@ public sealed class RustOrderTests
                 core.Apply(SetCommands<ulong>.EncodeAdd(ulong.Parse(key, null)));
             var items = core.Freeze(1).Items;
             var order = new RustKeyOrder(core.KeyCodec.RustHashInput!);
-            Assert.False(new RetainedSnapshot(default, items).TrySortForRust(order, batchSize: 1));
-            Assert.True(new RetainedSnapshot(default, items).TrySortForRust(order, batchSize: 2));
+            Assert.False(new RetainedSnapshot(default, items).SortForRustAndCheckTies(order, batchSize: 1));
+            Assert.True(new RetainedSnapshot(default, items).SortForRustAndCheckTies(order, batchSize: 2));
         }
     }
 

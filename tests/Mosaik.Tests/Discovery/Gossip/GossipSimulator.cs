@@ -105,7 +105,7 @@ internal sealed class GossipSimulator
                 continue;
             foreach (var b in own.Membership.ActiveView)
             {
-                if (Find(b)?.Membership.IsActive(a) != true)
+                if (Find(b)?.Membership.IsNeighbor(a) != true)
                     found.Add($"{Peers.NumberOf(a)} has the neighbor {Peers.NumberOf(b)}, who has not");
             }
 

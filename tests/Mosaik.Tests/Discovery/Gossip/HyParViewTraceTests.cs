@@ -122,7 +122,7 @@ public sealed class HyParViewTraceTests
         Receive('A', new ShuffleReplyMessage([]));
         var first = Assert.Single(Peers.Text([.. _core.PassiveView.Where(_core.PendingPeers.Contains)]));
         Expect($"Send({first}, Neighbor Low)", $"Schedule(500 ms, {first})");
-        _core.OnTimer(new GossipTimer.PendingNeighbor(Peers.Of(first[0])));
+        _core.OnTimer(new GossipTimer.NeighborRequestTimeout(Peers.Of(first[0])));
         var second = first == "B" ? "D" : "B";
         Expect($"Send({second}, Neighbor Low)", $"Schedule(500 ms, {second})");
         Assert.Equal([second], Peers.Text(_core.PassiveView));

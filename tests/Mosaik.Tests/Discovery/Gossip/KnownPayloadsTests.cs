@@ -27,13 +27,13 @@ public sealed class KnownPayloadsTests
     public void Recently_used_payloads_survive_eviction()
     {
         var known = new VerifiedPayloadCache();
-        for (var i = 0; i < 3 * VerifiedPayloadCache.MaxCount; i++)
+        for (var i = 0; i < 3 * VerifiedPayloadCache.MaxCountPerGeneration; i++)
         {
             var content = BitConverter.GetBytes(i);
             known.Add(MessageId.FromContent(content), content);
             var first = BitConverter.GetBytes(0);
             Assert.True(known.TryGet(MessageId.FromContent(first), first, out _));
-            Assert.InRange(known.Count, 1, 2 * VerifiedPayloadCache.MaxCount);
+            Assert.InRange(known.Count, 1, 2 * VerifiedPayloadCache.MaxCountPerGeneration);
         }
 
         var second = BitConverter.GetBytes(1);
@@ -45,11 +45,11 @@ public sealed class KnownPayloadsTests
     {
         var known = new VerifiedPayloadCache();
         const int Size = 4000;
-        for (var i = 0; i < 3 * VerifiedPayloadCache.MaxBytes / Size; i++)
+        for (var i = 0; i < 3 * VerifiedPayloadCache.MaxBytesPerGeneration / Size; i++)
         {
             byte[] content = [.. BitConverter.GetBytes(i), .. new byte[Size - sizeof(int)]];
             known.Add(MessageId.FromContent(content), content);
-            Assert.InRange(known.Count, 1, 2 * (VerifiedPayloadCache.MaxBytes / Size + 1));
+            Assert.InRange(known.Count, 1, 2 * (VerifiedPayloadCache.MaxBytesPerGeneration / Size + 1));
         }
     }
 }

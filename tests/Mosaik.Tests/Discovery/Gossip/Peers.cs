@@ -59,7 +59,7 @@ internal static class Peers
 
     private static string Text(GossipTimer timer) => timer switch
     {
-        GossipTimer.PendingNeighbor p => Name(p.Peer),
+        GossipTimer.NeighborRequestTimeout p => Name(p.Peer),
         GossipTimer.SendGraft => "graft",
         GossipTimer.Dispatch => "dispatch",
         _ => timer.GetType().Name,

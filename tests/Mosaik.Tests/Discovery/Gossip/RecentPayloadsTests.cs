@@ -47,7 +47,7 @@ public sealed class RecentPayloadsTests
                     break;
             }
 
-            Assert.Equal(model.Count, recent.Count);
+            Assert.Equal(model.Count, recent.IdCount);
             Assert.Equal(model.Count(static e => e.IsKept), recent.CachedCount);
             Assert.Equal(model.Where(static e => e.IsKept).Sum(static e => (long)ContentOf(e.Payload).Length), recent.CachedBytes);
             var asked = random.NextBelow(600);
@@ -73,10 +73,10 @@ public sealed class RecentPayloadsTests
         recent.Put(IdOf(0), ContentOf(0), 0, default);
         for (var i = 0; i < 10_000; i++)
             recent.Put(IdOf(1 + (i % 3)), ContentOf(i % 3), 0, TimeSpan.FromSeconds(i));
-        Assert.Equal(4, recent.Count);
+        Assert.Equal(4, recent.IdCount);
         Assert.InRange(recent.Capacity, 4, 16);
         recent.RemoveOlderThan(default, default, TimeSpan.FromSeconds(10_000));
-        Assert.Equal((0, 0, 0L), (recent.Count, recent.CachedCount, recent.CachedBytes));
+        Assert.Equal((0, 0, 0L), (recent.IdCount, recent.CachedCount, recent.CachedBytes));
     }
 
     private static bool EqualBytes((byte[] Content, ushort Round) x, (byte[] Content, ushort Round) y) =>

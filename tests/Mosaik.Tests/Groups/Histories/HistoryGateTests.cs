@@ -44,8 +44,8 @@ public sealed class HistoryGateTests
         Assert.True(gate.Claim is { HasWrites: true, IsEstablished: false });
 
         var id = origin == "same" ? UniqueId.Hash(first.Bytes.Span) : UniqueId.From(origin);
-        var history = origin == "assigned" ? GroupHistory.WithRetroactiveId(id, DateTimeOffset.UnixEpoch) : GroupHistory.CreateBootstrapped(id, DateTimeOffset.UnixEpoch);
-        var claim = new HistoryClaim(history, null, HasWrites: true, HasQuorum: false, first.Term, [_group["B"].Member]);
+        var history = origin == "assigned" ? GroupHistory.CreateWithRetroactiveId(id, DateTimeOffset.UnixEpoch) : GroupHistory.CreateBootstrapped(id, DateTimeOffset.UnixEpoch);
+        var claim = new HistoryClaim(history, null, HasWrites: true, IsEmptyWithQuorum: false, first.Term, [_group["B"].Member]);
         Assert.Equal(connects, gate.Admit(101, _group["B"].Member, isVoter: true, claim, member.Now, member.Effects));
     }
 
@@ -57,9 +57,9 @@ public sealed class HistoryGateTests
         foreach (var expected in (bool[])[true, true, false])
         {
             gate.EndStep(leader.Now, leader.Effects);
-            Assert.Equal(expected, gate.NeedsTime);
-            gate.RecordTime(time, leader.Now, leader.Effects);
-            Assert.False(gate.NeedsTime);
+            Assert.Equal(expected, gate.NeedsWallTime);
+            gate.RecordWallTime(time, leader.Now, leader.Effects);
+            Assert.False(gate.NeedsWallTime);
             _group.AssertWritable();
         }
     }

@@ -13,8 +13,8 @@ public sealed class HistoryRuleTests
     private static readonly Term Recovery = new(1 << 20);
     private static readonly GroupHistory Blue = GroupHistory.CreateBootstrapped(UniqueId.From("blue"), At(1));
     private static readonly GroupHistory Green = GroupHistory.CreateBootstrapped(UniqueId.From("green"), At(2));
-    private static readonly GroupHistory Upgraded = GroupHistory.WithRetroactiveId(UniqueId.From("upgraded"), At(3));
-    private static readonly GroupHistory UpgradedAgain = GroupHistory.WithRetroactiveId(UniqueId.From("again"), At(4));
+    private static readonly GroupHistory Upgraded = GroupHistory.CreateWithRetroactiveId(UniqueId.From("upgraded"), At(3));
+    private static readonly GroupHistory UpgradedAgain = GroupHistory.CreateWithRetroactiveId(UniqueId.From("again"), At(4));
     private static readonly GroupHistory Restored = GroupHistory.CreateSuccessor(Blue, UniqueId.From("restored"), Recovery, At(5));
     private static readonly GroupHistory RestoredUnnamed = GroupHistory.CreateSuccessor(null, UniqueId.From("unnamed"), Recovery, At(6));
 
@@ -38,13 +38,13 @@ public sealed class HistoryRuleTests
             var (here, there) = (Compare(one, other), HistoryRule.Compare(other, Members[3], one, Members[0]));
             Assert.True(here switch
             {
-                HistoryRelation.LocalWins => there is HistoryRelation.LocalSuperseded or HistoryRelation.LocalHasNoWrites,
-                HistoryRelation.LocalSuperseded or HistoryRelation.LocalHasNoWrites => there == HistoryRelation.LocalWins,
+                HistoryRelation.LocalWins => there is HistoryRelation.LocalSuperseded or HistoryRelation.LocalLoses,
+                HistoryRelation.LocalSuperseded or HistoryRelation.LocalLoses => there == HistoryRelation.LocalWins,
                 HistoryRelation.LocalIsOlder => there == HistoryRelation.LocalIsYounger,
                 HistoryRelation.LocalIsYounger => there == HistoryRelation.LocalIsOlder,
                 _ => there == here,
             });
-            Assert.False(here == HistoryRelation.LocalHasNoWrites && one is { HasWrites: true, IsEstablished: true });
+            Assert.False(here == HistoryRelation.LocalLoses && one is { HasWrites: true, IsEstablished: true });
         }
     }
 
@@ -81,14 +81,14 @@ public sealed class HistoryRuleTests
     [Fact]
     public void The_first_write_decides_only_between_simultaneous_bootstraps()
     {
-        var (blue, later) = (Blue.WithWrite(At(9)), GroupHistory.CreateBootstrapped(Green.Id, At(3)));
-        Assert.Equal(HistoryRelation.LocalIsYounger, Compare(Of(blue, 0), Of(Green.WithWrite(At(8)), 1)));
-        Assert.Equal(HistoryRelation.LocalIsOlder, Compare(Of(blue, 0), Of(later.WithWrite(At(8)), 1)));
+        var (blue, later) = (Blue.WithFirstWrite(At(9)), GroupHistory.CreateBootstrapped(Green.Id, At(3)));
+        Assert.Equal(HistoryRelation.LocalIsYounger, Compare(Of(blue, 0), Of(Green.WithFirstWrite(At(8)), 1)));
+        Assert.Equal(HistoryRelation.LocalIsOlder, Compare(Of(blue, 0), Of(later.WithFirstWrite(At(8)), 1)));
     }
 
     [Fact]
     public void Without_writes_the_history_with_a_quorum_remains() => Assert.Equal(
-        HistoryRelation.LocalHasNoWrites, Compare(Of(Blue, 0) with { HasWrites = false }, Of(Green, 1) with { HasWrites = false, HasQuorum = true }));
+        HistoryRelation.LocalLoses, Compare(Of(Blue, 0) with { HasWrites = false }, Of(Green, 1) with { HasWrites = false, IsEmptyWithQuorum = true }));
 
     [Fact]
     public void A_member_that_missed_the_resolution_cannot_bring_the_fence_back()
@@ -119,7 +119,7 @@ public sealed class HistoryRuleTests
 
     private static DateTimeOffset At(int second) => DateTimeOffset.UnixEpoch.AddSeconds(second);
 
-    private static HistoryClaim Of(GroupHistory? history, int voter) => new(history, null, HasWrites: true, HasQuorum: false, Term.One, [Members[voter]]);
+    private static HistoryClaim Of(GroupHistory? history, int voter) => new(history, null, HasWrites: true, IsEmptyWithQuorum: false, Term.One, [Members[voter]]);
 
     private static HistoryRelation Compare(HistoryClaim own, HistoryClaim other) => HistoryRule.Compare(own, Members[0], other, Members[3]);
 }

@@ -138,7 +138,7 @@ public sealed partial class HistoryTests : IDisposable
 
     private static GroupHistory HistoryOf(Host host) => Assert.IsType<GroupHistory>(DriverOf(host).Status.Current.Core.History);
 
-    private bool HasReplacedFiles(Host host) => host.FolderOf(_groups[host].Id).List().Any(static name => name.Contains(".log.replaced-", StringComparison.Ordinal));
+    private bool HasReplacedFiles(Host host) => host.FolderOf(_groups[host].Id).ListFiles().Any(static name => name.Contains(".log.replaced-", StringComparison.Ordinal));
 
     /// <summary>A stopped host with a new identity and a restored copy of the source's directory.</summary>
     private async Task<Host> RestoreAsync(Host source)
@@ -148,11 +148,11 @@ public sealed partial class HistoryTests : IDisposable
         var (disk, key) = (_stored.Copy(Assert.IsType<FakeDisk>(source.Disk)), SecretKey.Random(random));
         disk.Root.Delete("node");
         (host.Disk, host.Key) = (disk, key);
-        var folder = new GroupFolder(host.FolderOf(id), id, Assert.IsType<GroupFile>(GroupFile.Read(host.FolderOf(id))), voters: 3);
+        var folder = new GroupDirectory(host.FolderOf(id), id, Assert.IsType<GroupFile>(GroupFile.Read(host.FolderOf(id))), initialVoterCount: 3);
         var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, random, new SegmentSizes());
         using var files = journal.Files;
         folder.StartHistory(journal, isRestore: true, random, World.Time.GetUtcNow());
-        GroupFolder.Recover(journal, key.PeerId);
+        GroupDirectory.Recover(journal, key.PeerId);
         return host;
     }
 

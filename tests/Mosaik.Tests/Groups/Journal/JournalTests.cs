@@ -27,7 +27,7 @@ public sealed class JournalTests : IDisposable
         {
             Assert.True(fresh.IsEmpty);
             var batch = new JournalBatch();
-            batch.Lineage(lineage, isMixed: true);
+            batch.Lineage(lineage, hasHadLegacyPeer: true);
             Append(batch, 1, 5);
             files.Write(batch, new Term(3), vote, new LogIndex(2));
             batch.Clear();
@@ -58,14 +58,14 @@ public sealed class JournalTests : IDisposable
             }
         }
 
-        var names = new SystemDisk(_folder).List();
+        var names = new SystemDisk(_folder).ListFiles();
         Assert.Equal(2, names.Count(n => n.EndsWith(".state", StringComparison.Ordinal)));
         Assert.Equal(2, names.Count(n => n.EndsWith(".log", StringComparison.Ordinal)));
 
         var log = new InMemoryLogStore();
         using var again = Open(log, out var restored);
         Assert.Equal(new LogIndex(38), restored.Snapshot!.Header.Cursor.Index);
-        Assert.Equal("state 38"u8, restored.Snapshot.Pieces.First().Span);
+        Assert.Equal("state 38"u8, restored.Snapshot.Chunks.First().Span);
         Assert.Equal([39, 40], log.GetRange(log.Available).Select(e => (int)e.Bytes.Span[0]));
     }
 
@@ -122,6 +122,6 @@ public sealed class JournalTests : IDisposable
         using var state = new SnapshotWriter(new SystemDisk(_folder));
         state.Write(System.Text.Encoding.UTF8.GetBytes($"state {upTo}"));
         state.Complete();
-        files.Checkpoint(state, cursor, LogIndex.Zero, rest, Term.One, null, new LogIndex((ulong)last)).ForEach(files.Disk.Delete);
+        files.WriteCheckpoint(state, cursor, LogIndex.Zero, rest, Term.One, null, new LogIndex((ulong)last)).ForEach(files.Disk.Delete);
     }
 }

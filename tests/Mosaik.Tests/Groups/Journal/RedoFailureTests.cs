@@ -93,7 +93,7 @@ public sealed class RedoFailureTests : IDisposable
     });
 
     private OpenedJournal Open(GroupId id) =>
-        new GroupFolder(_disk.Root.Open(DataFolder.GroupsName).Open($"{id}"), id, new GroupFile("redo", "available", "test"), voters: 0)
+        new GroupDirectory(_disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).OpenDirectory($"{id}"), id, new GroupFile("redo", "available", "test"), initialVoterCount: 0)
             .Open(new InMemoryLogStore(), mayQuarantine: false, _random, Limits.Segments);
 
     private void StallWhileGroupsWrite()
@@ -131,7 +131,7 @@ public sealed class RedoFailureTests : IDisposable
     private void AssertTermsSurvivePowerLoss()
     {
         _disk.LosePower();
-        RedoReplay.Recover(_disk.Root, _disk.Root.Open(DataFolder.GroupsName));
+        RedoReplay.Recover(_disk.Root, _disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName));
         Assert.All(_writers.Keys, id => Assert.Equal(_term, Open(id).HardState.Term.Value));
     }
 
@@ -162,15 +162,15 @@ public sealed class RedoFailureTests : IDisposable
     {
         public string Path => inner.Path;
 
-        public IReadOnlyList<string> List() => inner.List();
+        public IReadOnlyList<string> ListFiles() => inner.ListFiles();
 
-        public IReadOnlyList<string> ListFolders() => inner.ListFolders();
+        public IReadOnlyList<string> ListDirectories() => inner.ListDirectories();
 
         public IDisposable? TryLock() => inner.TryLock();
 
-        public bool IsFull(IOException error) => inner.IsFull(error);
+        public bool IsDiskFullError(IOException error) => inner.IsDiskFullError(error);
 
-        public IDisk Open(string folder) => inner.Open(folder);
+        public IDisk OpenDirectory(string directory) => inner.OpenDirectory(directory);
 
         public IDiskFile OpenFile(string name) => inner.OpenFile(name);
 

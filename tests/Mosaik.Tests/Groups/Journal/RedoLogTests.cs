@@ -23,7 +23,7 @@ public sealed class RedoLogTests : IDisposable
 
     public RedoLogTests() => _host = new() { Disk = _disk = _world.NewDisk() };
 
-    private IDisk Groups => _disk.Root.Open(DataFolder.GroupsName);
+    private IDisk Groups => _disk.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName);
 
     // Every released version refuses a directory whose file "node" has another format.
     private bool AllowsRollback => TextFile.ReadText(_disk.Root, "node")?.StartsWith("format: 1\n", StringComparison.Ordinal) == true;
@@ -76,7 +76,7 @@ public sealed class RedoLogTests : IDisposable
         _disk.Capacity = 0;
         await (stops ? _world.StopAsync(_host) : _world.World.DelayAsync(3.5));
         Assert.True(AllowsRollback);
-        Assert.DoesNotContain(RedoLog.FileName, _disk.Root.List());
+        Assert.DoesNotContain(RedoLog.FileName, _disk.Root.ListFiles());
         if (!stops)
             await _world.CutPowerAsync(_host);
         _disk.LosePower();
@@ -108,14 +108,14 @@ public sealed class RedoLogTests : IDisposable
         await _world.CutPowerAsync(_host);
         var root = new SystemDisk(_directory);
         StoredWorld.Copy(_disk.Root, root);
-        var folders = Groups.ListFolders().Select(name => Path.Combine(_directory, DataFolder.GroupsName, name)).ToArray();
+        var folders = Groups.ListDirectories().Select(name => Path.Combine(_directory, NodeDataDirectory.GroupsDirectoryName, name)).ToArray();
         var segments = Array.ConvertAll(folders, static folder => Path.Combine(folder, JournalFiles.GetSegmentName(1)));
         var (foreign, truncated) = (File.ReadAllBytes(segments[0]), File.ReadAllBytes(segments[2])[..JournalBlock.Size]);
         Directory.Delete(folders[0], recursive: true);
         File.WriteAllBytes(segments[1], foreign);
         File.WriteAllBytes(segments[2], truncated);
 
-        RedoReplay.Recover(root, root.Open(DataFolder.GroupsName));
+        RedoReplay.Recover(root, root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName));
 
         Assert.False(Directory.Exists(folders[0]));
         Assert.Equal(foreign, File.ReadAllBytes(segments[1]));

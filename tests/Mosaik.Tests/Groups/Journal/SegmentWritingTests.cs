@@ -13,7 +13,7 @@ public sealed class SegmentWritingTests
     private const int Block = JournalBlock.Size, Large = 30 * Block;
 
     private static readonly GroupId Group = GroupId.From("journal");
-    private static readonly SegmentSizes Sizes = new(16 * Block, 256 * Block) { LargeBatch = 2 * Block };
+    private static readonly SegmentSizes Sizes = new(16 * Block, 256 * Block) { LargeBatchBytes = 2 * Block };
 
     private readonly SimulationRandom _random = new(1);
 
@@ -26,7 +26,7 @@ public sealed class SegmentWritingTests
             for (var (index, count) = (1UL, (ulong)_random.NextBelow(30)); index <= count; index++)
                 batch.Append(new LogIndex(index), new Term(1 + (index / 7)), RandomBytes(_random.NextBelow(Block)));
             if (round % 2 == 0)
-                batch.KnownPeers([PeerId.FromRawUnchecked(RandomBytes(PeerId.Length))]);
+                batch.SetKnownPeers([PeerId.FromRawUnchecked(RandomBytes(PeerId.Length))]);
             var header = new BatchHeader(Salt: 5, Number: 6, BatchCount: 1, BodyLength: 0, new Term(7), Vote: null, new LogIndex(8));
             var tornWrite = RandomBytes(40 * Block);
 
@@ -49,7 +49,7 @@ public sealed class SegmentWritingTests
 
         while (files.SegmentNumber < 6)
             Append(files, log, 10);
-        Assert.Equal(Sizes.Largest, ZerosWritten(disk, files));
+        Assert.Equal(Sizes.MaxBytes, ZerosWritten(disk, files));
     }
 
     [Fact]
@@ -60,7 +60,7 @@ public sealed class SegmentWritingTests
         Append(files, log, 100 * Block);
 
         Assert.Equal(0, ZerosWritten(disk, files));
-        Assert.Equal(Sizes.Smallest, files.UsageWith(0).FreeBytes);
+        Assert.Equal(Sizes.MinBytes, files.GetUsage(0).FreeBytes);
         Assert.NotNull(files.NextSegmentBytes);
     }
 
@@ -69,15 +69,15 @@ public sealed class SegmentWritingTests
     public void Few_zeros_are_written_shortly_before_a_checkpoint(long mebibytesAtSegmentEnd, long expectedMebibytes)
     {
         var limits = new JournalLimits();
-        var opened = new GroupFolder(new FakeDisk(_random).Root, Group, new GroupFile("journal", "majority:1", "test"), voters: 1)
+        var opened = new GroupDirectory(new FakeDisk(_random).Root, Group, new GroupFile("journal", "majority:1", "test"), initialVoterCount: 1)
             .Open(new InMemoryLogStore(), mayQuarantine: false, _random, limits.Segments);
         using var files = opened.Files;
-        var core = new JournalCore(opened, opened.Log, machine: null, isSynchronous: true, limits);
-        core.Plan(limits.IdleAfter);
-        var usage = new JournalUsage(Segment: 9, FreeBytes: Large, limits.Segments.Largest, (mebibytesAtSegmentEnd << 20) - Large, SnapshotBytes: 0);
+        var core = new JournalCore(opened, opened.Log, snapshotStore: null, isSynchronous: true, limits);
+        core.Plan(limits.IdleBatchDelay);
+        var usage = new JournalUsage(SegmentNumber: 9, FreeBytes: Large, limits.Segments.MaxBytes, (mebibytesAtSegmentEnd << 20) - Large, SnapshotBytes: 0);
         core.Complete(core.Jobs.Dequeue(), error: null, usage);
 
-        core.Plan(limits.IdleAfter);
+        core.Plan(limits.IdleBatchDelay);
 
         Assert.Equal(new JournalJob.Preallocate(expectedMebibytes << 20), Assert.Single(core.Jobs));
     }
@@ -85,13 +85,13 @@ public sealed class SegmentWritingTests
     [Fact]
     public void Large_batches_use_the_last_free_space_and_a_failed_one_occupies_none()
     {
-        var (disk, log) = (new FakeDisk(_random) { Capacity = 2 * Sizes.Largest }, new InMemoryLogStore());
+        var (disk, log) = (new FakeDisk(_random) { Capacity = 2 * Sizes.MaxBytes }, new InMemoryLogStore());
         using (var files = Open(disk, log))
         {
             while (disk.Capacity - disk.Used >= Large + (2 * Block))
                 Append(files, log, Large);
             var used = disk.Used;
-            Assert.True(disk.Root.IsFull(Assert.Throws<IOException>(() => Append(files, new InMemoryLogStore(), Large))));
+            Assert.True(disk.Root.IsDiskFullError(Assert.Throws<IOException>(() => Append(files, new InMemoryLogStore(), Large))));
             Assert.Equal(used, disk.Used);
         }
 
@@ -101,7 +101,7 @@ public sealed class SegmentWritingTests
         Assert.Equal(EntriesOf(log), EntriesOf(reopened));
     }
 
-    private static long ZerosWritten(FakeDisk disk, JournalFiles files) => disk.BytesWritten - files.Size - ((long)files.SegmentNumber * Block);
+    private static long ZerosWritten(FakeDisk disk, JournalFiles files) => disk.BytesWritten - files.LogBytesToReplay - ((long)files.SegmentNumber * Block);
 
     private static string[] EntriesOf(InMemoryLogStore log) =>
         [.. log.GetRange(log.Available).Select(static entry => Convert.ToHexString(entry.Bytes.Span))];

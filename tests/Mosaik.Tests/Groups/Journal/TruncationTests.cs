@@ -48,7 +48,7 @@ public sealed class TruncationTests
     [Fact]
     public void A_journal_of_an_earlier_release_opens_after_it_has_filled_the_disk()
     {
-        var disk = new FakeDisk(_random) { Capacity = 2 * Sizes.Smallest };
+        var disk = new FakeDisk(_random) { Capacity = 2 * Sizes.MinBytes };
         using (var files = Open(disk.Root))
         {
             for (ulong index = 1; index <= 30; index++)
@@ -72,8 +72,8 @@ public sealed class TruncationTests
         using var files = Open(disk);
         Append(files, 4, 10);
 
-        Assert.True(SegmentHeader.TryRead(Read(disk, files.End.Name), out var header));
-        Assert.Equal((2UL, Sizes.Smallest), (header.Number, header.Length));
+        Assert.True(SegmentHeader.TryRead(Read(disk, files.EndPosition.Name), out var header));
+        Assert.Equal((2UL, Sizes.MinBytes), (header.Number, header.Length));
     }
 
     private static void Append(JournalFiles files, ulong index, int bytes)
@@ -86,7 +86,7 @@ public sealed class TruncationTests
 
     private static void ForgetLengths(IDisk disk)
     {
-        foreach (var name in disk.List())
+        foreach (var name in disk.ListFiles())
         {
             var bytes = Read(disk, name);
             if (!SegmentHeader.TryRead(bytes, out var header))
@@ -120,11 +120,11 @@ public sealed class TruncationTests
             foreach (var bytes in session)
             {
                 Append(files, ++index, bytes);
-                if (files.NextSegmentBytes is { } length && !disk.List().Contains(JournalFiles.PreallocatedName))
-                    JournalFiles.PrepareSegment(disk, length);
+                if (files.NextSegmentBytes is { } length && !disk.ListFiles().Contains(JournalFiles.PreallocatedName))
+                    JournalFiles.PreallocateSegment(disk, length);
             }
 
-            end = files.End;
+            end = files.EndPosition;
         }
 
         if (!recordsLength)

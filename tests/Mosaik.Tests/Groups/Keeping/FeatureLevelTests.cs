@@ -55,17 +55,17 @@ public sealed class FeatureLevelTests : IDisposable
         var (id, survivor) = (groups[0].Id, hosts[0].Node.Local.Id);
         await _stored.CutPowerAsync(hosts);
         var folder = hosts[0].FolderOf(id);
-        Assert.Equal(writes > 0, folder.List().Any(JournalFiles.IsSnapshot));
+        Assert.Equal(writes > 0, folder.ListFiles().Any(JournalFiles.IsSnapshot));
 
         var failure = await _stored.FailureAsync(await RestartAsync(hosts[0], release: 1));
         Assert.Equal(StorageProblem.NewerFormat, failure.Problem);
         Assert.Contains("feature level 2", failure.Message, StringComparison.Ordinal);
         await _stored.StopAsync(hosts[0]);
 
-        var opened = new GroupFolder(folder, id, GroupFile.Read(folder)!, 3) // the group has written that file
+        var opened = new GroupDirectory(folder, id, GroupFile.Read(folder)!, 3) // the group has written that file
             .Open(new InMemoryLogStore(), mayQuarantine: false, Mosaik.Quic.RandomSource.Cryptographic, new SegmentSizes());
         using (opened.Files)
-            GroupFolder.Recover(opened, survivor);
+            GroupDirectory.Recover(opened, survivor);
         (hosts[1].Disk, hosts[2].Disk) = (_stored.NewDisk(), _stored.NewDisk());
         for (var i = 0; i < hosts.Length; i++)
             groups[i] = await RestartAsync(hosts[i], release: 2);

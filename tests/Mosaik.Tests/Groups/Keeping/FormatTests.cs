@@ -91,7 +91,7 @@ public sealed class FormatTests : IDisposable
         {
             SecretKey = null,
             DataDirectory = Path.Combine(_root, name),
-            Disk = new DiskSetup { Limits = small },
+            Disk = new DiskOverrides { Limits = small },
         });
         var two = GroupOptions.Replicas(2) with { AllowBootstrap = allowBootstrap };
         return new Member(

@@ -21,10 +21,10 @@ public sealed class ManyGroupsTests
         }).ToArray();
 
         await workers.RunAsync(static () => { });
-        Assert.Equal(Groups - 4, workers.Backlog);
+        Assert.Equal(Groups - 4, workers.QueuedOpenCount);
         disk.Set();
         await Task.WhenAll(opened);
-        Assert.Equal(0, workers.Backlog);
+        Assert.Equal(0, workers.QueuedOpenCount);
         workers.Close();
     }
 

@@ -57,7 +57,7 @@ public sealed class ResizedFormatTests : IDisposable
                 SecretKey = null,
                 Replicas = replicas == 0 ? null : replicas,
                 DataDirectory = directory,
-                Disk = new DiskSetup { Limits = new JournalLimits { Segments = new(8 * JournalBlock.Size, 8 * JournalBlock.Size) } },
+                Disk = new DiskOverrides { Limits = new JournalLimits { Segments = new(8 * JournalBlock.Size, 8 * JournalBlock.Size) } },
             }));
         }
 

@@ -105,7 +105,7 @@ public sealed class ScaleDownTests : IDisposable
             SecretKey = SecretKey.FromText($"pod-{name}"),
             Replicas = _replicas,
             ShutdownTimeout = TimeSpan.FromSeconds(56),
-            Disk = new DiskSetup { Disk = _disks.GetValueOrDefault(name)?.Root, Latency = () => _world.DelayAsync(TimeSpan.FromMilliseconds(2)) },
+            Disk = new DiskOverrides { Disk = _disks.GetValueOrDefault(name)?.Root, Latency = () => _world.DelayAsync(TimeSpan.FromMilliseconds(2)) },
         });
         _pods[name] = (node, node.Collections.Table<int, int>("rows", _options));
     }

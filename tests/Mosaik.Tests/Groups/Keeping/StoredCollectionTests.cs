@@ -33,8 +33,8 @@ public sealed class StoredCollectionTests : IDisposable
 
         var (before, revision) = (all.ToString(), all.Map.Revision);
         await _stored.CutPowerAsync(host);
-        var groups = host.Disk!.Root.Open("groups");
-        Assert.Equal(6, groups.ListFolders().Count(name => groups.Open(name).List().Any(static n => n.EndsWith(".state", StringComparison.Ordinal))));
+        var groups = host.Disk!.Root.OpenDirectory("groups");
+        Assert.Equal(6, groups.ListDirectories().Count(name => groups.OpenDirectory(name).ListFiles().Any(static n => n.EndsWith(".state", StringComparison.Ordinal))));
         await _stored.StartAsync(host);
         all = await OpenAsync(host.Node.Collections, options);
         await _stored.World.DelayAsync(1);

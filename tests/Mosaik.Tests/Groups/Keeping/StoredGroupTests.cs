@@ -39,7 +39,7 @@ public sealed class StoredGroupTests : IDisposable
 
         // Without compaction, one block per flush would use more than 210 blocks.
         Assert.All(hosts, host => Assert.InRange(host.Disk!.Used, 0, 110 * JournalBlock.Size));
-        Assert.Equal(2, hosts[0].FolderOf(id).List().Count(static name => name.EndsWith(".state", StringComparison.Ordinal)));
+        Assert.Equal(2, hosts[0].FolderOf(id).ListFiles().Count(static name => name.EndsWith(".state", StringComparison.Ordinal)));
     });
 
     [Fact]
@@ -148,7 +148,7 @@ public sealed class StoredGroupTests : IDisposable
         await _stored.AssertLinesAsync(_written, groups);
         Assert.Equal(2, groups[0].Voters.Intersect(before).Count());
         Assert.Equal(isDamaged, hosts[2].Log.Lines.Exists(static line => line.Id == 4102));
-        Assert.Equal(isDamaged, folder.List().Contains("0000000000000001.log.damaged"));
+        Assert.Equal(isDamaged, folder.ListFiles().Contains("0000000000000001.log.damaged"));
     });
 
     [Fact]
@@ -160,7 +160,7 @@ public sealed class StoredGroupTests : IDisposable
         await WriteAsync(groups[0], 60);
         await _stored.StopAsync(hosts[0]);
         var folder = hosts[0].FolderOf(groups[0].Id);
-        var newest = folder.List().Last(static name => name.EndsWith(".state", StringComparison.Ordinal));
+        var newest = folder.ListFiles().Last(static name => name.EndsWith(".state", StringComparison.Ordinal));
         using (var file = folder.OpenFile(newest))
             file.Write(JournalBlock.Size + 20, "corrupt"u8);
 
@@ -199,11 +199,11 @@ public sealed class StoredGroupTests : IDisposable
             Corrupt(folder);
         else
             TextFile.WriteText(folder, "group", "format: 2\n");
-        var names = folder.List().Where(static name => !name.EndsWith(".tmp", StringComparison.Ordinal)).ToArray();
+        var names = folder.ListFiles().Where(static name => !name.EndsWith(".tmp", StringComparison.Ordinal)).ToArray();
         var error = await _stored.FailureAsync((await RestartAsync(hosts, GroupOptions.Replicas(1)))[0]);
         Assert.Equal(problem, error.Problem);
         Assert.Contains(groups[0].Id.ToString(), error.Path, StringComparison.Ordinal);
-        Assert.Equal(names, folder.List().Intersect(names));
+        Assert.Equal(names, folder.ListFiles().Intersect(names));
     });
 
     [Fact]
@@ -235,9 +235,9 @@ public sealed class StoredGroupTests : IDisposable
 
         await _stored.StopAsync(hosts[0]);
         var folder = hosts[0].FolderOf(groups[0].Id);
-        var opened = new GroupFolder(folder, groups[0].Id, GroupFile.Read(folder)!, 3)
+        var opened = new GroupDirectory(folder, groups[0].Id, GroupFile.Read(folder)!, 3)
             .Open(new InMemoryLogStore(), mayQuarantine: false, Mosaik.Quic.RandomSource.Cryptographic, new SegmentSizes());
-        GroupFolder.Recover(opened, hosts[0].Key!.PeerId);
+        GroupDirectory.Recover(opened, hosts[0].Key!.PeerId);
         opened.Files.Dispose();
         groups[0] = (await RestartAsync([hosts[0]], Three))[0];
         await _stored.AssertLinesAsync(_written, groups);

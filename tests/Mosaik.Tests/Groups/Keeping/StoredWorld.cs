@@ -54,7 +54,7 @@ internal sealed class StoredWorld : IDisposable
     /// <summary>Starts a process and syncs its catalog with all running nodes.</summary>
     public async Task StartAsync(Host host)
     {
-        var disk = new DiskSetup { Disk = host.Disk?.Root, Limits = Limits, Latency = () => World.DelayAsync(Latency) };
+        var disk = new DiskOverrides { Disk = host.Disk?.Root, Limits = Limits, Latency = () => World.DelayAsync(Latency) };
         host.Running = await World.Discovery.StartAsync(
             clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, Replicas = host.Replicas, Peers = host.Peers, LoggerFactory = host.Log });
         await DiscoverAllAsync();
@@ -116,11 +116,11 @@ internal sealed class StoredWorld : IDisposable
     {
         foreach (var id in groups)
         {
-            var folder = new GroupFolder(host.FolderOf(id), id, Assert.IsType<GroupFile>(GroupFile.Read(host.FolderOf(id))), voters: 3);
+            var folder = new GroupDirectory(host.FolderOf(id), id, Assert.IsType<GroupFile>(GroupFile.Read(host.FolderOf(id))), initialVoterCount: 3);
             var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, _random, new SegmentSizes());
             using var files = journal.Files;
             folder.StartHistory(journal, isRestore: true, _random, World.Time.GetUtcNow());
-            GroupFolder.Recover(journal, peer);
+            GroupDirectory.Recover(journal, peer);
         }
     }
 
@@ -134,7 +134,7 @@ internal sealed class StoredWorld : IDisposable
 
     public static void Copy(IDisk from, IDisk to)
     {
-        foreach (var name in from.List())
+        foreach (var name in from.ListFiles())
         {
             using var source = from.OpenFile(name);
             using var target = to.CreateFile(name);
@@ -145,8 +145,8 @@ internal sealed class StoredWorld : IDisposable
         }
 
         to.FlushDirectory();
-        foreach (var folder in from.ListFolders())
-            Copy(from.Open(folder), to.Open(folder));
+        foreach (var folder in from.ListDirectories())
+            Copy(from.OpenDirectory(folder), to.OpenDirectory(folder));
     }
 
     /// <summary>A simulated computer, whose disk and settings outlive its node.</summary>
@@ -172,7 +172,7 @@ internal sealed class StoredWorld : IDisposable
 
         public Network Node => Running ?? throw new InvalidOperationException("It is down.");
 
-        public IDisk FolderOf(GroupId group) => Disk!.Root.Open(DataFolder.GroupsName).Open(group.ToString());
+        public IDisk FolderOf(GroupId group) => Disk!.Root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName).OpenDirectory(group.ToString());
     }
 }
 

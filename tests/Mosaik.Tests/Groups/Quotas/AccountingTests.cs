@@ -87,7 +87,7 @@ public sealed class AccountingTests
         disk.Capacity = disk.Used;
         batch.Clear();
         batch.StartAfterSnapshot(cursor);
-        Assert.Throws<IOException>(() => files.Checkpoint(state, cursor, LogIndex.Zero, batch, Term.One, null, LogIndex.One));
+        Assert.Throws<IOException>(() => files.WriteCheckpoint(state, cursor, LogIndex.Zero, batch, Term.One, null, LogIndex.One));
         Assert.Equal(before, disk.Used);
     }
 }

@@ -108,7 +108,7 @@ public sealed class QuotaRecoveryTests : IDisposable
     private Task<Network> StartAsync(int index, NetworkOptions options) => _world.StartAsync("quotas", options with
     {
         SecretKey = SecretKey.FromText($"node {index}"),
-        Disk = new DiskSetup { Disk = _disks[index].Root, Limits = new() { SnapshotAfterBytes = 512 << 10, Segments = new(64 << 10, 128 << 10) } },
+        Disk = new DiskOverrides { Disk = _disks[index].Root, Limits = new() { SnapshotAfterBytes = 512 << 10, Segments = new(64 << 10, 128 << 10) } },
     });
 
     private sealed class VolumeProbe(FakeDisk disk) : IResourceProbe

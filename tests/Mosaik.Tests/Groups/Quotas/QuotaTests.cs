@@ -155,7 +155,7 @@ public sealed class QuotaTests : IDisposable
     public void A_volume_at_its_quota_has_room_for_overwrites_snapshots_and_a_restart_above_the_quota() => _world.Run(async () =>
     {
         var disk = new FakeDisk(new SimulationRandom(1)) { Capacity = 8 * MiB };
-        var setup = new DiskSetup { Disk = disk.Root, Limits = new() { SnapshotAfterBytes = 128 << 10, Segments = new(64 << 10, 128 << 10) } };
+        var setup = new DiskOverrides { Disk = disk.Root, Limits = new() { SnapshotAfterBytes = 128 << 10, Segments = new(64 << 10, 128 << 10) } };
         var node = await StartAsync(null, options => options with { Disk = setup, SecretKey = SecretKey.FromText("volume"), ResourceProbe = new Probe(1024 * MiB, disk) });
         var table = TableOf(node);
         Assert.Contains("disk quota", (await FillAsync(table)).Message, StringComparison.Ordinal);

@@ -281,7 +281,7 @@ public sealed class MajorityScheduleTests
         _cluster.Uncut("A", "C");
         _cluster.Settle();
         AssertAll("w1", "w2");
-        Assert.False(_cluster["D"].Core.IsEffectiveVoter);
+        Assert.False(_cluster["D"].Core.IsCommittedVoter);
     }
 
     [Fact]

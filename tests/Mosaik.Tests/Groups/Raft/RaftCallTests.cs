@@ -81,7 +81,7 @@ public sealed class RaftCallTests
         _cluster.Step(leader, "three calls", n =>
         {
             for (ulong i = 0; i < 3; i++)
-                n.Core.Submit(100 + i, [JournalMachine.Encode($"c{i}")], SubmitMode.AppendedCall, n.Now, n.Effects);
+                n.Core.Submit(100 + i, [JournalMachine.Encode($"c{i}")], SubmitMode.WaitForCommit, n.Now, n.Effects);
         });
         Assert.Equal(1, _cluster.InFlight("A", "B"));
         _cluster.DeliverAll();
@@ -100,10 +100,10 @@ public sealed class RaftCallTests
         ReadOnlyMemory<byte>[] six = [.. Enumerable.Range(0, 6).Select(i => JournalMachine.Encode($"c{i}"))];
         _cluster.Step(_cluster["A"], "calls", n =>
         {
-            n.Core.Submit(100UL, six.AsSpan(0, 3), SubmitMode.Feed, n.Now, n.Effects);
-            n.Core.Submit(101UL, six.AsSpan(0, 1), SubmitMode.Feed, n.Now, n.Effects);
-            n.Core.Submit(102UL, six, SubmitMode.Feed, n.Now, n.Effects);
-            n.Core.Submit(103UL, six.AsSpan(0, 1), SubmitMode.Feed, n.Now, n.Effects);
+            n.Core.Submit(100UL, six.AsSpan(0, 3), SubmitMode.WaitForAppend, n.Now, n.Effects);
+            n.Core.Submit(101UL, six.AsSpan(0, 1), SubmitMode.WaitForAppend, n.Now, n.Effects);
+            n.Core.Submit(102UL, six, SubmitMode.WaitForAppend, n.Now, n.Effects);
+            n.Core.Submit(103UL, six.AsSpan(0, 1), SubmitMode.WaitForAppend, n.Now, n.Effects);
         });
         Assert.Equal(3, _cluster.InFlight("A", "B"));
         Assert.Equal(LogRange.FromBounds(5, 10), _cluster["A"].Commands[102].AssignedRange);
@@ -174,7 +174,7 @@ public sealed class RaftCallTests
 
         while (!follower.Commands.ContainsKey(command))
         {
-            _cluster.Step(follower, "a long message", n => n.Core.OnTransferProgress(_cluster["A"].Peer, n.Now, n.Effects));
+            _cluster.Step(follower, "a long message", n => n.Core.OnLargeMessageProgress(_cluster["A"].Peer, n.Now, n.Effects));
             _cluster.Advance("B", TimeSpan.FromSeconds(1));
         }
 

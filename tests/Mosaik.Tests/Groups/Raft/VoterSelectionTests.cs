@@ -130,10 +130,10 @@ public sealed class VoterSelectionTests
         progress.RecordContact(voter, TimeSpan.FromSeconds(2), round: 4);
         progress.ExtendContact(voter, TimeSpan.FromSeconds(3));
         Assert.Equal(TimeSpan.FromSeconds(2), progress.GetLastResponseTime(voter));
-        Assert.False(progress.HasRespondedSince(voter, standby));
+        Assert.False(progress.HasRespondedSinceStandbyConnected(voter, standby));
         progress.RecordContact(standby, TimeSpan.FromSeconds(4), round: 7);
         progress.RecordContact(voter, TimeSpan.FromSeconds(4), round: 6);
-        Assert.True(progress.HasRespondedSince(voter, standby));
+        Assert.True(progress.HasRespondedSinceStandbyConnected(voter, standby));
     }
 
     [Fact]
@@ -185,7 +185,7 @@ public sealed class VoterSelectionTests
     {
         var group = new VoterCluster("ABC");
         group.Stop("C");
-        group.Cluster.Traits = static name => name == "D" ? BondTraits.None : BondTraits.Reduction;
+        group.Cluster.Traits = static name => name == "D" ? BondTraits.None : BondTraits.ReducedVoterSets;
         group.Join("D");
         group.Stop("BA");
         Assert.Equal(3, group["D"].Core.CurrentVoters.Count);

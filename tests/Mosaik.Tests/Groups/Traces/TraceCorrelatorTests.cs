@@ -19,7 +19,7 @@ public sealed class TraceCorrelatorTests
         _correlator.OnApplied(Batch(11, 20), TimeSpan.Zero);
         var traceRecord = RecordOf(9, 12);
         _correlator.Add(traceRecord, TimeSpan.Zero);
-        Assert.Equal([(traceRecord.Call, LogRange.FromBounds(9, 10)), (traceRecord.Call, LogRange.FromBounds(11, 12))], Take());
+        Assert.Equal([(traceRecord.CallContext, LogRange.FromBounds(9, 10)), (traceRecord.CallContext, LogRange.FromBounds(11, 12))], Take());
         _correlator.Advance(Retention);
         Assert.Empty(Take());
         Assert.True(_correlator.IsEmpty);
@@ -34,7 +34,7 @@ public sealed class TraceCorrelatorTests
         _correlator.Add(traceRecord, TimeSpan.Zero);
         _correlator.OnApplied(Batch(11, 11), TimeSpan.Zero);
         _correlator.OnApplied(Batch(12, 20), TimeSpan.Zero);
-        Assert.Equal([(traceRecord.Call, LogRange.FromBounds(10, 10)), (traceRecord.Call, LogRange.FromBounds(11, 11)), (traceRecord.Call, LogRange.FromBounds(12, 12))], Take());
+        Assert.Equal([(traceRecord.CallContext, LogRange.FromBounds(10, 10)), (traceRecord.CallContext, LogRange.FromBounds(11, 11)), (traceRecord.CallContext, LogRange.FromBounds(12, 12))], Take());
         _correlator.Advance(Retention);
         Assert.True(_correlator.IsEmpty);
         Assert.Empty(Take());
@@ -102,7 +102,7 @@ public sealed class TraceCorrelatorTests
             var calls = RandomRanges(random, 400);
             var batches = RandomRanges(random, 400);
             var records = calls.Where(_ => random.NextBelow(4) > 0).Select(r => RecordOf(r.Start.Value, r.End.Value)).ToList();
-            var expected = records.ToDictionary(n => n.Call, n => n.Range);
+            var expected = records.ToDictionary(n => n.CallContext, n => n.Range);
             var now = TimeSpan.Zero;
             foreach (var range in batches)
             {

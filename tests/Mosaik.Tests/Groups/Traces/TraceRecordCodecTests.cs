@@ -69,7 +69,7 @@ public sealed class TraceRecordCodecTests
         {
             if (!TraceRecordCodec.TryDecode(bytes, out var read))
                 refused++;
-            else if (read.Length > 2 || read.Any(n => n.Range.IsEmpty || n.Range.Start.IsZero || n.Call == default))
+            else if (read.Length > 2 || read.Any(n => n.Range.IsEmpty || n.Range.Start.IsZero || n.CallContext == default))
                 Assert.Fail(Convert.ToHexString(bytes));
         }
 

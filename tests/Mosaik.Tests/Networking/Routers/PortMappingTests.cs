@@ -16,7 +16,7 @@ public sealed class PortMappingTests
         var router = new MappingRouter(protocol) { OccupiedPort = 4433 };
         router.Exchange();
         var mapped = new IPEndPoint(router.Address, Assert.Single(router.Ports));
-        Assert.Equal((mapped, protocol), (router.Core.MappedAddress, router.Core.Outcome));
+        Assert.Equal((mapped, protocol), (router.Core.MappedAddress, router.Core.OutcomeDescription));
 
         router.Ports.Clear();   // the router has restarted
         var before = router.Now;
@@ -47,7 +47,7 @@ public sealed class PortMappingTests
     {
         var router = new MappingRouter(null);
         router.Exchange();
-        Assert.Equal((9, "PCP: no answer; NAT-PMP: no answer; UPnP: no answer"), (router.Requests.Count, router.Core.Outcome));
+        Assert.Equal((9, "PCP: no answer; NAT-PMP: no answer; UPnP: no answer"), (router.Requests.Count, router.Core.OutcomeDescription));
         Assert.Equal([1, 2, 4, 8, 16, 30, 30], Enumerable.Range(0, 7).Select(_ => router.Next().TotalMinutes));
         router.Core.BeginShutdown();
         Assert.Null(router.Core.GetRequest(router.Now));
@@ -70,7 +70,7 @@ public sealed class PortMappingTests
         router.Exchange();
         Assert.Null(router.Core.MappedAddress);
         Assert.Empty(router.Ports);
-        Assert.Contains("203.0.113.7", router.Core.Outcome, StringComparison.Ordinal);
+        Assert.Contains("203.0.113.7", router.Core.OutcomeDescription, StringComparison.Ordinal);
 
         router.Core.OnAddressObserved(router.Address);
         router.Exchange();

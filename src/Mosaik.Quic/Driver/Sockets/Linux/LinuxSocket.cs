@@ -14,9 +14,9 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     private const int MessagesPerCall = 4;
     private const int MaxErrorsPerCall = 64;
     private const int MaxSendAttempts = 4;
-    private const int RejectedDatagramBytes = 32;
+    private const int RejectedDatagramPrefixLength = 32;
 
-    private Action<ReadOnlySpan<byte>>? _onPortClosed;
+    private Action<ReadOnlySpan<byte>>? _onPortUnreachable;
     private Ecn _currentEcn;
     private bool _hasSegmentation;
 
@@ -37,9 +37,9 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     }
 
     /// <inheritdoc/>
-    public override void SetPortUnreachableHandler(Action<ReadOnlySpan<byte>> onPortClosed)
+    public override void SetPortUnreachableHandler(Action<ReadOnlySpan<byte>> onPortUnreachable)
     {
-        _onPortClosed = onPortClosed;
+        _onPortUnreachable = onPortUnreachable;
         SetOptions((LinuxOption.LevelIp, LinuxOption.ReceiveErrors, 1), (LinuxOption.LevelIpv6, LinuxOption.Ipv6ReceiveErrors, 1));
     }
 
@@ -147,10 +147,10 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     /// </summary>
     private void DrainErrors()
     {
-        var rejectedDatagram = stackalloc byte[RejectedDatagramBytes];
+        var rejectedDatagram = stackalloc byte[RejectedDatagramPrefixLength];
         var control = stackalloc byte[ControlLayout.BufferLength];
-        var vector = new LinuxNativeMethods.IoVector { Base = rejectedDatagram, Length = RejectedDatagramBytes };
-        for (var i = 0; i < MaxErrorsPerCall && _onPortClosed is not null; i++)
+        var vector = new LinuxNativeMethods.IoVector { Base = rejectedDatagram, Length = RejectedDatagramPrefixLength };
+        for (var i = 0; i < MaxErrorsPerCall && _onPortUnreachable is not null; i++)
         {
             var message = new LinuxNativeMethods.ReceivedMessage
             {
@@ -159,7 +159,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             if (LinuxNativeMethods.ReceiveMessages(Socket.SafeHandle, &message, 1, LinuxNativeMethods.FlagErrorQueue | LinuxNativeMethods.FlagDontWait, null) <= 0)
                 return;
             if (LinuxControlMessages.IsPortUnreachable(new ReadOnlySpan<byte>(control, (int)message.Header.ControlLength)))
-                _onPortClosed(new ReadOnlySpan<byte>(rejectedDatagram, (int)Math.Min(message.Length, RejectedDatagramBytes)));
+                _onPortUnreachable(new ReadOnlySpan<byte>(rejectedDatagram, (int)Math.Min(message.Length, RejectedDatagramPrefixLength)));
         }
     }
 

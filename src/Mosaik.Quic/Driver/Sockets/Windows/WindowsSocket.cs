@@ -18,9 +18,9 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     private const int TestSegmentSize = 1500;
 
     private bool _hasSegmentation;
-    private bool _hasEcn;
+    private bool _hasEcnIpv4;
     private bool _hasEcnIpv6;
-    private nint _receiveMessage;
+    private nint _receiveMessageFunction;
 
     /// <inheritdoc/>
     public override bool SupportsSegmentation => _hasSegmentation;
@@ -35,7 +35,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
         _hasSegmentation = TrySetSegmentSize(TestSegmentSize) && TrySetSegmentSize(0);
         SetOptions(WindowsOption.DontFragmentOptions);
         SetOptions((WindowsOption.LevelIp, WindowsOption.PacketInfo, 1), (WindowsOption.LevelIpv6, WindowsOption.PacketInfo, 1));
-        _hasEcn = TrySetOption(WindowsOption.LevelIp, WindowsOption.Ecn, 1);
+        _hasEcnIpv4 = TrySetOption(WindowsOption.LevelIp, WindowsOption.Ecn, 1);
         _hasEcnIpv6 = Socket.AddressFamily == AddressFamily.InterNetworkV6 && TrySetOption(WindowsOption.LevelIpv6, WindowsOption.Ecn, 1);
     }
 
@@ -78,14 +78,14 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     public override bool TrySetSegmentSize(int size) => TrySetOption(WindowsOption.LevelUdp, WindowsOption.SendMessageSize, size);
 
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn) =>
-        WindowsControlMessages.Write(buffer, family, source, (family == AddressFamily.InterNetworkV6 ? _hasEcnIpv6 : _hasEcn) ? ecn : Ecn.NotEct);
+        WindowsControlMessages.Write(buffer, family, source, (family == AddressFamily.InterNetworkV6 ? _hasEcnIpv6 : _hasEcnIpv4) ? ecn : Ecn.NotEct);
 
     /// <summary>Blocks until one datagram is received.</summary>
     protected virtual SocketError ReceiveMessage(WindowsNativeMethods.Message* message, out int length)
     {
-        if (_receiveMessage == 0)
-            _receiveMessage = WindowsNativeMethods.GetReceiveMessageFunction(Socket);
-        return WindowsNativeMethods.ReceiveMessage(_receiveMessage, Socket.SafeHandle, message, out length);
+        if (_receiveMessageFunction == 0)
+            _receiveMessageFunction = WindowsNativeMethods.GetReceiveMessageFunction(Socket);
+        return WindowsNativeMethods.ReceiveMessage(_receiveMessageFunction, Socket.SafeHandle, message, out length);
     }
 
     /// <summary>Sends one datagram, or several of the current segment size.</summary>

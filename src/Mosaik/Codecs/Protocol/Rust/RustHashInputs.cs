@@ -74,7 +74,7 @@ internal static class RustHashInputs
             return null; // a custom encoding or a recursive type
         var hashInput = shape switch
         {
-            IEnumTypeShape => WriteVariant,
+            IEnumTypeShape => WriteDiscriminant,
             IOptionalTypeShape o => CreateOptionWriter(Create(o.ElementType, ancestors)),
             IEnumerableTypeShape e when !e.Type.IsDefined(typeof(InlineArrayAttribute), inherit: false) => CreateSequenceWriter(Create(e.ElementType, ancestors)),
             IDictionaryTypeShape d => CreateSequenceWriter(Concat([Create(d.KeyType, ancestors), Create(d.ValueType, ancestors)])),
@@ -138,7 +138,7 @@ internal static class RustHashInputs
             writeValue(ref input, ref output);
     };
 
-    private static void WriteVariant(ref PostcardReader value, ref PostcardWriter hashInput) =>
+    private static void WriteDiscriminant(ref PostcardReader value, ref PostcardWriter hashInput) =>
         Write(ref hashInput, value.TryReadUInt32(out var variant) ? variant : 0, sizeof(long));
 
     private static void WriteId(ref PostcardReader value, ref PostcardWriter hashInput) =>

@@ -22,7 +22,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     /// Whether the target is empty and may receive a copy. False for a restored target whose items the application had removed, because
     /// copying again would bring those items back.
     /// </summary>
-    public bool IsTargetEmpty => target.State.Items.Count == 0 && !(IsTargetRestored && MigrationSource.WasWritten(target));
+    public bool CanTargetReceiveCopy => target.State.Items.Count == 0 && !(IsTargetRestored && MigrationSource.WasWritten(target));
 
     /// <summary>Converts the current items of the source into commands for the target.</summary>
     /// <exception cref="MigrationFailedException">The conversion has failed.</exception>
@@ -58,7 +58,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         var isSealed = source.SharedInstance.Group.IsSealed; // sealed means read-only; check this first, so that the state below is final
         var sourceState = source.State;
-        if (record is not { IsComplete: false } && !IsTargetEmpty)
+        if (record is not { IsComplete: false } && !CanTargetReceiveCopy)
         {
             // Check whether a restored target is already a complete copy. A sealed source cannot have changed since it was copied. Each
             // copied item increments the target's revision, so a backup taken during the copy has a revision below the item count.
@@ -111,7 +111,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     }
 
     /// <summary>Marks the migration as complete when the target is already in use but the progress record has been lost.</summary>
-    public async Task RestoreRecordAsync(CollectionReader source, Register<string> register, CancellationToken cancellationToken)
+    public async Task RecreateLostRecordAsync(CollectionReader source, Register<string> register, CancellationToken cancellationToken)
     {
         var storedRecord = await register.GetAsync(cancellationToken).ConfigureAwait(false);
         if (storedRecord.HasValue && MigrationRecord.Parse(storedRecord.Value).IsComplete)
@@ -133,7 +133,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
 
     private async Task<bool> IsLeaderInTermAsync(Term term, CancellationToken cancellationToken)
     {
-        await target.Barrier.WaitAsync(target.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
+        await target.ReadBarrier.WaitAsync(target.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
         return target.Group.When.Status.Current is { IsLeader: true } status && status.Core.Term == term;
     }
 

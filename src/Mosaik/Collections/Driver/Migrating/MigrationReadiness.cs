@@ -14,7 +14,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
 {
     private volatile MigrationStep _step = MigrationStep.VerifySourceName;
     private volatile string? _warning;
-    private volatile bool _hasBeenReady;
+    private volatile bool _ignoresDependencies;
 
     public string Kind => "migration to";
 
@@ -27,14 +27,14 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     /// <summary>A problem that needs attention but does not block the target collection, or null if there is none.</summary>
     public string? Warning { get => _warning; set => _warning = value; }
 
-    public void IgnoreDependencies() => _hasBeenReady = true;
+    public void IgnoreDependencies() => _ignoresDependencies = true;
 
     public ComponentReadiness CheckReadiness(ReadinessContext node)
     {
         var step = Step;
         if (step == MigrationStep.RejectCalls)
             return ComponentReadiness.NotReady($"has stopped: {gate.ClosedReason}");
-        if (_hasBeenReady)
+        if (_ignoresDependencies)
             return Warning is { } warning ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") { IsOnlyWarning = true } : ComponentReadiness.Ready;
         var sourceReadiness = CheckDependency(handles.Source.SharedInstance, $"its source {handles.Source.StoreId:N}", node);
         var registerReadiness = CheckDependency(handles.ProgressRegister.SharedInstance, "the register with its progress", node);
@@ -49,7 +49,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.ClosedReason}"),
         };
         if (step == MigrationStep.Open)
-            _hasBeenReady = worstDependency.State == ComponentState.Ready;
+            _ignoresDependencies = worstDependency.State == ComponentState.Ready;
         else if (stepReadiness.State == ComponentState.Ready)
             stepReadiness = ComponentReadiness.NotReady($"is not complete: {gate.ClosedReason}");
         return worstDependency.State > stepReadiness.State ? worstDependency : stepReadiness;

@@ -22,7 +22,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
         set
         {
             if (field != value)
-                source.SharedInstance.Group.AddSealHolders(value ? 1 : -1);
+                source.SharedInstance.Group.AdjustSealHolderCount(value ? 1 : -1);
             field = value;
         }
     }
@@ -56,12 +56,12 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
         if (!source.SharedInstance.Options.AllowBootstrap || !IsUnwritten)
             return null;
         var (groups, description) = (context.Definitions, source.SharedInstance.Group.Definition.Description);
-        if (_similarStoredGroups is null && context.Data is { } data)
+        if (_similarStoredGroups is null && context.DataDirectory is { } data)
         {
             await data.Workers.RunAsync(() =>
             {
                 _similarStoredGroups = [];
-                foreach (var (id, file) in data.Index.Find(file => GroupFile.DescriptionOf(file.Label) == description))
+                foreach (var (id, file) in data.Index.Find(file => GroupFile.RemoveCollectionId(file.Label) == description))
                     _similarStoredGroups.Add((id, file.Name));
             }).ConfigureAwait(false);
         }

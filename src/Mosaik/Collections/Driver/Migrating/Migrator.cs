@@ -63,7 +63,7 @@ internal sealed class Migrator : IAsyncDisposable
         _tasks.Start(RunAsync);
     }
 
-    private MigrationGate Gate => _target.Gate!; // set for every collection that has a migration
+    private MigrationGate Gate => _target.MigrationGate!; // set for every collection that has a migration
 
     private StoreId SourceId => _handles.Source.StoreId;
 
@@ -99,7 +99,7 @@ internal sealed class Migrator : IAsyncDisposable
         {
             while (_target.Group.State != Groups.GroupState.Terminated)
             {
-                await TryAdvanceAsync().ConfigureAwait(false);
+                await AdvanceAndHandleErrorsAsync().ConfigureAwait(false);
                 _source.HoldsSeal = _readiness.Step != MigrationStep.RejectCalls && !AllowsSourceWrites; // a failed migration must let the old release write again
                 await pollDelay.WaitAsync(_readiness.Step >= MigrationStep.RejectCalls ? IdlePollInterval : BusyPollInterval, _stopSource.Token).ConfigureAwait(false);
             }
@@ -112,7 +112,7 @@ internal sealed class Migrator : IAsyncDisposable
         Gate.SetClosedReason("it was closed before its migration was complete", failsFast: true);
     }
 
-    private async Task TryAdvanceAsync()
+    private async Task AdvanceAndHandleErrorsAsync()
     {
         try
         {
@@ -151,7 +151,7 @@ internal sealed class Migrator : IAsyncDisposable
                 CollectionsLog.LateWrites(_logger, _target.StoreId, SourceId);
             _readiness.Warning = hasLateWrites is true ? LateWritesReason : null;
             if (record is not { IsComplete: true } && handles.ProgressRegister is Register<string> register && register.When.Online().IsMet && handles.Source.When.Online().IsMet)
-                await _copier.RestoreRecordAsync(handles.Source, register, _stopSource.Token).ConfigureAwait(false);
+                await _copier.RecreateLostRecordAsync(handles.Source, register, _stopSource.Token).ConfigureAwait(false);
             return;
         }
 
@@ -180,7 +180,7 @@ internal sealed class Migrator : IAsyncDisposable
             IsTargetLeader = _target.Group.IsLeader && handles.ProgressRegister is Register<string>,
             TargetRevision = _target.State.Revision,
             IsCopyDiscarded = record is { IsComplete: true } && !_target.ContainsRevision(record.TargetRevision),
-            IsTargetEmpty = _copier.IsTargetEmpty,
+            IsTargetEmpty = _copier.CanTargetReceiveCopy,
             HasUnawareSourceWriters = sourceWriters.Count > 0,
             HasUnawareTargetWriters = targetWriters.Count > 0,
             AreTargetWritersRecent = _targetWriterFirstSeenAt.Values.All(firstSeenAt => _context.Now - firstSeenAt < AnnouncementTimeout),
@@ -192,7 +192,7 @@ internal sealed class Migrator : IAsyncDisposable
 
     private async Task<bool> BlockIfSourceMisspelledAsync()
     {
-        if (_target.Options.AllowEmptyStart || _target.Group.Quota.IsLoading || !_copier.IsTargetEmpty
+        if (_target.Options.AllowEmptyStart || _target.Group.Quota.IsLoading || !_copier.CanTargetReceiveCopy
             || await _source.FindIntendedSourceAsync().ConfigureAwait(false) is not { } similarCollection)
         {
             return false;

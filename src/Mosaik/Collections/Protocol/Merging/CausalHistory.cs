@@ -11,7 +11,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// </summary>
 internal sealed class CausalHistory(TermHistory terms)
 {
-    private const int MaxLength = TermHistory.MaxLength + (2 * VersionVector.MaxLength) + 10;
+    private const int MaxEncodedLength = TermHistory.MaxLength + (2 * VersionVector.MaxEncodedLength) + 10;
 
     /// <summary>The last entry of each term of the log.</summary>
     public TermHistory Terms => terms;
@@ -58,7 +58,7 @@ internal sealed class CausalHistory(TermHistory terms)
         terms.InferFrom(entry) is var otherTerms && LastMarkerIndex <= terms.FindLastCommonEntry(otherTerms)?.Index.Value ? WithTerms(otherTerms) : new(otherTerms);
 
     /// <summary>Returns the last entry of each term that extends past <paramref name="index"/>.</summary>
-    public VersionVector GetEntriesAfter(LogIndex index, UniqueId? lineage) => new(GetTermEnds(lineage).Where(end => end.Index > index.Value));
+    public VersionVector GetTermEndsAfter(LogIndex index, UniqueId? lineage) => new(GetTermEnds(lineage).Where(end => end.Index > index.Value));
 
     /// <summary>Returns the index of this log's last entry that is contained in <paramref name="vector"/>, or 0 if there is none.</summary>
     public ulong FindLastSharedIndex(VersionVector vector, UniqueId? lineage) =>
@@ -66,7 +66,7 @@ internal sealed class CausalHistory(TermHistory terms)
 
     public ReadOnlyMemory<byte> Encode()
     {
-        var bytes = new byte[MaxLength];
+        var bytes = new byte[MaxEncodedLength];
         var writer = new PostcardWriter(bytes);
         terms.Write(ref writer);
         MergedEntries.Write(ref writer);

@@ -10,5 +10,5 @@ internal interface IHistoryObserver
 {
     void OnApplied(LogCursor entry, byte[] command, MergeMarker? marker, CollectionCore core);
 
-    void OnInstalled(LogCursor anchor, Tree<StoredItem> items, Merge? merge);
+    void OnInstalled(LogCursor lastIncluded, Tree<StoredItem> items, Merge? merge);
 }

@@ -118,8 +118,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
                 yield return 1;
             }
 
-            foreach (var steps in entry.Id.Index > Scope.ForkIndex ? onEntry(entry) : [])
-                yield return steps;
+            foreach (var cost in entry.Id.Index > Scope.ForkIndex ? onEntry(entry) : [])
+                yield return cost;
             yield return entry.ReplayCost;
         }
     }

@@ -72,8 +72,8 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     public IEnumerable<int> ComputeChanges(CollectionState local, Tree<StoredItem> remote, Merge? unfinishedMerge)
     {
         CommittedItems = remote;
-        foreach (var steps in FindChanges(local, unfinishedMerge))
-            yield return steps;
+        foreach (var cost in FindChanges(local, unfinishedMerge))
+            yield return cost;
         Report.HasAllChanges &= replay.IsBaseExact;
 
         // Even entries that cancel each other out need a done marker. Otherwise, a member that has only the earlier entries would merge

@@ -13,7 +13,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionVector Entries)
 {
     private const ulong EntriesPayloadType = 0x17;
-    private const byte TagByte = 0x18;
+    private const byte MergeTag = 0x18;
     private const ulong VersionsPayloadType = 0x19;
 
     public IReadOnlyList<KeyVersion> Versions { get; init; } = [];
@@ -40,15 +40,15 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionV
     }
 
     /// <summary>Appends the tag byte that distinguishes merge commands from application commands.</summary>
-    public static byte[] AppendMergeTag(byte[] command) => [.. command, TagByte];
+    public static byte[] AppendMergeTag(byte[] command) => [.. command, MergeTag];
 
     public static bool HasMergeTag(CollectionCore core, ReadOnlySpan<byte> command) =>
-        command is [.. var untagged, TagByte] && core.IsWellFormed(untagged);
+        command is [.. var untagged, MergeTag] && core.IsWellFormed(untagged);
 
     public byte[] Encode(CollectionCore core)
     {
         var request = core.Encode(new SnapshotRequest(Sender, DateTimeOffset.FromUnixTimeSeconds((long)Kind)));
-        var writer = new PostcardWriter(new byte[VersionVector.MaxLength + (EntryId.MaxLength * (1 + Versions.Sum(static v => 1 + v.Writes.Length)))]);
+        var writer = new PostcardWriter(new byte[VersionVector.MaxEncodedLength + (EntryId.MaxEncodedLength * (1 + Versions.Sum(static v => 1 + v.Writes.Length)))]);
         if (!Entries.IsEmpty)
         {
             writer.WriteUInt64(EntriesPayloadType);

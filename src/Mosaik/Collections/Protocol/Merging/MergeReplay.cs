@@ -32,7 +32,7 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
     public bool HasBothLogs => HasRemoteLog && ContiguousAfterIndex <= scope.ForkIndex;
 
     /// <summary>The index after which the local log is retained without a gap.</summary>
-    public ulong ContiguousAfterIndex { get; } = localRanges.Where((segment, i) => i == 0 || localRanges[i - 1].EndIndex != segment.State.Revision).Last().State.Revision;
+    public ulong ContiguousAfterIndex { get; } = localRanges.Where((range, i) => i == 0 || localRanges[i - 1].EndIndex != range.State.Revision).Last().State.Revision;
 
     /// <summary>
     /// Whether the remote entries and the state at the fork point are both available. If false, the changes that <see cref="ReplayRemoteLog"/>

@@ -27,9 +27,9 @@ internal sealed class MergeScope
 
         HasEntryIds = true;
         var inheritedEntries = unfinishedScope?.MissingEntries ?? new();
-        RemoteEntries = VersionVector.Union(remote.MergedEntries, remote.GetEntriesAfter(default, remoteLineage));
-        LocalEntries = VersionVector.Union(local.MergedEntries, local.GetEntriesAfter(default, localLineage), inheritedEntries);
-        MissingEntries = VersionVector.Union(local.MergedEntries, inheritedEntries, local.GetEntriesAfter(fork, localLineage)).Except(RemoteEntries);
+        RemoteEntries = VersionVector.Union(remote.MergedEntries, remote.GetTermEndsAfter(default, remoteLineage));
+        LocalEntries = VersionVector.Union(local.MergedEntries, local.GetTermEndsAfter(default, localLineage), inheritedEntries);
+        MissingEntries = VersionVector.Union(local.MergedEntries, inheritedEntries, local.GetTermEndsAfter(fork, localLineage)).Except(RemoteEntries);
         var openClaims = local.ClaimedEntries.Except(local.MergedEntries);
         EntriesToClaim = VersionVector.Union(openClaims.Except(RemoteEntries), MissingEntries);
         IsClaimed = remote.ClaimedEntries.Except(remote.MergedEntries).SharesTermWith(MissingEntries);

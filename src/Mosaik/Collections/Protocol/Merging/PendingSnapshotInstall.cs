@@ -8,12 +8,12 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// merged. The comparison runs in short slices, so that it does not block the group's event loop. The local state does not change between
 /// slices, because a member commits nothing while it catches up.
 /// </summary>
-internal sealed class PendingSnapshotInstall(Tree<StoredItem> items, IEnumerable<int> steps)
+internal sealed class PendingSnapshotInstall(Tree<StoredItem> items, IEnumerable<int> stepCosts)
 {
     /// <summary>The units of work per slice, chosen so that a slice takes a few milliseconds.</summary>
-    private const int StepsPerSlice = 8192;
+    private const int CostPerSlice = 8192;
 
-    private readonly IEnumerator<int> _steps = steps.GetEnumerator();
+    private readonly IEnumerator<int> _stepCosts = stepCosts.GetEnumerator();
 
     public Tree<StoredItem> Items => items;
 
@@ -33,9 +33,9 @@ internal sealed class PendingSnapshotInstall(Tree<StoredItem> items, IEnumerable
     /// <summary>Runs one slice of the comparison. Returns true when it is complete.</summary>
     public bool TryFinish()
     {
-        var stepCount = 0;
-        while (stepCount < StepsPerSlice && _steps.MoveNext())
-            stepCount += _steps.Current;
-        return stepCount < StepsPerSlice;
+        var cost = 0;
+        while (cost < CostPerSlice && _stepCosts.MoveNext())
+            cost += _stepCosts.Current;
+        return cost < CostPerSlice;
     }
 }

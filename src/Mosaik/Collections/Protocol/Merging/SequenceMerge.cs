@@ -34,8 +34,8 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
 
     protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge)
     {
-        foreach (var steps in Replay.ReplayLocalLog().TakeWhile(entry => entry.Id.Index <= Scope.BaseIndex).Select(static entry => entry.ReplayCost).Concat(DetectActiveProposer()))
-            yield return steps;
+        foreach (var cost in Replay.ReplayLocalLog().TakeWhile(entry => entry.Id.Index <= Scope.BaseIndex).Select(static entry => entry.ReplayCost).Concat(DetectActiveProposer()))
+            yield return cost;
         var baseItems = Replay.BaseItems;
         var firstAppendedIndex = FindFirstDifference(baseItems, local.Items);
         if (firstAppendedIndex < baseItems.Count || FindFirstDifference(Replay.ForkItems, baseItems) < Replay.ForkItems.Count)

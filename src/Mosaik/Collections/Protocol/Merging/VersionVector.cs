@@ -11,7 +11,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// </summary>
 internal sealed class VersionVector
 {
-    public const int MaxLength = 2 + (MaxTerms * EntryId.MaxLength);
+    public const int MaxEncodedLength = 2 + (MaxTerms * EntryId.MaxEncodedLength);
 
     private const int MaxTerms = 256;
 
@@ -61,7 +61,7 @@ internal sealed class VersionVector
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntryId(ulong Term, ulong Index)
 {
-    public const int MaxLength = 20;
+    public const int MaxEncodedLength = 20;
 
     /// <summary>
     /// Creates an entry id. Term 1 is not unique, because every bootstrapped log starts with it. It is therefore replaced by a number

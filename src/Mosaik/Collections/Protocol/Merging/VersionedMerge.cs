@@ -56,8 +56,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
 
     protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge)
     {
-        foreach (var steps in ReplayLocal(unfinishedMerge, entry => entry.Id.Index > Replay.ContiguousAfterIndex ? TrackVersions(_versions, entry) : []))
-            yield return steps;
+        foreach (var cost in ReplayLocal(unfinishedMerge, entry => entry.Id.Index > Replay.ContiguousAfterIndex ? TrackVersions(_versions, entry) : []))
+            yield return cost;
         foreach (var (keyHash, inheritedState) in (unfinishedMerge as VersionedMerge)?._versions.All ?? [])
         {
             var state = _versions[keyHash];
@@ -69,8 +69,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
             yield return 1;
         }
 
-        foreach (var steps in Replay.ReplayRemoteLog().SelectMany(entry => TrackRemote(entry).Append(entry.ReplayCost)))
-            yield return steps;
+        foreach (var cost in Replay.ReplayRemoteLog().SelectMany(entry => TrackRemote(entry).Append(entry.ReplayCost)))
+            yield return cost;
         Report.IsWriteOrderKnown = Replay.HasBothLogs || !Scope.NeedsVersions;
         var keys = new List<StoredItem>();
         foreach (var (keyHash, state) in _versions.All)
@@ -82,8 +82,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
             yield return 1;
         }
 
-        foreach (var steps in ResolveAll(local, unfinishedMerge, keys))
-            yield return steps;
+        foreach (var cost in ResolveAll(local, unfinishedMerge, keys))
+            yield return cost;
     }
 
     protected override StoredItem? Resolve(StoredItem key, StoredItem? local, StoredItem? remote)

@@ -30,7 +30,7 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
     /// chunks from Rust members. Mixing is unsafe if keys with equal hashes straddle a batch boundary, because Rust may order such keys
     /// differently.
     /// </summary>
-    public bool TrySortForRust(RustKeyOrder order, int batchSize)
+    public bool SortForRustAndCheckTies(RustKeyOrder order, int batchSize)
     {
         if (_itemsInRustOrder is null)
         {

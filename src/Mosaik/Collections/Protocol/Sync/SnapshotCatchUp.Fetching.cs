@@ -31,7 +31,7 @@ internal sealed partial class SnapshotCatchUp
     private void RestartFetching()
     {
         SnapshotBytes = 0;
-        _ranges.Restart(0, (ulong)(_selectedOffer?.Count ?? 0));
+        _ranges.Restart(0, (ulong)(_selectedOffer?.ItemCount ?? 0));
         _treeBuilder = _selectedOffer is { IsFromRust: true } && _replica.Core.IsKeyed ? new RustSnapshotBuilder(_replica.Core) : new OrderedSnapshotBuilder(_replica.Core);
     }
 
@@ -105,7 +105,7 @@ internal sealed partial class SnapshotCatchUp
         while (_ranges.TryDequeue(out var nextRange))
         {
             var reader = new CommandReader(nextRange == range ? chunk.Items.Span : nextRange.Content, validateOnly: false);
-            var isValid = TryReadItems(ref reader, (int)(nextRange.End - nextRange.Start));
+            var areItemsInOrder = TryReadItems(ref reader, (int)(nextRange.End - nextRange.Start));
             if (nextRange.Content.Array is { } rentedArray)
                 ArrayPool<byte>.Shared.Return(rentedArray);
             if (!reader.IsValid)
@@ -115,7 +115,7 @@ internal sealed partial class SnapshotCatchUp
                 return nextRange.Source != sender.Peer;
             }
 
-            if (!isValid)
+            if (!areItemsInOrder)
             {
                 RestartWithSingleSource(nextRange.Source);
                 return true;
@@ -125,7 +125,7 @@ internal sealed partial class SnapshotCatchUp
         }
 
         Host.FreeMemoryForSnapshot(chunk.LastIncluded.Index, (long)SnapshotBytes.GetValueOrDefault() - _treeBuilder.ReusedBytes);
-        return _treeBuilder.Count < _selectedOffer.Count || TryStartInstall();
+        return _treeBuilder.Count < _selectedOffer.ItemCount || TryStartInstall();
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]

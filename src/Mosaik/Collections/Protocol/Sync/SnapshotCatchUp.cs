@@ -161,7 +161,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         var trackedOffer = _offers.Find(o => o.LastIncluded == offer.LastIncluded && (sender.SupportsExtensions ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
         if (trackedOffer is null)
             _offers.Add(trackedOffer = new SnapshotOffer(offer.LastIncluded, offer.Count, offer.VoterSet, isFromRust: !sender.SupportsExtensions));
-        else if (trackedOffer.Count != offer.Count || !SnapshotVoters.AreEqual(trackedOffer.VoterSet, offer.VoterSet))
+        else if (trackedOffer.ItemCount != offer.Count || !SnapshotVoters.AreEqual(trackedOffer.VoterSet, offer.VoterSet))
             return true; // it conflicts with an earlier offer for the same log entry, so ignore it
         trackedOffer.Sources.Add(sender.Peer);
         trackedOffer.CausalHistory ??= offer.CausalHistory;
@@ -169,7 +169,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         _isAwaitingOfferWithHistory &= Leader.SupportsExtensions ? sender.Peer != Leader.Peer : !sender.SupportsExtensions;
         if (!_isAwaitingOfferWithHistory && (_selectedOffer is null || (_selectedOffer.IsFromRust && sender.SupportsExtensions)))
             SelectOffer(trackedOffer); // prefer .NET members, whose snapshot can be verified and fetched in parallel
-        return _selectedOffer != trackedOffer || trackedOffer.Count > 0 || TryStartInstall();
+        return _selectedOffer != trackedOffer || trackedOffer.ItemCount > 0 || TryStartInstall();
     }
 
     private bool TryHandleUnavailable(BondView sender, SnapshotMessage.Unavailable unavailable)
@@ -204,7 +204,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>Switches to the best remaining offer, or schedules a new request after about half the retry delay, with jitter.</summary>
     private void SelectNextOffer()
     {
-        _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsSnapshotUsable(o.LastIncluded)); // an empty offer is installed on arrival
+        _offers.RemoveAll(o => o.Sources.Count == 0 || o.ItemCount == 0 || !IsSnapshotUsable(o.LastIncluded)); // an empty offer is installed on arrival
         var bestOffer = _offers.MaxBy(static o => (!o.IsFromRust, o.LastIncluded.Index));
         if (bestOffer is null)
             _nextRequestAt = Host.Now + (_retryDelay * (0.4 + (0.2 * Host.Random.NextDouble())));
@@ -250,7 +250,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             return true;
         _replica.History?.OnSnapshotInstalling(Host, offer.LastIncluded, pendingInstall);
         _replica.Install(pendingInstall.Items, offer.LastIncluded, pendingInstall);
-        _replica.Observer?.OnSnapshotInstalled(Host.Now - _startedAt, offer.Count);
+        _replica.Observer?.OnSnapshotInstalled(Host.Now - _startedAt, offer.ItemCount);
         Host.InstallSnapshot(Leader, offer.LastIncluded, LeaderLineage, offer.VoterSet?.Decode(Host.Settings.InitialVoterCount), pendingInstall.ForkUpperBound);
         var laterMessages = AreLaterEntriesBuffered(offer.LastIncluded) ? MessageBuffer.Messages.Where(m => m.EndIndex > offer.LastIncluded.Index) : [];
         return TryComplete(offer.LastIncluded.Index, laterMessages);

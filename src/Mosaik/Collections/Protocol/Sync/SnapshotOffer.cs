@@ -8,14 +8,14 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// A snapshot that this node can fetch, and the members that offer it. Snapshots from Rust members are tracked as separate offers, because
 /// each Rust member may order the items differently.
 /// </summary>
-internal sealed class SnapshotOffer(LogCursor lastIncluded, int count, SnapshotVoters? voters, bool isFromRust)
+internal sealed class SnapshotOffer(LogCursor lastIncluded, int itemCount, SnapshotVoters? voters, bool isFromRust)
 {
     public bool IsFromRust => isFromRust;
 
     /// <summary>The last log entry that the snapshot includes.</summary>
     public LogCursor LastIncluded => lastIncluded;
 
-    public int Count => count;
+    public int ItemCount => itemCount;
 
     public SnapshotVoters? VoterSet => voters;
 

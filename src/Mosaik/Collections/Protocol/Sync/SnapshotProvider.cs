@@ -169,7 +169,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             return true;
         if (keyCodec.RustHashInput is not { } writeHashInput)
             return false;
-        if (snapshot.TrySortForRust(new RustKeyOrder(writeHashInput), options.FetchBatchSize))
+        if (snapshot.SortForRustAndCheckTies(new RustKeyOrder(writeHashInput), options.FetchBatchSize))
             return true;
 
         // Keys with equal hashes make the order ambiguous. That is harmless if all other members run .NET, because they break ties the same

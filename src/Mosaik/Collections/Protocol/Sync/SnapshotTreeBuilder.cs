@@ -30,7 +30,7 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
     /// <summary>
     /// If the replica already has this many items, unchanged items are reused instead of packed. For a smaller replica, packing saves more.
     /// </summary>
-    private const int MinReusedItems = 10_000;
+    private const int MinItemCountForReuse = 10_000;
 
     private readonly TreeBuilder<StoredItem> _items = new();
     private readonly CanonicalCodec? _keyCodec = core.KeyCodec;
@@ -56,7 +56,7 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
         var rank = reader.ReadParts(_keyCodec, _partCount, out var first, out var second);
         if (!reader.IsValid)
             return false;
-        var bytes = shouldPack && core.Count < MinReusedItems ? reader.GetSmallItemBytes(start, _partCount, first, second) : default;
+        var bytes = shouldPack && core.Count < MinItemCountForReuse ? reader.GetSmallItemBytes(start, _partCount, first, second) : default;
         if (!TryAddSlot(rank, first, bytes.IsEmpty ? ReuseExistingItem(reader.CreateItem(start, _partCount, first, second)) : null))
             return false;
         bytes.CopyTo(_block.AsSpan(_blockBytes));

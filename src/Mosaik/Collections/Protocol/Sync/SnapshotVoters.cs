@@ -33,8 +33,8 @@ internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
     }
 
     /// <summary>Decodes the entry. Returns null if it is invalid for a group with this number of voters.</summary>
-    public (LogIndex Index, ConfigEntry Entry)? Decode(int voterCount) =>
-        ConfigEntry.TryRead(entry.Span, voterCount, out var configEntry) && configEntry is not null ? (index, configEntry) : null;
+    public (LogIndex Index, ConfigEntry Entry)? Decode(int initialVoterCount) =>
+        ConfigEntry.TryRead(entry.Span, initialVoterCount, out var configEntry) && configEntry is not null ? (index, configEntry) : null;
 
     public static bool AreEqual(SnapshotVoters? left, SnapshotVoters? right) =>
         (left?.Encode() ?? default).Span.SequenceEqual((right?.Encode() ?? default).Span);

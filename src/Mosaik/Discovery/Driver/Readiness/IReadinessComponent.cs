@@ -14,7 +14,7 @@ internal interface IReadinessComponent
     bool AffectsReadiness { get; }
 
     /// <summary>Whether the component is a Raft group that has more than one voter and is online.</summary>
-    bool HasQuorum => false;
+    bool HasMultiVoterQuorum => false;
 
     /// <summary>Evaluates the component's current state without blocking.</summary>
     ComponentReadiness CheckReadiness(ReadinessContext node);

@@ -17,7 +17,7 @@ internal sealed class JoiningComponent(TimeProvider time, Func<bool> isJoining) 
     public required bool AffectsReadiness { get; init; }
 
     /// <summary>Returns whether the other replicas' data has been copied. Null for a component without data.</summary>
-    public Func<bool>? HasData { get; init; }
+    public Func<bool>? HasCopiedData { get; init; }
 
     public ComponentReadiness CheckReadiness(ReadinessContext node)
     {
@@ -26,7 +26,7 @@ internal sealed class JoiningComponent(TimeProvider time, Func<bool> isJoining) 
         var readiness = node.EvaluateJoining(time.GetElapsedTime(_openedAt), isJoining());
         if (readiness.State != ComponentState.Ready)
             return readiness;
-        if (HasData?.Invoke() == false)
+        if (HasCopiedData?.Invoke() == false)
             return ComponentReadiness.NotReady("is looking for the other replicas, or copying their entries");
         _hasJoined = true;
         return readiness;

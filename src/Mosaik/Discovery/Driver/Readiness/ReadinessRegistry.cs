@@ -41,7 +41,7 @@ internal sealed class ReadinessRegistry(SeedTracker seeds)
     }
 
     /// <summary>Returns the node-wide state that all components are evaluated against.</summary>
-    public ReadinessContext GetContext() => seeds.GetContext() with { HasQuorum = Array.Exists(Components, static component => component.HasQuorum) };
+    public ReadinessContext GetContext() => seeds.GetReadinessContext() with { HasMultiVoterQuorum = Array.Exists(Components, static component => component.HasMultiVoterQuorum) };
 
     /// <summary>
     /// Describes a component that cannot serve calls, or returns null if background work can use all components. Unlike the readiness

@@ -27,7 +27,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     private readonly List<SeedName> _names = [];
 
     // The known addresses of each peer that was configured by id and has not sent its catalog yet.
-    private readonly SortedDictionary<PeerId, List<Seed>> _pendingById = new(discovery.Options.BootstrapPeers
+    private readonly SortedDictionary<PeerId, List<Seed>> _seedsByUnsyncedPeer = new(discovery.Options.BootstrapPeers
         .Select(static peer => peer.Id).Where(id => id != discovery.Node.Id).Distinct().ToDictionary(static id => id, static _ => new List<Seed>()));
 
     private int _runningProbeCount;
@@ -36,7 +36,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     public Func<IPEndPoint, CancellationToken, Task<bool>>? IsPortClosed { get; set; }
 
     /// <summary>Whether the node looks for peers by mDNS or in the DHT.</summary>
-    public bool IsSearching { get; set; }
+    public bool UsesMdnsOrDht { get; set; }
 
     private TimeSpan Now => discovery.TimeProvider.GetElapsedTime(_startTimestamp);
 
@@ -70,14 +70,14 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         lock (_lock)
         {
             foreach (var seed in _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.EndPoint.Equals(endPoint)))
-                (seed.Peer, seed.ClosedUntil) = (peer, TimeSpan.Zero);
+                (seed.Peer, seed.PortClosedUntil) = (peer, TimeSpan.Zero);
         }
     }
 
     public void OnCatalogReceived(PeerId peer)
     {
         lock (_lock)
-            _pendingById.Remove(peer);
+            _seedsByUnsyncedPeer.Remove(peer);
     }
 
     /// <summary>Returns a display list of the configured peers that may be running but have not responded, or null if there are none.</summary>
@@ -92,10 +92,10 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
             // Exclude addresses that lead back to this node, which can happen behind NAT or a load balancer.
             var remoteSeeds = _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
             unresponsiveSeeds.AddRange(ProbeUnmatchedSeeds(remoteSeeds, confirmedPeers).Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
-            foreach (var peer in _pendingById.Keys.Except(confirmedPeers.Select(static entry => entry.Id)).ToList())
+            foreach (var peer in _seedsByUnsyncedPeer.Keys.Except(confirmedPeers.Select(static entry => entry.Id)).ToList())
             {
                 var addresses = discovery.Node.GetKnownAddresses(peer).OfType<TransportAddress.Ip>().Select(static ip => new IPEndPoint(ip.Address, ip.Port));
-                var seeds = _pendingById[peer] = UpdateSeeds(_pendingById[peer], addresses);
+                var seeds = _seedsByUnsyncedPeer[peer] = UpdateSeeds(_seedsByUnsyncedPeer[peer], addresses);
                 if (ProbeUnmatchedSeeds(seeds, confirmedPeers).Count(IsUnresponsive) == seeds.Count)
                     unresponsiveSeeds.Add($"{peer:S}@{FormatList(seeds)}".TrimEnd('@'));
             }
@@ -110,14 +110,14 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
             + $"{FormatList([.. discovery.Node.Endpoint.LocalEndPoints])}; set Mosaik:Listen to [::]:{discovery.Node.Endpoint.LocalEndPoints[0].Port}";
 
     /// <summary>Returns the node-wide readiness state, and starts probing the seeds at which no node is known.</summary>
-    public ReadinessContext GetContext()
+    public ReadinessContext GetReadinessContext()
     {
         var (catalog, faults, timeSinceFirstSync) = (discovery.Catalog, discovery.Node.Faults.Current, discovery.InitialSync.TimeSinceFirstSync);
         var (coverage, problem) = EvaluateCoverage(catalog, hasSynced: timeSinceFirstSync is not null);
         return new ReadinessContext(coverage, Now)
         {
             TimeSinceFirstSync = timeSinceFirstSync,
-            Problem = problem,
+            CoverageProblem = problem,
             HasNetworkMismatch = faults.Any(static f => f is { IsKeyFault: true, Kind: not ContactFaultKind.CallerRefused } or { Kind: ContactFaultKind.DifferentNetwork }),
         };
     }
@@ -140,7 +140,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
             if (unmatchedSeeds.Count > 0 && !includesLocalNode)
                 return (PeerCoverage.Unverified, $"No node runs at {FormatList(unmatchedSeeds)}, and the peer names do not include this node. Check the name and the port in Mosaik:Peers.");
             return hasSynced || includesLocalNode ? (PeerCoverage.Complete, null)
-                : IsSearching ? (PeerCoverage.Searching, "Peer discovery has not found any peers yet.")
+                : UsesMdnsOrDht ? (PeerCoverage.Searching, "Peer discovery has not found any peers yet.")
                 : (PeerCoverage.Unverified, "This node has no peers. Set Mosaik:Peers, unless the other replicas connect to this one.");
         }
     }
@@ -151,7 +151,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     private static List<Seed> UpdateSeeds(List<Seed>? previousSeeds, IEnumerable<IPEndPoint> addresses) =>
         [.. addresses.Select(endPoint => previousSeeds?.Find(seed => seed.EndPoint.Equals(endPoint)) ?? new Seed(endPoint))];
 
-    private bool IsUnresponsive(Seed seed) => seed.ClosedUntil <= Now;
+    private bool IsUnresponsive(Seed seed) => seed.PortClosedUntil <= Now;
 
     private bool CanSendTo(IPEndPoint endPoint) => discovery.Node.Endpoint.LocalEndPoints is var sockets && (sockets.Count == 0
         || endPoint.Address.IsIPv4MappedToIPv6 || sockets.Any(localEndPoint => localEndPoint.AddressFamily == endPoint.AddressFamily || localEndPoint.Address.Equals(IPAddress.IPv6Any)));
@@ -175,7 +175,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         {
             var result = await isClosed(seed.EndPoint, discovery.Node.Termination).ConfigureAwait(false);
             lock (_lock)
-                (_runningProbeCount, seed.NextProbeAt, seed.ClosedUntil) = (_runningProbeCount - 1, Now + ProbeInterval, result ? Now + ClosedResultLifetime : TimeSpan.Zero);
+                (_runningProbeCount, seed.NextProbeAt, seed.PortClosedUntil) = (_runningProbeCount - 1, Now + ProbeInterval, result ? Now + ClosedResultLifetime : TimeSpan.Zero);
         });
     }
 
@@ -195,7 +195,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
 
         public PeerId? Peer { get; set; }
 
-        public TimeSpan ClosedUntil { get; set; }
+        public TimeSpan PortClosedUntil { get; set; }
 
         public TimeSpan NextProbeAt { get; set; }
 

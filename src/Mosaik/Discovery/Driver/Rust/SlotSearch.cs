@@ -58,7 +58,7 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
         var slots = await Task.WhenAll(_slots.Select(s => ReadAsync(dht, s).AsTask())).ConfigureAwait(false);
         if (_lastPublication is { } lastPublication && Array.Exists(slots, s => s?.Slot == lastPublication.Slot && s.Item?.Sequence > lastPublication.Sequence))
             _lastPublication = null; // another node has overwritten this node's slot
-        if (slots.FirstOrDefault(s => s?.Node?.Id == Node.Id) is { } localSlot)
+        if (slots.FirstOrDefault(s => s?.ListedAddress?.Id == Node.Id) is { } localSlot)
         {
             var isCurrent = localSlot.Slot.Write(Node.Address).AsSpan().SequenceEqual(localSlot.Item!.Value.Span); // not null: the node was parsed from this item
             if (!isCurrent)
@@ -68,7 +68,7 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
         }
 
         var livePeers = await ContactAllAsync(slots).ConfigureAwait(false);
-        return ([.. slots.OfType<SlotState>().Where(s => s.Node is null || !livePeers.Contains(s.Node.Id))], false, livePeers.Count > 0);
+        return ([.. slots.OfType<SlotState>().Where(s => s.ListedAddress is null || !livePeers.Contains(s.ListedAddress.Id))], false, livePeers.Count > 0);
     }
 
     private async ValueTask<SlotState?> ReadAsync(DhtNode dht, SlotRecord slot)
@@ -90,12 +90,12 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
     /// </summary>
     private async ValueTask<HashSet<PeerId>> ContactAllAsync(IEnumerable<SlotState?> slots)
     {
-        var pings = slots.Select(static s => s?.Node).OfType<EndpointAddress>().Where(n => n.Id != Node.Id).DistinctBy(static n => n.Id)
-            .Select(async node => await IsAliveAsync(node).ConfigureAwait(false) ? node.Id : (PeerId?)null);
+        var pings = slots.Select(static s => s?.ListedAddress).OfType<EndpointAddress>().Where(n => n.Id != Node.Id).DistinctBy(static n => n.Id)
+            .Select(async node => await ContactIfAliveAsync(node).ConfigureAwait(false) ? node.Id : (PeerId?)null);
         return [.. (await Task.WhenAll(pings).ConfigureAwait(false)).OfType<PeerId>()];
     }
 
-    private async ValueTask<bool> IsAliveAsync(EndpointAddress node)
+    private async ValueTask<bool> ContactIfAliveAsync(EndpointAddress node)
     {
         if (Discovery.State.SignedEntries.ContainsKey(node.Id))
             return true; // a peer in the catalog counts as alive, because a single ping could be lost
@@ -133,7 +133,7 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
     }
 
     /// <summary>The contents of a slot: the stored DHT item, or null if the slot is empty, and the address decoded from that item.</summary>
-    private sealed record SlotState(SlotRecord Slot, MutableItem? Item, EndpointAddress? Node);
+    private sealed record SlotState(SlotRecord Slot, MutableItem? Item, EndpointAddress? ListedAddress);
 
     /// <summary>This node's last successful write.</summary>
     private sealed record Publication(SlotRecord Slot, long Sequence, TimeSpan PublishedAt);

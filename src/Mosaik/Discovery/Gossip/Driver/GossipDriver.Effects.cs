@@ -77,8 +77,8 @@ internal sealed partial class GossipDriver
                 case GossipEffect.RecordPeerData peerData:
                     OnPeerData(peerData.Peer, peerData.Data);
                     break;
-                case GossipEffect.ReportRejection refuse:
-                    OnMessageRejected(refuse.Reason);
+                case GossipEffect.ReportRejection rejection:
+                    OnMessageRejected(rejection.Reason);
                     break;
             }
         }

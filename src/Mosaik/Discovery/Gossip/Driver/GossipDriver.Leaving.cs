@@ -23,14 +23,14 @@ internal sealed partial class GossipDriver
     /// <inheritdoc/>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
-        var allAcknowledged = new Completion(_context.Scheduler);
+        var waitFinished = new Completion(_context.Scheduler);
         using var deadline = new Deadline(
             _context.TimeProvider, LeaveTimeout, "Leaving gossip", null, null, cancellationToken);
         try
         {
-            if (!await _inbox.PostAsync(Lane.Lifecycle, () => BeginLeaving(allAcknowledged), deadline.Token).ConfigureAwait(false))
+            if (!await _inbox.PostAsync(Lane.Lifecycle, () => BeginLeaving(waitFinished), deadline.Token).ConfigureAwait(false))
                 return;
-            await allAcknowledged.WaitAsync(deadline.Token).ConfigureAwait(false);
+            await waitFinished.WaitAsync(deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -44,7 +44,7 @@ internal sealed partial class GossipDriver
     /// Leaves all topics, and queues a marker that finishes each connection's streams. A background task then waits until the peers have
     /// acknowledged the final messages.
     /// </summary>
-    private void BeginLeaving(Completion allAcknowledged)
+    private void BeginLeaving(Completion waitFinished)
     {
         _isLeaving = true;
         foreach (var topic in _topics.Values.ToArray())
@@ -64,7 +64,7 @@ internal sealed partial class GossipDriver
                 _peers.Remove(peer.Id);
         }
 
-        _tasks.Start(() => WaitForAcknowledgementsAsync(pendingAcks, allAcknowledged));
+        _tasks.Start(() => WaitForAcknowledgementsAsync(pendingAcks, waitFinished));
     }
 
     /// <summary>
@@ -72,7 +72,7 @@ internal sealed partial class GossipDriver
     /// transport takes up to 30 s to detect a dead peer, which is too long for shutdown.
     /// </summary>
     private async Task WaitForAcknowledgementsAsync(
-        List<(GossipConnection Connection, Completion Mark)> pendingAcks, Completion allAcknowledged)
+        List<(GossipConnection Connection, Completion Mark)> pendingAcks, Completion waitFinished)
     {
         var progress = new Signal(_context.Scheduler, _context.TimeProvider);
         foreach ((_, var ack) in pendingAcks)
@@ -100,7 +100,7 @@ internal sealed partial class GossipDriver
             break;
         }
 
-        allAcknowledged.TrySetResult();
+        waitFinished.TrySetResult();
     }
 
     private static TimeSpan GetStallTimeout(List<(GossipConnection Connection, Completion Mark)> pendingAcks)

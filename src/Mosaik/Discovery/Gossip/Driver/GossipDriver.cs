@@ -128,7 +128,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
             RunCoreStep((core, _) => core.UpdatePeerData(data));
         }
 
-        didWork |= ProcessLane(Lane.DialResults) | ProcessInbound();
+        didWork |= ProcessLane(Lane.DialResults) | ProcessReceivedMessages();
         for (var i = 0; i < MaxItemsPerIteration && _timers.TakeDue(Now) is { } timerWork; i++)
         {
             didWork = true;
@@ -155,7 +155,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         return count > 0;
     }
 
-    private bool ProcessInbound()
+    private bool ProcessReceivedMessages()
     {
         var count = 0;
         while (count < MaxItemsPerIteration && !_isStopping && _inbox.TryTake(out var inbound))

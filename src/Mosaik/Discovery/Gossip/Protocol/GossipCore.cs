@@ -40,7 +40,7 @@ internal sealed class GossipCore(PeerId localId, PeerData? localPeerData, Gossip
     public PeerId[] GetNeighbors(TopicId topic) => FindTopic(topic) is { } t ? [.. t.Membership.ActiveView.Order()] : [];
 
     /// <summary>Whether the peer is a neighbor in any topic.</summary>
-    public bool IsNeighbor(PeerId peer) => _topics.Values.Any(t => t.Membership.IsActive(peer));
+    public bool IsNeighbor(PeerId peer) => _topics.Values.Any(t => t.Membership.IsNeighbor(peer));
 
     /// <summary>Creates the topic if needed, and sends Join to the peers.</summary>
     public void Join(TopicId topic, IEnumerable<PeerId> peers)
@@ -69,7 +69,7 @@ internal sealed class GossipCore(PeerId localId, PeerData? localPeerData, Gossip
         FilterDisconnects(topic, firstEffect);
         _topics.Remove(topic);
         foreach (var peer in _topicsByPeer.Keys.ToArray())
-            ReleasePeer(topic, peer);
+            ReleaseAndCheckUnused(topic, peer);
     }
 
     public void Receive(PeerId sender, TopicId topic, GossipMessage message, TimeSpan now)
@@ -126,12 +126,12 @@ internal sealed class GossipCore(PeerId localId, PeerData? localPeerData, Gossip
     {
         for (var i = firstEffect; i < Effects.Count; i++)
         {
-            if (Effects[i] is GossipEffect.DisconnectPeer { Peer: var peer } && !ReleasePeer(topic, peer))
+            if (Effects[i] is GossipEffect.DisconnectPeer { Peer: var peer } && !ReleaseAndCheckUnused(topic, peer))
                 Effects.RemoveAt(i--);
         }
     }
 
-    private bool ReleasePeer(TopicId topic, PeerId peer)
+    private bool ReleaseAndCheckUnused(TopicId topic, PeerId peer)
     {
         if (!_topicsByPeer.TryGetValue(peer, out var topics))
             return false;

@@ -16,7 +16,7 @@ internal abstract record GossipTimer
     public sealed record DoShuffle : GossipTimer;
 
     /// <summary>A neighbor request to a peer from the passive view times out.</summary>
-    public sealed record PendingNeighbor(PeerId Peer) : GossipTimer;
+    public sealed record NeighborRequestTimeout(PeerId Peer) : GossipTimer;
 
     /// <summary>Requests an advertised payload if it has not arrived.</summary>
     public sealed record SendGraft(MessageId Id) : GossipTimer;

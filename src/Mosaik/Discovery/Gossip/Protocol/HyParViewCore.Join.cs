@@ -18,8 +18,8 @@ internal sealed partial class HyParViewCore
             _repliedTo.Remove(joiningPeer);
         }
 
-        var data = LimitPeerData(joiningPeer, message.Data);
-        AddActive(joiningPeer, data, NeighborPriority.High, ReplyKind.ToJoin);
+        var data = DropOversizedPeerData(joiningPeer, message.Data);
+        TryAddActive(joiningPeer, data, NeighborPriority.High, ReplyKind.ToJoin);
         var forwardJoin = new ForwardJoinMessage(new GossipPeerInfo(joiningPeer, data), (ushort)options.ActiveRandomWalkLength);
         foreach (var peer in _activeView)
         {
@@ -33,7 +33,7 @@ internal sealed partial class HyParViewCore
         var joiningPeer = message.Peer.Id;
         if (joiningPeer == localId && !emulatesIrohGossip)
             return;
-        var data = LimitPeerData(sender, message.Peer.Data);
+        var data = DropOversizedPeerData(sender, message.Peer.Data);
         var ttl = Math.Min(message.Ttl, options.ActiveRandomWalkLength);
         if (_activeView.Contains(joiningPeer) || ttl == 0 || _activeView.Count <= 1)
         {

@@ -14,8 +14,8 @@ internal sealed partial class HyParViewCore
         // A reply is late if this node sent Disconnect while the reply was in flight. The peer will drop this node when the Disconnect
         // arrives, so do not add the peer as a neighbor.
         var isLate = _lateReplyExpected.Remove(sender) && !isReply && !_activeView.Contains(sender);
-        var data = LimitPeerData(sender, message.Data);
-        if (isLate || !AddActive(sender, data, message.Priority, isReply ? ReplyKind.None : ReplyKind.ToRequest))
+        var data = DropOversizedPeerData(sender, message.Data);
+        if (isLate || !TryAddActive(sender, data, message.Priority, isReply ? ReplyKind.None : ReplyKind.ToRequest))
             SendDisconnect(sender, isAlive: true);
     }
 
@@ -27,7 +27,7 @@ internal sealed partial class HyParViewCore
         _lateReplyExpected.Remove(sender);
         if (_activeView.Contains(sender))
         {
-            RemoveActive(sender, message.IsAlive ? RemovalReason.Disconnected : RemovalReason.LeftTopic);
+            RemoveActiveAndRefill(sender, message.IsAlive ? RemovalReason.Disconnected : RemovalReason.LeftTopic);
         }
         else if (message.IsAlive && _passiveView.Contains(sender))
         {

@@ -29,7 +29,7 @@ internal sealed partial class HyParViewCore
     {
         if (message.Origin == localId && !emulatesIrohGossip)
             return; // correct peers never forward a shuffle to its origin
-        var nodes = LimitPeerData(sender, message.Nodes);
+        var nodes = DropOversizedPeerData(sender, message.Nodes);
         var ttl = Math.Min(message.Ttl, options.ShuffleRandomWalkLength);
         if (ttl == 0 || _activeView.Count <= 1)
         {
@@ -45,7 +45,7 @@ internal sealed partial class HyParViewCore
 
     private void OnShuffleReply(PeerId sender, ShuffleReplyMessage message)
     {
-        foreach (var node in LimitPeerData(sender, message.Nodes))
+        foreach (var node in DropOversizedPeerData(sender, message.Nodes))
             AddPassive(node.Id, node.Data);
         RefillActiveView(null);
     }
@@ -88,11 +88,11 @@ internal sealed partial class HyParViewCore
         return nodes;
     }
 
-    private List<GossipPeerInfo> LimitPeerData(PeerId sender, IReadOnlyList<GossipPeerInfo> nodes) =>
-        [.. nodes.Take(GossipPeerInfo.MaxPerMessage).Select(n => n with { Data = LimitPeerData(sender, n.Data) })];
+    private List<GossipPeerInfo> DropOversizedPeerData(PeerId sender, IReadOnlyList<GossipPeerInfo> nodes) =>
+        [.. nodes.Take(GossipPeerInfo.MaxPerMessage).Select(n => n with { Data = DropOversizedPeerData(sender, n.Data) })];
 
     /// <summary>Returns the peer data, or null if it exceeds the size limit.</summary>
-    private PeerData? LimitPeerData(PeerId sender, PeerData? data)
+    private PeerData? DropOversizedPeerData(PeerId sender, PeerData? data)
     {
         if (data is null || data.Length <= _maxPeerDataLength)
             return data;

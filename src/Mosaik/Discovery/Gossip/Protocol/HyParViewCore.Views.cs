@@ -21,7 +21,7 @@ internal sealed partial class HyParViewCore
         ToRequest,
     }
 
-    private bool AddActive(PeerId peer, PeerData? data, NeighborPriority priority, ReplyKind reply)
+    private bool TryAddActive(PeerId peer, PeerData? data, NeighborPriority priority, ReplyKind reply)
     {
         if (peer == localId)
             return false;
@@ -90,7 +90,7 @@ internal sealed partial class HyParViewCore
         _peerData[peer] = data;
     }
 
-    private void RemoveActive(PeerId peer, RemovalReason reason)
+    private void RemoveActiveAndRefill(PeerId peer, RemovalReason reason)
     {
         RemoveActiveCore(peer, reason);
         RefillActiveView(peer);
@@ -147,7 +147,7 @@ internal sealed partial class HyParViewCore
         SendNeighbor(candidate, _activeView.Count == 0 ? NeighborPriority.High : NeighborPriority.Low);
 
         // Allow three round trips: handshake, reply and margin. The candidate's RTT is assumed to be similar to the neighbors'.
-        effects.Schedule(options.NeighborRequestTimeout + (3 * RttProvider.GetMaxRtt(_activeView)), new GossipTimer.PendingNeighbor(candidate));
+        effects.Schedule(options.NeighborRequestTimeout + (3 * RttProvider.GetMaxRtt(_activeView)), new GossipTimer.NeighborRequestTimeout(candidate));
     }
 
     /// <summary>

@@ -60,7 +60,7 @@ internal sealed partial class HyParViewCore(
 
     public IReadOnlyCollection<PeerId> PeersWithData => _peerData.Keys;
 
-    public bool IsActive(PeerId peer) => _activeView.Contains(peer);
+    public bool IsNeighbor(PeerId peer) => _activeView.Contains(peer);
 
     public void Join(IEnumerable<PeerId> peers)
     {
@@ -118,7 +118,7 @@ internal sealed partial class HyParViewCore(
             case GossipTimer.DoShuffle:
                 StartShuffle();
                 break;
-            case GossipTimer.PendingNeighbor { Peer: var peer }:
+            case GossipTimer.NeighborRequestTimeout { Peer: var peer }:
                 if (_pendingPeers.Remove(peer))
                 {
                     _repliedTo.Remove(peer);
@@ -139,7 +139,7 @@ internal sealed partial class HyParViewCore(
         MarkForCleanup(peer);
         ClearHandshakeState(peer);
         if (_activeView.Contains(peer))
-            RemoveActive(peer, RemovalReason.ConnectionClosed);
+            RemoveActiveAndRefill(peer, RemovalReason.ConnectionClosed);
         else if (!_livePassivePeers.Remove(peer))
             _passiveView.Remove(peer);
         CompleteStep();
@@ -155,7 +155,7 @@ internal sealed partial class HyParViewCore(
         ClearHandshakeState(peer);
         _livePassivePeers.Remove(peer);
         if (_activeView.Contains(peer))
-            RemoveActive(peer, RemovalReason.ConnectionClosed);
+            RemoveActiveAndRefill(peer, RemovalReason.ConnectionClosed);
         CompleteStep();
     }
 

@@ -9,7 +9,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <summary>Encodes and decodes the content of <see cref="PeerData"/>: an optional relay URL and UDP addresses.</summary>
 internal static class PeerDataCodec
 {
-    private const int MinimumAddressSize = 1 + 4 + 1;
+    private const int MinEncodedIPv4EndPointSize = 1 + 4 + 1;
 
     /// <summary>
     /// Encodes the local relay URL and up to 16 UDP addresses. If the result is too long, omits UDP addresses starting with the last one,
@@ -59,7 +59,7 @@ internal static class PeerDataCodec
 
         var reader = new PostcardReader(data.Span);
         var relay = reader.ReadBool() ? reader.ReadString(int.MaxValue) : null;
-        var endPoints = reader.ReadList(int.MaxValue, static (ref r) => IPEndPointCodec.TryRead(ref r, out var endPoint) ? endPoint : null, MinimumAddressSize);
+        var endPoints = reader.ReadList(int.MaxValue, static (ref r) => IPEndPointCodec.TryRead(ref r, out var endPoint) ? endPoint : null, MinEncodedIPv4EndPointSize);
         if (!reader.Require(relay is null || Uri.TryCreate(relay, UriKind.Absolute, out _)))
             return false;
         var directAddresses = endPoints.OfType<IPEndPoint>().Select(static endPoint => new TransportAddress.Ip(endPoint.Address, endPoint.Port));

@@ -57,7 +57,7 @@ internal sealed partial class PlumTreeCore
         Source? bestSource = null;
         foreach (var source in sources)
         {
-            if (IsNeighbor(source.Peer) && (bestSource is null || source.Round < bestSource.Value.Round))
+            if (TreatsAsNeighbor(source.Peer) && (bestSource is null || source.Round < bestSource.Value.Round))
                 bestSource = source;
         }
 
@@ -88,7 +88,7 @@ internal sealed partial class PlumTreeCore
 
     private void Prune(PeerId peer)
     {
-        if (!IsNeighbor(peer))
+        if (!TreatsAsNeighbor(peer))
             return;
         MakeLazy(peer);
         effects.Send(peer, PruneMessage.Instance);
@@ -96,7 +96,7 @@ internal sealed partial class PlumTreeCore
 
     private void OnIHave(PeerId sender, IHaveMessage message, TimeSpan now)
     {
-        if (!IsNeighbor(sender))
+        if (!TreatsAsNeighbor(sender))
             return;
         TimeSpan? graftDelay = null;
         foreach (var item in message.Items)
@@ -134,7 +134,7 @@ internal sealed partial class PlumTreeCore
         _graftTimers.Remove(id);
         if (_recentPayloads.Contains(id) || !_missingPayloads.TryGet(id, out var sources))
             return;
-        var index = sources.FindIndex(s => IsNeighbor(s.Peer));
+        var index = sources.FindIndex(s => TreatsAsNeighbor(s.Peer));
         if (index < 0)
         {
             _missingPayloads.Remove(id, out _);
@@ -152,7 +152,7 @@ internal sealed partial class PlumTreeCore
 
     private void OnGraft(PeerId sender, GraftMessage message)
     {
-        if (!IsNeighbor(sender))
+        if (!TreatsAsNeighbor(sender))
             return;
         MakeEager(sender);
         if (message.Id is { } id && _recentPayloads.TryGet(id, out var content, out var round))
@@ -167,7 +167,7 @@ internal sealed partial class PlumTreeCore
 
     private void EnforceCacheLimits()
     {
-        while (_recentPayloads.Count > MaxRecentIds)
+        while (_recentPayloads.IdCount > MaxRecentIds)
             _recentPayloads.RemoveOldest();
         while (_recentPayloads.CachedBytes > MaxCachedBytes)
             _recentPayloads.DropOldestPayload();

@@ -21,7 +21,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <para>The class keeps up to 65,536 message ids for 90 s and 16 MiB of payloads for 30 s. It tracks up to 4096 missing payloads with 8
 /// sources each. The oldest items are evicted first.</para>
 /// </remarks>
-internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, bool> isActive, bool emulatesIrohGossip, TopicEffects effects)
+internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, bool> isNeighbor, bool emulatesIrohGossip, TopicEffects effects)
 {
     internal const int MaxRecentIds = 65_536;
 
@@ -47,7 +47,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
     private MessageId? _pruningPayload;
     private TimeSpan _pruningWindowStart;
     private bool _dispatchScheduled;
-    private TimeSpan _nextDispatchAt;
+    private TimeSpan _earliestNextDispatchAt;
     private bool _sweepScheduled;
 
     /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
@@ -62,7 +62,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
     public int CachedPayloadCount => _recentPayloads.CachedCount;
 
     /// <summary>The number of ids kept for deduplication.</summary>
-    public int RecentIdCount => _recentPayloads.Count;
+    public int RecentIdCount => _recentPayloads.IdCount;
 
     /// <summary>The number of payloads advertised but not received.</summary>
     public int MissingPayloadCount => _missingPayloads.Count;
@@ -116,7 +116,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
                 OnBroadcast(sender, broadcast, now);
                 break;
             case PruneMessage:
-                if (IsNeighbor(sender))
+                if (TreatsAsNeighbor(sender))
                     MakeLazy(sender);
                 break;
             case GraftMessage graft:
@@ -159,7 +159,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
         effects.Schedule(options.CacheSweepInterval, new GossipTimer.Sweep());
     }
 
-    private bool IsNeighbor(PeerId peer) => emulatesIrohGossip || isActive(peer);
+    private bool TreatsAsNeighbor(PeerId peer) => emulatesIrohGossip || isNeighbor(peer);
 
     private void MakeEager(PeerId peer) => Move(peer, _lazyPeers, _eagerPeers);
 
@@ -199,10 +199,10 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
         _dispatchScheduled = true;
         // Send advertisements promptly when traffic is low. Under load, batch them, because they would otherwise make up most of the
         // messages.
-        var delay = emulatesIrohGossip || now + options.DispatchTimeout >= _nextDispatchAt
+        var delay = emulatesIrohGossip || now + options.DispatchTimeout >= _earliestNextDispatchAt
             ? options.DispatchTimeout
-            : _nextDispatchAt - now;
-        _nextDispatchAt = now + delay + options.DispatchInterval;
+            : _earliestNextDispatchAt - now;
+        _earliestNextDispatchAt = now + delay + options.DispatchInterval;
         effects.Schedule(delay, new GossipTimer.Dispatch());
     }
 
@@ -229,7 +229,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
     [Conditional("CHECKED")]
     private void CheckInvariants()
     {
-        Invariant.Holds(_recentPayloads.Count <= MaxRecentIds && _recentPayloads.CachedBytes <= MaxCachedBytes);
+        Invariant.Holds(_recentPayloads.IdCount <= MaxRecentIds && _recentPayloads.CachedBytes <= MaxCachedBytes);
         Invariant.Holds(_missingPayloads.Count <= MaxMissingPayloads && _graftTimers.Count <= MaxMissingPayloads);
         Invariant.Holds(_lazyQueue.Count == 0 || _dispatchScheduled, "queued IHave items have a dispatch timer");
         foreach (var peer in _eagerPeers)

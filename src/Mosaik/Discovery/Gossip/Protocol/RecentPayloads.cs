@@ -24,7 +24,7 @@ internal sealed class RecentPayloads
     private long _nextPosition;
 
     /// <summary>The number of ids.</summary>
-    public int Count { get; private set; }
+    public int IdCount { get; private set; }
 
     public int CachedCount { get; private set; }
 
@@ -118,7 +118,7 @@ internal sealed class RecentPayloads
         ref var bucket = ref GetBucket(id);
         _ring[slot] = new Entry { Id = id, AddedAt = now, NextInChain = bucket - 1 };
         bucket = slot + 1;
-        Count++;
+        IdCount++;
         return slot;
     }
 
@@ -141,7 +141,7 @@ internal sealed class RecentPayloads
         }
 
         entry.NextInChain = Vacant;
-        Count--;
+        IdCount--;
     }
 
     private void DropPayload(ref Entry entry)
@@ -166,7 +166,7 @@ internal sealed class RecentPayloads
         var existing = _ring;
         (var first, var end) = (_oldestPosition, _nextPosition);
         var capacity = Math.Max(MinCapacity, existing.Length);
-        if (Count > capacity * 3L / 4)
+        if (IdCount > capacity * 3L / 4)
             capacity += capacity / 2;
         _ring = new Entry[capacity];
         _buckets = new int[capacity];

@@ -29,7 +29,7 @@ internal sealed class TopicCore
         _emulatesIrohGossip = emulatesIrohGossip;
         var topicEffects = new TopicEffects(id, effects);
         Membership = new HyParViewCore(localId, localPeerData, options, random, emulatesIrohGossip, topicEffects) { RttProvider = rttProvider };
-        Broadcasts = new PlumTreeCore(options, Membership.IsActive, emulatesIrohGossip, topicEffects) { RttProvider = rttProvider };
+        Broadcasts = new PlumTreeCore(options, Membership.IsNeighbor, emulatesIrohGossip, topicEffects) { RttProvider = rttProvider };
     }
 
     public HyParViewCore Membership { get; }
@@ -53,7 +53,7 @@ internal sealed class TopicCore
 
     public void OnTimer(GossipTimer timer, TimeSpan now)
     {
-        if (timer is GossipTimer.DoShuffle or GossipTimer.PendingNeighbor)
+        if (timer is GossipTimer.DoShuffle or GossipTimer.NeighborRequestTimeout)
             RunMembershipStep(m => m.OnTimer(timer));
         else
             Broadcasts.OnTimer(timer, now);

@@ -12,7 +12,7 @@ namespace Mosaik.Discovery.Protocol.Announcing;
 /// <para>Each new version of the entry is announced immediately. The entry is also announced again for each new neighbor, at most once per
 /// 100 ms. If the entry is older than 5 s (or half the tolerated clock skew), it is first signed with a new version, so that receivers do
 /// not reject it as stale. An isolated node queues no announcements, because its first neighbor triggers one. When network partitions
-/// merge, the nodes on the smaller side announce again (<see cref="OnDiscovered"/>).</para>
+/// merge, the nodes on the smaller side announce again (<see cref="ReannounceIfPartitionsMerged"/>).</para>
 /// <para>An isolated node runs join rounds, with a backoff of 2 s to 60 s that is reset when conditions change. Each round joins all
 /// bootstrap peers and up to 16 random known peers. Between rounds, newly discovered peers are joined, at least 500 ms after the previous
 /// attempt. After losing its last neighbor, a node first gives gossip 500 ms to find a replacement.</para>
@@ -42,7 +42,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// How long to wait for a join to succeed, or for gossip to replace a lost last neighbor, before joining more peers. Unnecessary joins
     /// cause churn, because they evict other nodes' neighbors.
     /// </summary>
-    public static readonly TimeSpan AttemptTimeout = TimeSpan.FromMilliseconds(500);
+    public static readonly TimeSpan JoinAttemptTimeout = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The time that an announcement may need to reach all connected nodes.</summary>
     public static readonly TimeSpan PropagationTime = TimeSpan.FromSeconds(2);
@@ -64,7 +64,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     private int _uninformedPeerCount; // peers that were running at the last announcement but did not receive it
     private TimeSpan? _reannounceAt;
     private TimeSpan _nextRoundAt;
-    private TimeSpan _attemptDeadline;
+    private TimeSpan _joinAttemptDeadline;
     private double _backoffSeconds = FirstBackoffSeconds;
     private bool _hasHadNeighbor;
     private bool _isSubscribed;
@@ -84,10 +84,10 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <summary>The time at which <see cref="HandleTimeout"/> must be called next, or null if no timer is pending.</summary>
     public TimeSpan? NextDueAt => _hasLeft ? null
         : IsIsolated ? (_isSubscribed ? NextJoinAt : null)
-        : _pendingJoins.Count > 0 && !(_reannounceAt < _attemptDeadline) ? _attemptDeadline
+        : _pendingJoins.Count > 0 && !(_reannounceAt < _joinAttemptDeadline) ? _joinAttemptDeadline
         : _reannounceAt;
 
-    private TimeSpan NextJoinAt => _queuedJoins.Count > 0 ? Min(_nextRoundAt, _attemptDeadline) : _nextRoundAt;
+    private TimeSpan NextJoinAt => _queuedJoins.Count > 0 ? Min(_nextRoundAt, _joinAttemptDeadline) : _nextRoundAt;
 
     /// <summary>
     /// Starts joining peers after the gossip topic was subscribed or resubscribed. Gossip then reports any existing neighbors as new.
@@ -137,7 +137,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public void OnNeighborDown(PeerId id, DiscoveryTime now)
     {
         if (_neighbors.Remove(id) && IsIsolated)
-            RestartBackoff(now.Monotonic + AttemptTimeout);
+            RestartBackoff(now.Monotonic + JoinAttemptTimeout);
     }
 
     /// <summary>Replaces the neighbor set after gossip events were dropped.</summary>
@@ -156,7 +156,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <summary>
     /// Handles a newly discovered or reached peer. If this node is isolated, it joins the peer once the current join attempt has timed out.
     /// </summary>
-    public void OnPeerObserved(PeerId id, DiscoveryTime now)
+    public void JoinIfIsolated(PeerId id, DiscoveryTime now)
     {
         if (!_isSubscribed || _hasLeft || !IsIsolated)
             return;
@@ -185,7 +185,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         var wasUnreachable = _unreachableBootstrapPeers.Remove(id);
         _pendingJoins.Remove(id); // the peer is reachable, so its join must not be canceled
         if (IsIsolated)
-            OnPeerObserved(id, now);
+            JoinIfIsolated(id, now);
         else if (wasUnreachable && _isSubscribed && !_hasLeft && !_neighbors.Contains(id))
             Effects.Joins.Add(id);
     }
@@ -197,12 +197,12 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public void OnRustPeerSynced(PeerId id, DiscoveryTime now)
     {
         if (!_isSubscribed || _hasLeft || IsIsolated || _neighbors.Contains(id) || Effects.Joins.Contains(id)
-            || _neighbors.Count >= options.Gossip.ActiveViewCapacity || now.Monotonic < _attemptDeadline)
+            || _neighbors.Count >= options.Gossip.ActiveViewCapacity || now.Monotonic < _joinAttemptDeadline)
         {
             return;
         }
         Effects.Joins.Add(id);
-        _attemptDeadline = now.Monotonic + AttemptTimeout;
+        _joinAttemptDeadline = now.Monotonic + JoinAttemptTimeout;
     }
 
     /// <summary>
@@ -213,7 +213,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <param name="peerStartMs">The peer's start time, in Unix milliseconds.</param>
     /// <param name="peers">How many peers are known now.</param>
     /// <param name="now">The current time.</param>
-    public void OnDiscovered(long peerStartMs, int peers, DiscoveryTime now)
+    public void ReannounceIfPartitionsMerged(long peerStartMs, int peers, DiscoveryTime now)
     {
         if (_announcedAt is not { } at || now.Monotonic - at < PropagationTime)
             return; // the announcement may still be in flight
@@ -320,7 +320,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <summary>Cancels the joins that have timed out. Catalog sync retries will reach those peers later.</summary>
     private void CancelTimedOutJoins(TimeSpan now)
     {
-        if (_pendingJoins.Count == 0 || now < _attemptDeadline)
+        if (_pendingJoins.Count == 0 || now < _joinAttemptDeadline)
             return;
         foreach (var id in _pendingJoins.Order())
         {
@@ -353,17 +353,17 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _reannounceAt = null;
         _backoffSeconds = FirstBackoffSeconds;
         _nextRoundAt = at;
-        _attemptDeadline = at;
+        _joinAttemptDeadline = at;
     }
 
     private void JoinQueuedPeers(TimeSpan now)
     {
-        if (_queuedJoins.Count == 0 || now < _attemptDeadline)
+        if (_queuedJoins.Count == 0 || now < _joinAttemptDeadline)
             return;
         Effects.Joins.AddRange(_queuedJoins);
         _pendingJoins.UnionWith(_queuedJoins);
         _queuedJoins.Clear();
-        _attemptDeadline = now + AttemptTimeout;
+        _joinAttemptDeadline = now + JoinAttemptTimeout;
     }
 
     private void StartJoinRound(TimeSpan now, List<PeerId> candidates)
@@ -381,7 +381,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         Effects.Joins.AddRange(_selectedPeers.Order()); // sorted, so that the message order does not depend on hash order
         _pendingJoins.UnionWith(_selectedPeers);
         if (_selectedPeers.Count > 0)
-            _attemptDeadline = now + AttemptTimeout;
+            _joinAttemptDeadline = now + JoinAttemptTimeout;
         _selectedPeers.Clear();
         _queuedJoins.Clear();
         _nextRoundAt = now + AddJitter(_backoffSeconds);

@@ -10,7 +10,7 @@ internal static class DhtAddressCodec
 {
     private const int MaxPublishedAddresses = 4;
     private const int MaxParsedAddresses = 8;
-    private const int MaxRelayBytes = 120;
+    private const int MaxRelayUrlLength = 120;
     private const int LoopbackRank = 5;
 
     /// <summary>
@@ -65,7 +65,7 @@ internal static class DhtAddressCodec
     /// </summary>
     private static int GetRank(TransportAddress address) => address switch
     {
-        TransportAddress.Relay { Url: var url } => url.Length <= MaxRelayBytes ? 1 : int.MaxValue,
+        TransportAddress.Relay { Url: var url } => url.Length <= MaxRelayUrlLength ? 1 : int.MaxValue,
         TransportAddress.Ip { Address: var ip } when IPAddress.IsLoopback(ip) => LoopbackRank,
         TransportAddress.Ip { Address: { IsIPv6LinkLocal: true } or { IsIPv6Multicast: true } } => int.MaxValue,
         TransportAddress.Ip { Address: var ip } => ip.GetAddressBytes() switch

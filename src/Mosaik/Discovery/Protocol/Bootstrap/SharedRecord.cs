@@ -20,11 +20,11 @@ internal sealed class SharedRecord
     public const int MaxLength = 996;
 
     private const int MaxParsedEntries = 32;
-    private const int MaxLocalDataLength = 200;
-    private const int MaxDataLength = 255;
+    private const int MaxLocalTxtLength = 200;
+    private const int MaxCopiedTxtLength = 255;
     private const uint MaxTimeToLive = 3600;
     private const uint MaxAgingSeconds = 600; // the maximum TTL reduction per write, which limits the effect of clock skew
-    private const int AddressRecordLength = 16;
+    private const int ARecordLength = 16;
     private const int SingleAddressEntryLength = 77; // the size in bytes of an entry with one IPv4 address
     private const ushort ResponseFlag = 0x8000;
 
@@ -66,7 +66,7 @@ internal sealed class SharedRecord
     /// <summary>Encodes a record. If space allows, each node's first IPv4 address is repeated as an A record for other software.</summary>
     public byte[] Write(IReadOnlyList<RecordEntry> entries)
     {
-        var spareRecordCount = (MaxLength - Write(entries, 0).Length) / AddressRecordLength;
+        var spareRecordCount = (MaxLength - Write(entries, 0).Length) / ARecordLength;
         return Write(entries, Math.Max(0, spareRecordCount));
     }
 
@@ -82,7 +82,7 @@ internal sealed class SharedRecord
         [
             .. from entry in entries
                let remainingSeconds = Math.Min(entry.TimeToLive, MaxTimeToLive)
-               where entry.Peer != localId && entry.Data.Length <= MaxDataLength && remainingSeconds > elapsedSeconds
+               where entry.Peer != localId && entry.Data.Length <= MaxCopiedTxtLength && remainingSeconds > elapsedSeconds
                select entry with { TimeToLive = remainingSeconds - elapsedSeconds },
         ];
     }
@@ -100,7 +100,7 @@ internal sealed class SharedRecord
         evictedEntries = [];
         for (var count = addresses; count > 0; count--)
         {
-            if (createEntry(count) is { Data.Length: <= MaxLocalDataLength } localEntry && Fits(otherEntries, localEntry))
+            if (createEntry(count) is { Data.Length: <= MaxLocalTxtLength } localEntry && Fits(otherEntries, localEntry))
                 return Merge(otherEntries, localEntry);
         }
 
@@ -122,12 +122,12 @@ internal sealed class SharedRecord
     private bool Fits(List<RecordEntry> otherEntries, RecordEntry localEntry) =>
         otherEntries.Count < MaxEntries && Write(Merge(otherEntries, localEntry), 0).Length <= MaxLength;
 
-    private byte[] Write(IReadOnlyList<RecordEntry> entries, int maxAddresses)
+    private byte[] Write(IReadOnlyList<RecordEntry> entries, int maxARecords)
     {
         var addresses = entries
             .Select(static e => (Entry: e, First: e.Addresses.OfType<TransportAddress.Ip>().Select(static a => a.Address.GetAddressBytes())
                 .FirstOrDefault(static a => a.Length == 4)))
-            .Where(static a => a.First is not null).Take(maxAddresses).ToList();
+            .Where(static a => a.First is not null).Take(maxARecords).ToList();
         var writer = new DnsWriter();
         writer.WriteHeader(ResponseFlag, 0, entries.Count + addresses.Count, 0);
         foreach (var entry in entries)

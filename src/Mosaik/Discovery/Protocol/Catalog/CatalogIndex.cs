@@ -11,15 +11,15 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 internal sealed class CatalogIndex<TKey>
     where TKey : IComparable<TKey>
 {
-    private readonly ImmutableSortedDictionary<TKey, ImmutableSortedSet<PeerId>>.Builder _peers =
+    private readonly ImmutableSortedDictionary<TKey, ImmutableSortedSet<PeerId>>.Builder _peersByKey =
         ImmutableSortedDictionary.CreateBuilder<TKey, ImmutableSortedSet<PeerId>>();
 
     public delegate TKey FromRaw(ReadOnlySpan<byte> raw);
 
-    public ImmutableSortedDictionary<TKey, ImmutableSortedSet<PeerId>> ToImmutable() => _peers.ToImmutable();
+    public ImmutableSortedDictionary<TKey, ImmutableSortedSet<PeerId>> ToImmutable() => _peersByKey.ToImmutable();
 
     public void Update(
-        PeerId id, PeerEntry? oldEntry, PeerEntry? entry, Func<PeerEntryLayout, PeerEntryLayout.IdSpan> selectIds, FromRaw fromRaw)
+        PeerId peer, PeerEntry? oldEntry, PeerEntry? entry, Func<PeerEntryLayout, PeerEntryLayout.IdSpan> selectIds, FromRaw fromRaw)
     {
         ReadOnlySpan<byte> oldIds = GetEncodedIds(oldEntry, selectIds), newIds = GetEncodedIds(entry, selectIds);
         if (oldIds.SequenceEqual(newIds))
@@ -30,9 +30,9 @@ internal sealed class CatalogIndex<TKey>
             var order = oldIds.IsEmpty ? 1 : newIds.IsEmpty ? -1
                 : oldIds[..UniqueId.Length].SequenceCompareTo(newIds[..UniqueId.Length]);
             if (order < 0)
-                Remove(fromRaw(oldIds[..UniqueId.Length]), id);
+                Remove(fromRaw(oldIds[..UniqueId.Length]), peer);
             else if (order > 0)
-                Add(fromRaw(newIds[..UniqueId.Length]), id);
+                Add(fromRaw(newIds[..UniqueId.Length]), peer);
             oldIds = order <= 0 ? oldIds[UniqueId.Length..] : oldIds;
             newIds = order >= 0 ? newIds[UniqueId.Length..] : newIds;
         }
@@ -46,17 +46,17 @@ internal sealed class CatalogIndex<TKey>
         return entry.Bytes.Span.Slice(ids.Start, ids.Count * UniqueId.Length);
     }
 
-    private void Add(TKey key, PeerId id) =>
-        _peers[key] = (_peers.TryGetValue(key, out var peers) ? peers : []).Add(id);
+    private void Add(TKey key, PeerId peer) =>
+        _peersByKey[key] = (_peersByKey.TryGetValue(key, out var peers) ? peers : []).Add(peer);
 
-    private void Remove(TKey key, PeerId id)
+    private void Remove(TKey key, PeerId peer)
     {
-        if (!_peers.TryGetValue(key, out var peers))
+        if (!_peersByKey.TryGetValue(key, out var peers))
             return;
-        peers = peers.Remove(id);
+        peers = peers.Remove(peer);
         if (peers.IsEmpty)
-            _peers.Remove(key);
+            _peersByKey.Remove(key);
         else
-            _peers[key] = peers;
+            _peersByKey[key] = peers;
     }
 }

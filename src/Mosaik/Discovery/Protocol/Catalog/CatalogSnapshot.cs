@@ -24,7 +24,7 @@ internal sealed class CatalogSnapshot
     public static CatalogSnapshot CreateWithinLimit(
         IReadOnlyList<SignedPeerEntry> sortedEntries, SignedPeerEntry localEntry, long maxBytes, RandomSource random)
     {
-        var size = MaxCountLength + sortedEntries.Sum(static e => (long)e.Bytes.Length);
+        var size = MaxCountPrefixBytes + sortedEntries.Sum(static e => (long)e.Bytes.Length);
         if (size <= maxBytes)
             return new CatalogSnapshot(sortedEntries);
         SignedPeerEntry[] candidates = [.. sortedEntries.Where(e => e.Id != localEntry.Id)];
@@ -34,7 +34,7 @@ internal sealed class CatalogSnapshot
             (candidates[i], candidates[swapIndex]) = (candidates[swapIndex], candidates[i]);
         }
         var selectedEntries = new List<SignedPeerEntry> { localEntry };
-        var availableBytes = maxBytes - MaxCountLength - localEntry.Bytes.Length;
+        var availableBytes = maxBytes - MaxCountPrefixBytes - localEntry.Bytes.Length;
         foreach (var entry in candidates)
         {
             if (entry.Bytes.Length > availableBytes)
@@ -46,11 +46,11 @@ internal sealed class CatalogSnapshot
         return new CatalogSnapshot(selectedEntries);
     }
 
-    private const int MaxCountLength = 10;
+    private const int MaxCountPrefixBytes = 10;
 
     private void Write(IBufferWriter<byte> destination)
     {
-        var writer = new PostcardWriter(destination.GetSpan(MaxCountLength));
+        var writer = new PostcardWriter(destination.GetSpan(MaxCountPrefixBytes));
         writer.WriteCount(_entries.Count);
         destination.Advance(writer.Position);
         foreach (var entry in _entries)

@@ -196,7 +196,7 @@ internal sealed class CatalogStore
     /// <summary>Removes expired entries and tombstones.</summary>
     public void Purge(long nowMs)
     {
-        while (_expiries.TryTakeExpired(nowMs, out var slot))
+        while (_expiries.TryTakeDue(nowMs, out var slot))
         {
             if (slot.Entry is null)
                 _slots.Remove(slot);

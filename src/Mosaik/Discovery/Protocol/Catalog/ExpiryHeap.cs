@@ -35,7 +35,7 @@ internal sealed class ExpiryHeap
     }
 
     /// <summary>Removes and returns a slot whose check is due.</summary>
-    public bool TryTakeExpired(long nowMs, [NotNullWhen(true)] out CatalogSlot? slot)
+    public bool TryTakeDue(long nowMs, [NotNullWhen(true)] out CatalogSlot? slot)
     {
         slot = null;
         if (EarliestMs >= nowMs)

@@ -14,7 +14,7 @@ internal sealed class PeerExpiryPolicy(DiscoveryOptions options)
     /// <summary>The longest announce interval of a Rust peer, plus 10%.</summary>
     public const long RustKeepAliveTimeoutMs = 74_250;
 
-    private const int JitterRatio = 3;
+    private const int ObservedIntervalMultiplier = 3;
 
     private readonly long _maxIntervalMs = (long)(1.1 * GetMaxAnnounceIntervalMs(options));
     private readonly long _timeoutMs = (long)Math.Max(
@@ -36,7 +36,7 @@ internal sealed class PeerExpiryPolicy(DiscoveryOptions options)
         var isRustPeer = slot.Signed is { Entry.IsRustPeer: true };
         var maxInterval = isRustPeer ? RustKeepAliveTimeoutMs : _maxIntervalMs;
         var timeout = isRustPeer ? Math.Max(_timeoutMs, RustKeepAliveTimeoutMs) : _timeoutMs;
-        return slot.RefreshIntervalMs > maxInterval ? Math.Max(timeout, JitterRatio * slot.RefreshIntervalMs) : timeout;
+        return slot.RefreshIntervalMs > maxInterval ? Math.Max(timeout, ObservedIntervalMultiplier * slot.RefreshIntervalMs) : timeout;
     }
 
     public long GetExpiryMs(CatalogSlot slot, SignedPeerEntry entry)

@@ -15,7 +15,7 @@ internal static class UpsertRules
             return UpsertResult.DifferentNetwork;
         if (isSelf)
             return UpsertResult.Self;
-        if (newVersion.IsStale(times.NowMs, times.PurgeAfterMs))
+        if (newVersion.IsStale(times.NowMs, times.MaxEntryAgeMs))
             return UpsertResult.Outdated;
         if (tombstone is { } activeTombstone && activeTombstone.Covers(newVersion))
             return UpsertResult.Departed;

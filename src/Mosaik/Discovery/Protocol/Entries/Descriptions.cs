@@ -21,10 +21,10 @@ internal static class Descriptions
     /// <summary>
     /// The ticket class under which a node publishes the definitions of its groups. That ticket is exempt from the ticket limits.
     /// </summary>
-    public static TicketClass GroupDefinitions { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/definitions/1"u8);
+    public static TicketClass GroupDefinitionsClass { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/definitions/1"u8);
 
     /// <summary>The ticket class under which a node publishes its quota usage. That ticket is exempt from the ticket limits.</summary>
-    public static TicketClass QuotaUsage { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/quotas/1"u8);
+    public static TicketClass QuotaUsageClass { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/quotas/1"u8);
 
     public static TicketClass GetTicketClass(string name)
     {

@@ -5,15 +5,15 @@ namespace Mosaik.Discovery.Protocol.Entries;
 
 /// <summary>Describes how peer entries reached this node's catalog.</summary>
 /// <param name="TriggersSync">Whether to consider a catalog sync with each new or updated peer.</param>
-/// <param name="SyncingPeer">
+/// <param name="InboundSyncPeer">
 /// The peer that sent the entries in an inbound sync, if any. This node does not need to start its own sync with that peer.
 /// </param>
-/// <param name="SyncId">The id of the outbound sync that returned the entries.</param>
+/// <param name="OutboundSyncId">The id of the outbound sync that returned the entries.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct EntrySource(bool TriggersSync, PeerId? SyncingPeer, long? SyncId)
+internal readonly record struct EntrySource(bool TriggersSync, PeerId? InboundSyncPeer, long? OutboundSyncId)
 {
     /// <summary>Whether the entries come from a peer's catalog snapshot.</summary>
-    public bool IsSync => SyncId is not null || SyncingPeer is not null;
+    public bool IsSync => OutboundSyncId is not null || InboundSyncPeer is not null;
 
     /// <summary>The entries were supplied by the application or another subsystem. They do not trigger syncs.</summary>
     public static EntrySource Application => default;

@@ -38,7 +38,7 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
     }
 
     /// <summary>Checks the canonical form, the key and the signature, in that order.</summary>
-    public EntryFault TryVerify(SignatureVerifier verifier, out SignedPeerEntry? verifiedEntry)
+    public EntryFault Verify(SignatureVerifier verifier, out SignedPeerEntry? verifiedEntry)
     {
         verifiedEntry = null;
         if (Bytes.Length > MaxLength)

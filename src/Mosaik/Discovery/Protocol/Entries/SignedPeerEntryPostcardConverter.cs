@@ -25,7 +25,7 @@ internal sealed class SignedPeerEntryPostcardConverter : PostcardConverter<Signe
             return false;
         }
         var bytes = reader.Slice(start, reader.Position).ToArray();
-        var fault = new ParsedPeerEntry(bytes, layout).TryVerify(SignatureVerifier.Shared, out value);
+        var fault = new ParsedPeerEntry(bytes, layout).Verify(SignatureVerifier.Shared, out value);
         return fault == EntryFault.None
             || reader.Fail(fault == EntryFault.NotCanonical ? PostcardError.NotCanonical : PostcardError.InvalidValue, start);
     }

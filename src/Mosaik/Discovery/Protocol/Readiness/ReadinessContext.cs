@@ -26,10 +26,10 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     /// <summary>
     /// Whether a Raft group with more than one voter is online on this node, which proves that the node is connected to the cluster.
     /// </summary>
-    public bool HasQuorum { get; init; }
+    public bool HasMultiVoterQuorum { get; init; }
 
     /// <summary>A user-facing explanation of why some replicas have not been reached, or null if all replicas have been reached.</summary>
-    public string? Problem { get; init; }
+    public string? CoverageProblem { get; init; }
 
     /// <summary>Whether the node has not synced with any peer yet, and still waits for configured peers that may be running.</summary>
     public bool IsAwaitingFirstSync => TimeSinceFirstSync is null && PeerCoverage == PeerCoverage.Incomplete && (HasNetworkMismatch || Uptime < IsolationTimeout);
@@ -46,7 +46,7 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     /// </summary>
     /// <param name="age">How long the calling component has been open.</param>
     public bool HasFoundAllReplicas(TimeSpan age) =>
-        HasQuorum || (PeerCoverage == PeerCoverage.Complete && GetTimeSpentJoining(age) >= JoinTimeout) || (PeerCoverage == PeerCoverage.Searching && GetTimeSpentJoining(age) >= IsolationTimeout);
+        HasMultiVoterQuorum || (PeerCoverage == PeerCoverage.Complete && GetTimeSpentJoining(age) >= JoinTimeout) || (PeerCoverage == PeerCoverage.Searching && GetTimeSpentJoining(age) >= IsolationTimeout);
 
     /// <summary>
     /// Evaluates the initial readiness of a component that needs no quorum. Such a component still waits for the other replicas, because it

@@ -18,7 +18,7 @@ internal sealed class SlotRecord
     private const int MaxAddresses = 16;
     private const uint TimeToLiveSeconds = 600;
     private const ushort ResponseFlag = 0x8000;
-    private const string IdName = "_id", AddressName = "_ip", RelayName = "_r";
+    private const string IdLabel = "_id", AddressLabel = "_ip", RelayLabel = "_r";
 
     private readonly string _zone;
 
@@ -74,11 +74,11 @@ internal sealed class SlotRecord
             if (record.Type != DnsType.Txt || record.Class != DnsType.Internet
                 || !DnsTxtStrings.TryRead(message.Slice(record.DataStart, record.DataLength), out var txtStrings) || txtStrings.Length == 0)
                 continue;
-            if (record.Name == $"{IdName}.{_zone}" && Base58.Decode(txtStrings[0]) is { } bytes && PeerId.TryFromRaw(bytes, out var id))
+            if (record.Name == $"{IdLabel}.{_zone}" && Base58.Decode(txtStrings[0]) is { } bytes && PeerId.TryFromRaw(bytes, out var id))
                 node ??= id;
-            else if (record.Name == $"{RelayName}.{_zone}" && RelayUrl.IsCanonical(txtStrings[0]))
+            else if (record.Name == $"{RelayLabel}.{_zone}" && RelayUrl.IsCanonical(txtStrings[0]))
                 addresses.Add(new TransportAddress.Relay(txtStrings[0]));
-            else if (record.Name == $"{AddressName}.{_zone}" && IPEndPoint.TryParse(txtStrings[0], out var endPoint) && endPoint.Port != 0
+            else if (record.Name == $"{AddressLabel}.{_zone}" && IPEndPoint.TryParse(txtStrings[0], out var endPoint) && endPoint.Port != 0
                 && !txtStrings[0].Contains('%', StringComparison.Ordinal))
                 addresses.Add(new TransportAddress.Ip(endPoint));
         }
@@ -90,9 +90,9 @@ internal sealed class SlotRecord
     {
         (string Name, string Text)[] txtStrings =
         [
-            (IdName, Base58.Encode(node.AsSpan())),
-            .. addresses.Select(static a => (a is TransportAddress.Relay ? RelayName : AddressName, string.Create(CultureInfo.InvariantCulture, $"{a}")))
-                .OrderBy(static t => t.Item1 == AddressName),
+            (IdLabel, Base58.Encode(node.AsSpan())),
+            .. addresses.Select(static a => (a is TransportAddress.Relay ? RelayLabel : AddressLabel, string.Create(CultureInfo.InvariantCulture, $"{a}")))
+                .OrderBy(static t => t.Item1 == AddressLabel),
         ];
         var writer = new DnsWriter();
         writer.WriteHeader(ResponseFlag, 0, txtStrings.Length, 0);

@@ -38,7 +38,7 @@ internal sealed class PeerSyncState
     public int TimerGeneration { get; private set; }
 
     /// <summary>Whether syncs are retried even if the peer is not in the catalog.</summary>
-    public bool IsPersistent(TimeSpan now) => IsBootstrap || IsMissing || now < _retryDeadline;
+    public bool IsRetriedWithoutEntry(TimeSpan now) => IsBootstrap || IsMissing || now < _retryDeadline;
 
     /// <summary>Changes the phase and invalidates pending timers.</summary>
     public void SetPhase(SyncPhase phase)

@@ -53,7 +53,7 @@ internal sealed partial class SyncTable
     /// </summary>
     public void OnConnectionLost(PeerId id, TimeSpan now)
     {
-        if (!_peers.TryGetValue(id, out var peer) || !peer.IsPersistent(now))
+        if (!_peers.TryGetValue(id, out var peer) || !peer.IsRetriedWithoutEntry(now))
             return;
         if (peer.Phase == SyncPhase.Failed && now - peer.LastFailureAt >= MinRetryInterval)
             Enqueue(id, peer);
@@ -98,7 +98,7 @@ internal sealed partial class SyncTable
             return; // not retried automatically
         // This node depends on such peers (bootstrap, dialed or missing) to join the network, so their backoff starts at 2 s, like that of
         // gossip joins.
-        double initialBackoffSeconds = peer.IsPersistent(now) ? 2 : 1;
+        double initialBackoffSeconds = peer.IsRetriedWithoutEntry(now) ? 2 : 1;
         var backoffSeconds = Math.Min(60, initialBackoffSeconds * Math.Pow(2, Math.Min(peer.FailureCount, 6)));
         peer.FailureCount++;
         Schedule(id, peer, now + TimeSpan.FromSeconds(backoffSeconds * (0.8 + (0.4 * random.NextDouble()))));
@@ -125,7 +125,7 @@ internal sealed partial class SyncTable
                 RecheckSynced(timer.Id, peer, now, isFresh);
             else if (peer.Phase == SyncPhase.AwaitingGossip)
                 EnqueueOrSkip(timer.Id, peer, SyncReason.Neighbor, now, TimeSpan.Zero); // no acceptable entry arrived by gossip
-            else if (isFresh(timer.Id) || peer.IsPersistent(now))
+            else if (isFresh(timer.Id) || peer.IsRetriedWithoutEntry(now))
                 Enqueue(timer.Id, peer);
             else if (!peer.IsBootstrap)
                 _peers.Remove(timer.Id);
@@ -160,7 +160,7 @@ internal sealed partial class SyncTable
             peer.SetPhase(SyncPhase.Queued);
             _refreshQueue.Add(id);
         }
-        else if (peer.IsPersistent(now))
+        else if (peer.IsRetriedWithoutEntry(now))
         {
             Enqueue(id, peer);
         }

@@ -12,28 +12,28 @@ internal sealed partial class LinuxFiles : UnixFiles
 
     protected override int WouldBlock => 11;
 
-    protected override int OverQuota => 122;
+    protected override int QuotaExceeded => 122;
 
     // open returns an int. If it were marshaled directly as a handle, -1 would not be recognized as an error.
-    protected override SafeFileHandle OpenFolder(string path) => Open(path, CloseOnExec) is >= 0 and var number
-        ? new SafeFileHandle(number, ownsHandle: true)
+    protected override SafeFileHandle OpenDirectory(string path) => Open(path, CloseOnExec) is >= 0 and var descriptor
+        ? new SafeFileHandle(descriptor, ownsHandle: true)
         : new SafeFileHandle(-1, ownsHandle: false);
 
-    protected override int FlushContent(SafeFileHandle file) => SyncData(file);
+    protected override int SyncFile(SafeFileHandle file) => Fdatasync(file);
 
-    protected override int SyncDirectory(SafeFileHandle folder) => Sync(folder);
+    protected override int SyncDirectory(SafeFileHandle directory) => Fsync(directory);
 
-    protected override int Lock(SafeFileHandle file, int operation) => LockFile(file, operation);
+    protected override int Lock(SafeFileHandle file, int operation) => Flock(file, operation);
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string path, int flags);
 
     [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
-    private static partial int SyncData(SafeFileHandle file);
+    private static partial int Fdatasync(SafeFileHandle file);
 
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    private static partial int Sync(SafeFileHandle file);
+    private static partial int Fsync(SafeFileHandle file);
 
     [LibraryImport("libc", EntryPoint = "flock", SetLastError = true)]
-    private static partial int LockFile(SafeFileHandle file, int operation);
+    private static partial int Flock(SafeFileHandle file, int operation);
 }

@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 namespace Mosaik.FileSystem.Driver.Windows;
 
 /// <summary>File operations for Windows. Files inherit the permissions of their directory.</summary>
-internal sealed partial class WindowsFiles : FileCalls
+internal sealed partial class WindowsFiles : FileOperations
 {
     // MOVEFILE_REPLACE_EXISTING and MOVEFILE_WRITE_THROUGH.
     private const int ReplaceAndWriteThrough = 0x1 | 0x8;
@@ -16,14 +16,14 @@ internal sealed partial class WindowsFiles : FileCalls
     /// <summary>How long a rename or a deletion waits for a program that has the file open, such as a virus scanner.</summary>
     private static readonly TimeSpan SharingTimeout = TimeSpan.FromSeconds(5);
 
-    public override void CreateFolder(string path) => Directory.CreateDirectory(path);
+    public override void CreateDirectory(string path) => Directory.CreateDirectory(path);
 
     public override void CreateFile(string path) =>
         File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete).Dispose();
 
     public override void Flush(SafeFileHandle file, string path) => RandomAccess.FlushToDisk(file);
 
-    public override void FlushDirectory(string folder)
+    public override void FlushDirectory(string directory)
     {
         // Windows cannot flush a directory. Instead, every file that must be durable gets its final name through a write-through rename.
     }
@@ -31,16 +31,16 @@ internal sealed partial class WindowsFiles : FileCalls
     public override void Rename(string from, string to)
     {
         var (source, target) = (ToExtendedPath(from), ToExtendedPath(to));
-        var (error, result) = (0, 0);
-        SpinWait.SpinUntil(IsSettled, SharingTimeout);
+        var (error, hresult) = (0, 0);
+        SpinWait.SpinUntil(MoveUnlessInUse, SharingTimeout);
         if (error != 0)
-            throw new IOException($"{Marshal.GetPInvokeErrorMessage(error)}: '{to}'", result);
+            throw new IOException($"{Marshal.GetPInvokeErrorMessage(error)}: '{to}'", hresult);
 
         // Returns false if the file is in use and the move should be retried; true after success or any other error.
-        bool IsSettled()
+        bool MoveUnlessInUse()
         {
-            (error, result) = MoveFile(source, target, ReplaceAndWriteThrough) ? (0, 0) : (Marshal.GetLastPInvokeError(), Marshal.GetHRForLastWin32Error());
-            return result is not (AccessDenied or SharingViolation);
+            (error, hresult) = MoveFile(source, target, ReplaceAndWriteThrough) ? (0, 0) : (Marshal.GetLastPInvokeError(), Marshal.GetHRForLastWin32Error());
+            return hresult is not (AccessDenied or SharingViolation);
         }
     }
 
@@ -76,7 +76,7 @@ internal sealed partial class WindowsFiles : FileCalls
         }
     }
 
-    public override bool IsFull(IOException error) => error.HResult is DiskFull or HandleDiskFull;
+    public override bool IsDiskFullError(IOException error) => error.HResult is DiskFull or HandleDiskFull;
 
     /// <summary>Adds the prefix that allows a full path to exceed 260 characters, as the base class library does for its own calls.</summary>
     private static string ToExtendedPath(string path) => path switch

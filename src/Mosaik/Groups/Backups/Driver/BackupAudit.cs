@@ -13,12 +13,12 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 
     private volatile Sample? _overdueSample;
     private Sample? _nextSample;
-    private bool _isRunning, _hasProbed;
+    private bool _isRunning, _hasStartedProbe;
 
     /// <summary>The commit time of the sampled write that is missing from the store, or null if none is missing. Thread-safe.</summary>
     public TimeSpan? BehindSince => _overdueSample?.CommittedAt;
 
-    public bool NeedsSample => _nextSample is null;
+    public bool CanScheduleCheck => _nextSample is null;
 
     /// <summary>The last probe's error, or null once the store has been read successfully. Thread-safe.</summary>
     public BackupException? ProbeError { get; private set; }
@@ -29,9 +29,9 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     /// </summary>
     public void StartProbe()
     {
-        if (!_hasProbed)
+        if (!_hasStartedProbe)
             group.StartBackgroundTask(ProbeAsync);
-        _hasProbed = true;
+        _hasStartedProbe = true;
     }
 
     /// <summary>Schedules a check that the backup includes the entry at <paramref name="index"/>. Called on the event loop.</summary>
@@ -86,7 +86,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         try
         {
-            var index = await reader.ReadIndexAsync(group.Folder, group.StopToken).ConfigureAwait(false);
+            var index = await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false);
             return index.FindEpoch(sample.History) is { } epoch
                 && (await reader.FindEpochEndAsync(index, epoch.Name, group.StopToken).ConfigureAwait(false))?.Chain.EndIndex >= sample.Index;
         }

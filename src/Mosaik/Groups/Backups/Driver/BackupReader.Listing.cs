@@ -14,24 +14,24 @@ internal sealed partial class BackupReader
     private async Task<List<BackedUpGroup>> DescribeAllAsync(bool verifyData, CancellationToken cancellationToken)
     {
         List<BackedUpGroup> groups = [];
-        var names = await client.ListAsync(BackupNames.Index, cancellationToken).ConfigureAwait(false);
+        var names = await client.ListAsync(BackupNames.IndexRootPrefix, cancellationToken).ConfigureAwait(false);
         if (await ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is null && names.Count > 0)
             throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists: false), null);
-        foreach (var folder in names.Select(static name => name.Split('/')).Where(static parts => parts.Length > 3).Select(static parts => parts[1]).Distinct(StringComparer.Ordinal))
+        foreach (var directory in names.Select(static name => name.Split('/')).Where(static parts => parts.Length > 3).Select(static parts => parts[1]).Distinct(StringComparer.Ordinal))
         {
             // Retry once, because a concurrent upload or deletion can look like corruption.
-            var group = await DescribeAsync(folder, verifyData, cancellationToken).ConfigureAwait(false);
-            groups.Add(group.Problems.Count == 0 ? group : await DescribeAsync(folder, verifyData, cancellationToken).ConfigureAwait(false));
+            var group = await DescribeAsync(directory, verifyData, cancellationToken).ConfigureAwait(false);
+            groups.Add(group.Problems.Count == 0 ? group : await DescribeAsync(directory, verifyData, cancellationToken).ConfigureAwait(false));
         }
 
         return [.. groups.OrderBy(static group => group.Name, StringComparer.Ordinal)];
     }
 
-    private async Task<BackedUpGroup> DescribeAsync(string folder, bool verifyData, CancellationToken cancellationToken)
+    private async Task<BackedUpGroup> DescribeAsync(string directory, bool verifyData, CancellationToken cancellationToken)
     {
-        var index = await ReadIndexAsync(folder, maxTime: -1, cancellationToken).ConfigureAwait(false);
-        var group = index.Epochs is [.., var latestEpoch] ? new BackedUpGroup(folder, latestEpoch.Record.Name, latestEpoch.Record.Label) : new BackedUpGroup(folder, folder, "");
-        await RunCheckAsync(() => PlanAsync(folder, long.MaxValue, cancellationToken)).ConfigureAwait(false);
+        var index = await ReadIndexAsync(directory, maxTime: -1, cancellationToken).ConfigureAwait(false);
+        var group = index.Epochs is [.., var latestEpoch] ? new BackedUpGroup(directory, latestEpoch.Record.Name, latestEpoch.Record.Label) : new BackedUpGroup(directory, directory, "");
+        await RunCheckAsync(() => PlanAsync(directory, long.MaxValue, cancellationToken)).ConfigureAwait(false);
         foreach (var epoch in index.Snapshots.GroupBy(static snapshot => snapshot.Epoch))
         {
             var logs = await ListLogsAsync(epoch.Key, 0, cancellationToken).ConfigureAwait(false);
@@ -39,7 +39,7 @@ internal sealed partial class BackupReader
             var previousEnd = 0UL;
             foreach (var snapshot in epoch)
             {
-                var (continuesRange, start) = (previousEnd >= snapshot.Index, DateTimeOffset.FromUnixTimeMilliseconds(snapshot.Time));
+                var (continuesRange, start) = (previousEnd >= snapshot.IndexRootPrefix, DateTimeOffset.FromUnixTimeMilliseconds(snapshot.Time));
                 DateTimeOffset? end = null;
                 previousEnd = 0;
                 var problem = await RunCheckAsync(async () =>

@@ -15,7 +15,7 @@ internal sealed partial class BackupReader(BackupClient client)
     private const long MaxLagMs = 2000;
 
     // A history that commits writes this long after it was replaced belongs to a cluster that is still running.
-    private const long MaxOverlapMs = 60_000;
+    private const long SecondWriterThresholdMs = 60_000;
 
     private delegate T? Parser<out T>(ReadOnlySpan<byte> body);
 
@@ -35,8 +35,8 @@ internal sealed partial class BackupReader(BackupClient client)
             : throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists), null);
     }
 
-    public async Task<BackupIndex> ReadIndexAsync(string folder, CancellationToken cancellationToken) =>
-        await ReadIndexAsync(folder, long.MaxValue, cancellationToken).ConfigureAwait(false);
+    public async Task<BackupIndex> ReadIndexAsync(string directory, CancellationToken cancellationToken) =>
+        await ReadIndexAsync(directory, long.MaxValue, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Lists the log objects back to the one that ends at or before <paramref name="afterIndex"/>, and orders them by their last index.</summary>
     public async Task<List<LogObjectName>> ListLogsAsync(EpochName epoch, ulong afterIndex, CancellationToken cancellationToken)
@@ -49,22 +49,22 @@ internal sealed partial class BackupReader(BackupClient client)
 
     public async Task<(SnapshotName Snapshot, LogChain Chain)?> FindEpochEndAsync(BackupIndex index, EpochName epoch, CancellationToken cancellationToken) =>
         index.FindLatestSnapshot(epoch) is { } snapshot
-            ? (snapshot, new LogChain(snapshot, await ListLogsAsync(epoch, snapshot.Index, cancellationToken).ConfigureAwait(false)))
+            ? (snapshot, new LogChain(snapshot, await ListLogsAsync(epoch, snapshot.IndexRootPrefix, cancellationToken).ConfigureAwait(false)))
             : null;
 
     /// <summary>Returns the latest restore point at or before a time, or null if the backup does not contain the group.</summary>
     /// <exception cref="BackupException">The time cannot be restored.</exception>
-    public async Task<RestorePoint?> FindRestorePointAsync(string folder, DateTimeOffset? time, CancellationToken cancellationToken)
+    public async Task<RestorePoint?> FindRestorePointAsync(string directory, DateTimeOffset? time, CancellationToken cancellationToken)
     {
         var maxTime = time?.ToUnixTimeMilliseconds() ?? long.MaxValue;
         try
         {
-            return await PlanAsync(folder, maxTime, cancellationToken).ConfigureAwait(false);
+            return await PlanAsync(directory, maxTime, cancellationToken).ConfigureAwait(false);
         }
         catch (BackupException error) when (error.Problem == BackupProblem.Damaged)
         {
             // Retry once. Planning needs several requests, so a concurrent upload or deletion can look like corruption.
-            return await PlanAsync(folder, maxTime, cancellationToken).ConfigureAwait(false);
+            return await PlanAsync(directory, maxTime, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -77,7 +77,7 @@ internal sealed partial class BackupReader(BackupClient client)
     {
         await foreach (var chunk in ReadChunksAsync(point, containsLogEntries: true, ObjectBodyBuffer.ReadEntries, cancellationToken).ConfigureAwait(false))
             yield return chunk.ConvertAll(static item => item.Entry);
-        var (next, term) = ((point.Snapshot?.Name.Index ?? 0) + 1, point.Snapshot?.Manifest.Term);
+        var (next, term) = ((point.Snapshot?.Name.IndexRootPrefix ?? 0) + 1, point.Snapshot?.Manifest.Term);
         var objects = point.Logs.Select(log => (log, log.Format(point.Epoch.Name)));
         await foreach (var (log, exists, body) in ReadAheadAsync(objects, cancellationToken).ConfigureAwait(false))
         {
@@ -115,7 +115,7 @@ internal sealed partial class BackupReader(BackupClient client)
         var lastRestore = index.Epochs.FindLastIndex(other => other.Name.Number <= epoch.Name.Number && other.Record.History.IsUnconfirmedRestore);
         foreach (var replacedEpoch in index.Epochs.Take(lastRestore))
         {
-            if (await FindLastWriteTimeAsync(index, replacedEpoch, cancellationToken).ConfigureAwait(false) <= Math.Max(epoch.Record.CreatedAt, epoch.Record.History.StartedAt) + MaxOverlapMs)
+            if (await FindLastWriteTimeAsync(index, replacedEpoch, cancellationToken).ConfigureAwait(false) <= Math.Max(epoch.Record.CreatedAt, epoch.Record.History.StartedAt) + SecondWriterThresholdMs)
                 continue;
             throw new BackupException(
                 BackupProblem.Conflict,
@@ -135,24 +135,24 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>
     /// Reads a group's index. A damaged epoch record is an error only if a restore to <paramref name="maxTime"/> (-1 for none) needs it.
     /// </summary>
-    private async Task<BackupIndex> ReadIndexAsync(string folder, long maxTime, CancellationToken cancellationToken)
+    private async Task<BackupIndex> ReadIndexAsync(string directory, long maxTime, CancellationToken cancellationToken)
     {
-        var index = new BackupIndex(folder, await client.ListAsync(BackupNames.GetIndexPrefix(folder), cancellationToken).ConfigureAwait(false));
-        var records = index.EpochNumbers.Select(number => (number, BackupNames.GetEpochRecordName(folder, number)));
+        var index = new BackupIndex(directory, await client.ListAsync(BackupNames.GetIndexPrefix(directory), cancellationToken).ConfigureAwait(false));
+        var records = index.EpochNumbers.Select(number => (number, BackupNames.GetEpochRecordName(directory, number)));
         await foreach (var (number, exists, body) in ReadAheadAsync(records, cancellationToken).ConfigureAwait(false))
         {
             if (body is not null && EpochRecord.Decode(body.Bytes.Span) is { } record)
                 index.AddEpoch(number, record);
             else if (index.FindBaseSnapshot(maxTime)?.Epoch.Number == number)
-                throw BackupException.Damaged(DescribeDamage(BackupNames.GetEpochRecordName(folder, number), exists), index.GetUsableTimeBefore(index.Snapshots.First(s => s.Epoch.Number == number).Time));
+                throw BackupException.Damaged(DescribeDamage(BackupNames.GetEpochRecordName(directory, number), exists), index.GetUsableTimeBefore(index.Snapshots.First(s => s.Epoch.Number == number).Time));
         }
 
         return index;
     }
 
-    private async Task<RestorePoint?> PlanAsync(string folder, long maxTime, CancellationToken cancellationToken)
+    private async Task<RestorePoint?> PlanAsync(string directory, long maxTime, CancellationToken cancellationToken)
     {
-        var index = await ReadIndexAsync(folder, maxTime, cancellationToken).ConfigureAwait(false);
+        var index = await ReadIndexAsync(directory, maxTime, cancellationToken).ConfigureAwait(false);
         if (index.EpochNumbers.Count == 0)
             return null;
         var lastWriteTime = index.Epochs is [.., var latestEpoch] ? await FindLastWriteTimeAsync(index, latestEpoch, cancellationToken).ConfigureAwait(false) : 0;
@@ -161,17 +161,17 @@ internal sealed partial class BackupReader(BackupClient client)
         foreach (var laterEpoch in index.Epochs.Where(epoch => epoch.Name.Number > snapshot.Epoch.Number && epoch.Record.CreatedAt <= maxTime))
         {
             var logs = await ListLogsAsync(laterEpoch.Name, 0, cancellationToken).ConfigureAwait(false);
-            if (logs.Exists(log => log.IsLinked && log.FirstTime <= maxTime && !index.Snapshots.Any(s => s.Epoch == laterEpoch.Name && s.Index < log.FirstIndex)))
+            if (logs.Exists(log => log.IsLinked && log.FirstTime <= maxTime && !index.Snapshots.Any(s => s.Epoch == laterEpoch.Name && s.IndexRootPrefix < log.FirstIndex)))
                 throw BackupException.Damaged($"a snapshot below {laterEpoch.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(laterEpoch.Record.CreatedAt));
         }
 
-        var storedItems = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
+        var storedItems = await ListLogsAsync(snapshot.Epoch, snapshot.IndexRootPrefix, cancellationToken).ConfigureAwait(false);
         var (point, end, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedItems, cancellationToken).ConfigureAwait(false);
         await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
         if (missingLogError is not null && maxTime > point.Time)
             throw missingLogError;
         LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => log.FirstTime <= maxTime)];
-        var isInGap = maxTime > point.Time && end < (index.FindNextInEpoch(snapshot)?.Index ?? storedItems.LastOrDefault()?.LastIndex);
+        var isInGap = maxTime > point.Time && end < (index.FindNextInEpoch(snapshot)?.IndexRootPrefix ?? storedItems.LastOrDefault()?.LastIndex);
         var time = Math.Min(maxTime, requiredLogs.Select(static log => log.LastTime).Append(snapshot.Time).Max());
         return point with { Time = time, Logs = requiredLogs, PrecedesGap = isInGap, LastWriteTime = lastWriteTime };
     }
@@ -183,7 +183,7 @@ internal sealed partial class BackupReader(BackupClient client)
             return new RestorePoint(index, first, Math.Min(maxTime, first.Record.CreatedAt));
         throw index.Snapshots is [var oldest, ..]
             ? new BackupException(BackupProblem.Mismatch, $"the oldest restore point is {BackupLocation.FormatTime(oldest.Time)}; choose a later time")
-            : BackupException.Damaged($"the first snapshot is missing or was never completed (to start empty, delete the objects below {BackupNames.GetIndexPrefix(index.Folder)})", null);
+            : BackupException.Damaged($"the first snapshot is missing or was never completed (to start empty, delete the objects below {BackupNames.GetIndexPrefix(index.GroupDirectory)})", null);
     }
 
     /// <summary>
@@ -196,10 +196,10 @@ internal sealed partial class BackupReader(BackupClient client)
         if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
             throw BackupException.Damaged(DescribeDamage(snapshot.ManifestName, exists), index.GetUsableTimeBefore(snapshot.Time));
         var epoch = index.Epochs.Find(epoch => epoch.Name == snapshot.Epoch)
-            ?? throw BackupException.Damaged($"the backup object {BackupNames.GetEpochRecordName(index.Folder, snapshot.Epoch.Number)} is missing or damaged", null);
+            ?? throw BackupException.Damaged($"the backup object {BackupNames.GetEpochRecordName(index.GroupDirectory, snapshot.Epoch.Number)} is missing or damaged", null);
         var next = index.FindNextInEpoch(snapshot);
         var chain = new LogChain(snapshot, logs, next);
-        var hasMissingLog = chain.HasMissingObject || (chain.EndIndex < next?.Index
+        var hasMissingLog = chain.HasMissingObject || (chain.EndIndex < next?.IndexRootPrefix
             && (await client.ReadAsync(next.ManifestName, cancellationToken).ConfigureAwait(false)).Body is { } nextManifestBody
             && chain.EndIndex < SnapshotManifest.Decode(nextManifestBody.Bytes.Span)?.PreviousEndIndex);
         var missingLogError = hasMissingLog ? BackupException.Damaged($"the backup object after entry {new LogIndex(chain.EndIndex)} below {snapshot.Epoch.LogPrefix} is missing", chain.EndTime) : null;

@@ -67,8 +67,8 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
         {
             var file = new FileInfo(GetPath(name));
             file.Delete();
-            for (var folder = file.Directory; folder?.FullName.Length > _root.Length && !folder.EnumerateFileSystemInfos().Any(); folder = folder.Parent)
-                folder.Delete();
+            for (var directory = file.Directory; directory?.FullName.Length > _root.Length && !directory.EnumerateFileSystemInfos().Any(); directory = directory.Parent)
+                directory.Delete();
             return file;
         }),
         cancellationToken);
@@ -111,9 +111,9 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
             }
 
             RemoveAbandonedFiles(staging.Path);
-            var folder = new SystemDisk(GetPath(name + "/.."));
-            SystemFiles.Calls.Rename(Path.Combine(staging.Path, temporaryName), GetPath(name));
-            folder.FlushDirectory();
+            var directory = new SystemDisk(GetPath(name + "/.."));
+            SystemFiles.Operations.Rename(Path.Combine(staging.Path, temporaryName), GetPath(name));
+            directory.FlushDirectory();
             return true;
         }
         finally
@@ -127,8 +127,8 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     {
         if (Interlocked.Exchange(ref _hasRemovedAbandonedFiles, true))
             return;
-        var folder = new DirectoryInfo(staging);
-        foreach (var file in folder.EnumerateFiles().Where(file => folder.LastWriteTimeUtc - file.LastWriteTimeUtc > MaxTemporaryFileAge))
+        var directory = new DirectoryInfo(staging);
+        foreach (var file in directory.EnumerateFiles().Where(file => directory.LastWriteTimeUtc - file.LastWriteTimeUtc > MaxTemporaryFileAge))
             file.Delete();
     }
 

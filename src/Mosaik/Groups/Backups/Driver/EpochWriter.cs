@@ -19,13 +19,13 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
     public async Task<(BackupIndex Index, BackupEpoch Epoch)> ClaimAsync(GroupHistory history, CancellationToken stopToken)
     {
         await ClaimDestinationAsync(stopToken).ConfigureAwait(false);
-        var index = await reader.ReadIndexAsync(group.Folder, stopToken).ConfigureAwait(false);
+        var index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         if (index.CanStartEpoch(history, group.IsStateless))
         {
-            var record = new EpochRecord(history, group.Node.UnixTimeMs, group.Name, group.Context.Definition.Description, group.Node.Settings.RestoreFrom?.Digest ?? UniqueId.Zero);
-            await _client.WriteAsync(group.NamePrefix + group.Folder, default, stopToken).ConfigureAwait(false);
-            await _client.CreateIfAbsentAsync(BackupNames.GetEpochRecordName(group.Folder, index.EpochNumbers.LastOrDefault(0UL) + 1), record.Encode(), stopToken).ConfigureAwait(false);
-            index = await reader.ReadIndexAsync(group.Folder, stopToken).ConfigureAwait(false);
+            var record = new EpochRecord(history, group.NodeBackup.UnixTimeMs, group.Name, group.Context.Definition.Description, group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero);
+            await _client.WriteAsync(group.NamePrefix + group.GroupDirectory, default, stopToken).ConfigureAwait(false);
+            await _client.CreateIfAbsentAsync(BackupNames.GetEpochRecordName(group.GroupDirectory, index.EpochNumbers.LastOrDefault(0UL) + 1), record.Encode(), stopToken).ConfigureAwait(false);
+            index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         }
 
         return (index, index.FindEpoch(history) ?? throw new BackupException(
@@ -34,17 +34,17 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 
     public async Task ApplyRetentionAsync(BackupIndex index, CancellationToken stopToken)
     {
-        var oldestRequiredSnapshot = index.FindBaseSnapshot(group.Node.UnixTimeMs - (long)group.Node.Settings.Retention.TotalMilliseconds);
-        if (oldestRequiredSnapshot is not null && (oldestRequiredSnapshot.Epoch, oldestRequiredSnapshot.Index) != (index.Snapshots[0].Epoch, index.Snapshots[0].Index))
+        var oldestRequiredSnapshot = index.FindBaseSnapshot(group.NodeBackup.UnixTimeMs - (long)group.NodeBackup.Settings.Retention.TotalMilliseconds);
+        if (oldestRequiredSnapshot is not null && (oldestRequiredSnapshot.Epoch, oldestRequiredSnapshot.IndexRootPrefix) != (index.Snapshots[0].Epoch, index.Snapshots[0].IndexRootPrefix))
         {
             await _client.WriteAsync(oldestRequiredSnapshot.FloorMarkerName, default, stopToken).ConfigureAwait(false);
-            index = await reader.ReadIndexAsync(group.Folder, stopToken).ConfigureAwait(false);
+            index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         }
 
         if (index is not { ExpiredObjects.Count: > 0, Snapshots: [var oldestSnapshot, ..] })
             return;
         var expiredNames = await _client.ListAsync(
-            BackupNames.GetDataPrefix(group.Folder), item => BackupNames.IsDataBefore(item.Name, oldestSnapshot) ? item.Name : null,
+            BackupNames.GetDataPrefix(group.GroupDirectory), item => BackupNames.IsDataBefore(item.Name, oldestSnapshot) ? item.Name : null,
             static (_, count) => count == MaxDeletionsPerListing, stopToken).ConfigureAwait(false);
 
         // Delete the index objects last, so that the next run resumes an incomplete deletion.
@@ -54,14 +54,14 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 
     private async Task ClaimDestinationAsync(CancellationToken stopToken)
     {
-        var (node, network) = (group.Context.Node, (UniqueId)group.Context.NetworkId);
+        var (node, network) = (group.Context.NodeContext, (UniqueId)group.Context.NetworkId);
         var owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         var ids = node.Cluster.GetLocalIds();
         if (ids.Count == 0)
             throw new BackupException(BackupProblem.Unreachable, "this node does not know its cluster id yet");
         if (owner is null)
         {
-            await _client.CreateIfAbsentAsync(BackupNames.OwnerObject, new BackupOwner(UniqueId.Random(node.Random), network, group.Node.UnixTimeMs, ids).Encode(), stopToken).ConfigureAwait(false);
+            await _client.CreateIfAbsentAsync(BackupNames.OwnerObject, new BackupOwner(UniqueId.Random(node.Random), network, group.NodeBackup.UnixTimeMs, ids).Encode(), stopToken).ConfigureAwait(false);
             owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         }
 

@@ -19,20 +19,20 @@ internal sealed class GroupBackup : IAsyncDisposable
     private long _lastUploadTime;
     private bool _isLeaving;
 
-    public GroupBackup(NodeBackup node, GroupContext context, RaftCoreComponents parts)
+    public GroupBackup(NodeBackup nodeBackup, GroupContext context, RaftCoreComponents components)
     {
-        (Node, Context, Parts, StopToken) = (node, context, parts, _stopSource.Token);
+        (NodeBackup, Context, Components, StopToken) = (nodeBackup, context, components, _stopSource.Token);
         _tasks = new TaskSet(context.Scheduler);
-        _audit = node.Destination is { } destination ? new BackupAudit(this, destination) : null;
+        _audit = nodeBackup.Destination is { } destination ? new BackupAudit(this, destination) : null;
         Restore = new GroupRestore(this, new RestorePlanner(this));
         Rollback = new GroupRollback(this);
     }
 
-    public NodeBackup Node { get; }
+    public NodeBackup NodeBackup { get; }
 
     public GroupContext Context { get; }
 
-    public RaftCoreComponents Parts { get; }
+    public RaftCoreComponents Components { get; }
 
     public GroupRestore Restore { get; }
 
@@ -60,9 +60,9 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>When the last upload succeeded, in Unix milliseconds, or 0. Thread-safe.</summary>
     public long LastUploadTime { get => Volatile.Read(ref _lastUploadTime); set => Volatile.Write(ref _lastUploadTime, value); }
 
-    public string Folder => BackupNames.GetFolder(Context.Definition.BaseId);
+    public string GroupDirectory => BackupNames.GetGroupDirectory(Context.Definition.BaseId);
 
-    public string NamePrefix => BackupNames.GetNamePrefix(Context.Identity ?? Context.Definition.Family);
+    public string NamePrefix => BackupNames.GetNamePrefix(Context.HostedId ?? Context.Definition.Family);
 
     public string Name => Context.Metadata.Name ?? Context.Definition.Description;
 
@@ -75,7 +75,7 @@ internal sealed class GroupBackup : IAsyncDisposable
     public static string? GetExclusionReason(GroupContext context) =>
         !context.RequiresQuorum ? "it has no quorum (Safety.Available)"
         : context.Options.ListsRunningProcesses ? "it only lists running processes, and needs no backup"
-        : context.Options.IsStored == false && context.Node.Data is not null ? "its option IsStored is false"
+        : context.Options.IsStored == false && context.NodeContext.DataDirectory is not null ? "its option IsStored is false"
         : null;
 
     /// <summary>Switches to the Raft core of a new or restarted member.</summary>
@@ -91,7 +91,7 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>Starts or closes the uploader. Runs in each event loop iteration, after the history has been updated.</summary>
     public void EndStep(RaftCore raft, HistoryGate gate)
     {
-        if (Node.Destination is not { } destination || !raft.IsVoter)
+        if (NodeBackup.Destination is not { } destination || !raft.IsVoter)
             return;
         HasLeader = raft.Leader is not null;
         if (HasLeader && raft.Role != RaftRole.Leader)
@@ -156,7 +156,7 @@ internal sealed class GroupBackup : IAsyncDisposable
             _uploader?.Close();
             return _isLeaving = true;
         }).ConfigureAwait(false);
-        using var deadline = new Deadline(Context.TimeProvider, Context.Node.VoteHandoverTimeout, "Completing a backup", null, null, Context.Node.Termination);
+        using var deadline = new Deadline(Context.TimeProvider, Context.NodeContext.VoteHandoverTimeout, "Completing a backup", null, null, Context.NodeContext.Termination);
         await Task.WhenAll(uploaders.Select(static uploader => uploader.Completion)).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (uploaders is [.., { BehindSince: { } behindSince } and ({ Error: not null } or { Completion.IsCompleted: false })])
             BackupLog.Incomplete(Context.Logger, Context.GroupId, Context.Now - behindSince);
@@ -184,7 +184,7 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>Logs a failure. All groups share one rate limit, because an outage of the store affects all of them. Thread-safe.</summary>
     public void LogFailure(BackupException error)
     {
-        if (Node.WarningLimiter.ShouldLog($"{error.Problem}", out _))
+        if (NodeBackup.WarningLimiter.ShouldLog($"{error.Problem}", out _))
             BackupLog.Failed(Context.Logger, error.InnerException, Context.GroupId, error.Message);
     }
 
@@ -205,9 +205,9 @@ internal sealed class GroupBackup : IAsyncDisposable
             return;
         }
 
-        for (var index = lastIndex; index >= firstIndex && audit.NeedsSample && History is { } history && Parts.Log.TryGet(new LogIndex(index), out var entry); index--)
+        for (var index = lastIndex; index >= firstIndex && audit.CanScheduleCheck && History is { } history && Components.Log.TryGet(new LogIndex(index), out var entry); index--)
         {
-            if (UploadCore.IsWrite(Parts.Machine, entry.Bytes.Span))
+            if (UploadCore.IsWrite(Components.Machine, entry.Bytes.Span))
                 audit.ScheduleCheck(history, index);
         }
     }

@@ -66,9 +66,9 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
     /// <summary>Starts to load a point into a member whose log and state machine are empty.</summary>
     public void Start(BackupReader reader, RestorePoint point)
     {
-        var (context, parts) = (group.Context, group.Parts);
-        var voters = new VoterSet([new GroupMember(context.LocalId, context.Incarnation)], parts.Settings.DesiredVoters);
-        var state = new RestoredState(parts.Machine, parts.Sync?.SnapshotStore, voters, parts.Settings.MaxLevel);
+        var (context, components) = (group.Context, group.Components);
+        var voters = new VoterSet([new GroupMember(context.LocalId, context.Incarnation)], components.Settings.DesiredVoters);
+        var state = new RestoredState(components.Machine, components.Sync?.SnapshotStore, voters, components.Settings.MaxLevel);
         Suspension = LoadingSuspension;
         context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout);
         var retriesIndefinitely = !group.Rollback.CanAbandon;
@@ -88,7 +88,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
 
         if (_failure is not null)
         {
-            group.Parts.Machine.TryReset(); // local reads must not see a partial restore
+            group.Components.Machine.TryReset(); // local reads must not see a partial restore
             _failure.Throw();
         }
 

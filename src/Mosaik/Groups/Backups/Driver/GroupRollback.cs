@@ -46,9 +46,9 @@ internal sealed partial class GroupRollback(GroupBackup group)
             return new RollbackPlan(null, "it has never been written");
         var (reader, uploadStatus, age) = (GetReader(), group.PopulateStatus(new GroupBackupStatus(default, "")), group.Context.TimeProvider.GetUtcNow() - time);
         Require(age >= TimeSpan.Zero, "the time is in the future; check its time zone");
-        Require(group.Parts.Machine.CanReset, "its state machine needs a factory or IResettable to be restored while it runs");
+        Require(group.Components.Machine.CanReset, "its state machine needs a factory or IResettable to be restored while it runs");
         Require(uploadStatus.Error is null && uploadStatus.Lag <= age, uploadStatus.ExclusionReason ?? uploadStatus.Error ?? "the backup has not reached that time yet; try again");
-        var point = await reader.FindRestorePointAsync(group.Folder, time, cancellationToken).ConfigureAwait(false);
+        var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
         Require(status.History is { } history && point?.Index.FindEpoch(history) is not null, "the backup does not contain its current history yet; try again");
         Require(point?.Snapshot is not null || !IsMigrationTarget, "the time precedes its migration; choose a later time, or use Mosaik:RestoreFrom");
 
@@ -102,7 +102,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     public void OnOnline()
     {
         if (_awaitsQuorum)
-            (_awaitsQuorum, UndoTime) = (false, group.Node.UnixTimeMs - 1);
+            (_awaitsQuorum, UndoTime) = (false, group.NodeBackup.UnixTimeMs - 1);
     }
 
     public void Abandon(Exception cause)
@@ -124,7 +124,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     [LoggerMessage(9241, LogLevel.Warning, "Group {Group:N}: the restore has failed, so this node copies the current data from the other members again.")]
     private static partial void LogAbandoned(ILogger logger, Exception cause, GroupId group);
 
-    private BackupReader GetReader() => group.Node.Destination ?? throw new BackupException(BackupProblem.Mismatch, RollbackPlan.NotConfiguredMessage);
+    private BackupReader GetReader() => group.NodeBackup.Destination ?? throw new BackupException(BackupProblem.Mismatch, RollbackPlan.NotConfiguredMessage);
 
     private sealed record Request(RestorePoint Point, LogCursor LastLogPosition, bool OthersHaveQuorum, Completion<string?> Result);
 }

@@ -45,7 +45,7 @@ internal sealed class NodeBackup : IDisposable
     public long AddBufferedBytes(long bytes) => Interlocked.Add(ref _bufferedBytes, bytes);
 
     /// <summary>Whether this node has opened the group that a directory of the backup belongs to.</summary>
-    public bool IsOpen(string folder) => Array.Exists(_groups.Drivers, driver => driver.Backup?.Folder == folder);
+    public bool IsOpen(string directory) => Array.Exists(_groups.Drivers, driver => driver.Backup?.GroupDirectory == directory);
 
     /// <summary>Describes the groups in which this node can vote. The other groups are backed up by the services that own them.</summary>
     public BackupStatus GetStatus(IEnumerable<GroupDriver> drivers) => new(

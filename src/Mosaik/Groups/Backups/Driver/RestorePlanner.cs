@@ -10,16 +10,16 @@ internal sealed class RestorePlanner(GroupBackup group)
     /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
     public async Task<RestorePlan> PlanAsync(CancellationToken stopToken)
     {
-        var destination = group.Node.Destination;
-        var index = destination is null ? null : await destination.ReadIndexAsync(group.Folder, stopToken).ConfigureAwait(false);
+        var destination = group.NodeBackup.Destination;
+        var index = destination is null ? null : await destination.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         var owner = destination is null ? null : await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         if (owner is not null && owner.Network != (UniqueId)group.Context.NetworkId)
             throw CreateMismatchException("Mosaik:Backup holds the backup of a network with another name; give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
-        if (group.Node is not { Source: { } source, Settings.RestoreFrom: { } setting })
+        if (group.NodeBackup is not { Source: { } source, Settings.RestoreFrom: { } setting })
         {
             if (IsDestinationOccupied(owner, index))
             {
-                var alternative = IsDestinationOccupied(owner, index: null) ? "choose an empty destination" : $"delete the objects below {BackupNames.GetIndexPrefix(group.Folder)}";
+                var alternative = IsDestinationOccupied(owner, index: null) ? "choose an empty destination" : $"delete the objects below {BackupNames.GetIndexPrefix(group.GroupDirectory)}";
                 throw CreateMismatchException($"Mosaik:Backup holds a backup that this cluster has not restored; set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
             }
 
@@ -31,7 +31,7 @@ internal sealed class RestorePlanner(GroupBackup group)
         if (destination is not null && owner is not null && index?.HasAppliedRestore(setting) == true)
         {
             AdoptCluster(owner);
-            var isLatest = setting.Digest == group.Node.Settings.Backup?.Digest;
+            var isLatest = setting.Digest == group.NodeBackup.Settings.Backup?.Digest;
             var latestPlan = await CreatePlanAsync(destination, null, stopToken).ConfigureAwait(false);
             return isLatest ? latestPlan : latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
         }
@@ -53,19 +53,19 @@ internal sealed class RestorePlanner(GroupBackup group)
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
 
     private bool IsDestinationOccupied(BackupOwner? owner, BackupIndex? index) => (index?.Snapshots.Count > 0 && !group.IsStateless)
-        || owner?.Matches((UniqueId)group.Context.NetworkId, group.Context.Node.Cluster.GetKnownIds()) == false;
+        || owner?.Matches((UniqueId)group.Context.NetworkId, group.Context.NodeContext.Cluster.GetKnownIds()) == false;
 
     /// <summary>Adopts the ids of the cluster that wrote the backup, so that this cluster may write to the same destination.</summary>
     private void AdoptCluster(BackupOwner owner)
     {
-        if (group.Context.Node.ClusterId is { } configuredId && !owner.ClusterIds.Contains(configuredId))
+        if (group.Context.NodeContext.ClusterId is { } configuredId && !owner.ClusterIds.Contains(configuredId))
             throw CreateMismatchException("Mosaik:Backup belongs to another cluster than Mosaik:ClusterId; correct the id, or give this cluster its own destination");
-        group.Context.Node.Cluster.AddRestoredIds(owner.ClusterIds);
+        group.Context.NodeContext.Cluster.AddRestoredIds(owner.ClusterIds);
     }
 
     private async Task<RestorePlan> CreatePlanAsync(BackupReader reader, DateTimeOffset? time, CancellationToken stopToken)
     {
-        if (await reader.FindRestorePointAsync(group.Folder, time, stopToken).ConfigureAwait(false) is { } point)
+        if (await reader.FindRestorePointAsync(group.GroupDirectory, time, stopToken).ConfigureAwait(false) is { } point)
             return new RestorePlan((reader, point), point.PrecedesGap ? $"the backup has a gap, so the state of {BackupLocation.FormatTime(point.Time)} was restored" : null);
         await ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
         return new RestorePlan(null, "the backup contains no write to them, so they started empty");
@@ -81,8 +81,8 @@ internal sealed class RestorePlanner(GroupBackup group)
             return;
         foreach (var name in await reader.Client.ListAsync(group.NamePrefix, stopToken).ConfigureAwait(false))
         {
-            var folder = name[group.NamePrefix.Length..];
-            if (!group.Node.IsOpen(folder) && await reader.ReadIndexAsync(folder, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
+            var directory = name[group.NamePrefix.Length..];
+            if (!group.NodeBackup.IsOpen(directory) && await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
             {
                 throw CreateMismatchException(
                     $"the backup contains it as \"{WireNames.FormatForDisplay(otherEpoch.Record.Label)}\", with other types, another key or other options; use that definition "

@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Backups.Driver;
 internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, SnapshotManifest manifest, Func<bool> isCurrent)
 {
     private readonly ObjectBodyBuffer _chunk = new();
-    private ISnapshotReader? _snapshotReader = group.Parts.Sync?.SnapshotStore?.Save();
+    private ISnapshotReader? _snapshotReader = group.Components.Sync?.SnapshotStore?.Save();
     private LogIndex _nextEntryIndex = LogIndex.One;
     private bool _isFullyRead;
     private volatile bool _isAbandoned;
@@ -60,7 +60,7 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
     private bool TryFillChunk()
     {
         var result = _isAbandoned || !isCurrent() ? SnapshotReadResult.Failed : SnapshotReadResult.Chunk;
-        while (result == SnapshotReadResult.Chunk && _chunk.Length < group.Node.Settings.Limits.TargetChunkBytes)
+        while (result == SnapshotReadResult.Chunk && _chunk.Length < group.NodeBackup.Settings.Limits.TargetChunkBytes)
             result = _snapshotReader is null ? AddNextEntry() : AddNextStateChunk(_snapshotReader);
         _isFullyRead = result == SnapshotReadResult.End;
         return result != SnapshotReadResult.Failed;
@@ -76,9 +76,9 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
 
     private SnapshotReadResult AddNextEntry()
     {
-        if (_nextEntryIndex.Value > name.Index)
+        if (_nextEntryIndex.Value > name.IndexRootPrefix)
             return SnapshotReadResult.End;
-        if (!group.Parts.Log.TryGet(_nextEntryIndex, out var entry))
+        if (!group.Components.Log.TryGet(_nextEntryIndex, out var entry))
             return SnapshotReadResult.Failed;
         _chunk.AddEntry(entry.Term, entry.Bytes.Span, name.Time);
         _nextEntryIndex = _nextEntryIndex.Next;

@@ -17,7 +17,7 @@ internal sealed partial class Uploader
 
     private async Task MaintainAsync(EpochName epoch, CancellationToken stopToken)
     {
-        var retentionInterval = TimeMath.Min(RetentionInterval, _group.Node.Settings.Retention / 4);
+        var retentionInterval = TimeMath.Min(RetentionInterval, _group.NodeBackup.Settings.Retention / 4);
         var reader = new BackupReader(_reader.Client with { ShouldRetry = null });
         var (checkedIndex, nextRetentionAt) = (0UL, TimeSpan.Zero);
         while (true)
@@ -46,7 +46,7 @@ internal sealed partial class Uploader
         var (index, epoch) = await writer.ClaimAsync(History, stopToken).ConfigureAwait(false);
         var end = await reader.FindEpochEndAsync(index, expectedEpoch, stopToken).ConfigureAwait(false);
         var isIntact = restorableIndex == 0
-            || (end is var (snapshot, chain) && chain.EndIndex >= restorableIndex && await TryMatchLastEntryAsync(reader.Client, snapshot, chain, stopToken).ConfigureAwait(false));
+            || (end is var (snapshot, chain) && chain.EndIndex >= restorableIndex && await VerifyLastEntryAsync(reader.Client, snapshot, chain, stopToken).ConfigureAwait(false));
 
         // Listing the chunks can take many requests, so the chunks are checked only as often as retention runs.
         if (isIntact && appliesRetention && end?.Snapshot is { } latestSnapshot && !await reader.HasAllChunksAsync(latestSnapshot, stopToken).ConfigureAwait(false))
@@ -75,7 +75,7 @@ internal sealed partial class Uploader
     /// </summary>
     /// <returns>False if the object with that entry is missing or damaged. A mismatch throws instead.</returns>
     /// <exception cref="BackupException">The store has an entry that this leader has not committed.</exception>
-    private async Task<bool> TryMatchLastEntryAsync(BackupClient client, SnapshotName snapshot, LogChain chain, CancellationToken stopToken)
+    private async Task<bool> VerifyLastEntryAsync(BackupClient client, SnapshotName snapshot, LogChain chain, CancellationToken stopToken)
     {
         var body = (await client.ReadAsync(chain.Logs is [.., var log] ? log.Format(snapshot.Epoch) : snapshot.ManifestName, stopToken).ConfigureAwait(false)).Body?.Bytes ?? default;
         LogEntry? lastEntry = chain.Logs.Count > 0
@@ -86,7 +86,7 @@ internal sealed partial class Uploader
 
         // The result is kept, because compaction will remove the local entry that proves the difference.
         await RunOnLoopAsync(() => _hasDiverged |= chain.EndIndex > _raft.Committed.Index.Value
-            || (_group.Parts.Log.TryGet(new LogIndex(chain.EndIndex), out var localEntry)
+            || (_group.Components.Log.TryGet(new LogIndex(chain.EndIndex), out var localEntry)
                 && (localEntry.Term != storedEntry.Term || !(storedEntry.Bytes.IsEmpty || localEntry.Bytes.Span.SequenceEqual(storedEntry.Bytes.Span))))).ConfigureAwait(false);
         if (!_hasDiverged)
             return true;

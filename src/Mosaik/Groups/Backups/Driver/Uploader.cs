@@ -40,7 +40,7 @@ internal sealed partial class Uploader
         (_group, _raft, _gate, History, Term) = (group, raft, gate, history, raft.Term);
         _reader = new BackupReader(client with { ShouldRetry = HandleFailure });
         _wakeSignal = new Signal(client.Scheduler, client.Time);
-        _core = new UploadCore(group.Node.Settings.Limits, group.Parts.Machine, raft.Committed.Index.Value, Now, group.Node.UnixTimeMs);
+        _core = new UploadCore(group.NodeBackup.Settings.Limits, group.Components.Machine, raft.Committed.Index.Value, Now, group.NodeBackup.UnixTimeMs);
         Completion = client.Scheduler.Start(RunAsync);
     }
 
@@ -77,13 +77,13 @@ internal sealed partial class Uploader
             if (_isClosed)
                 return;
             var previousState = (_core.NextDeadline, _core.IsLinked);
-            _core.Capture(_group.Parts.Log, firstIndex, lastIndex, Now, _group.Node.UnixTimeMs);
+            _core.Capture(_group.Components.Log, firstIndex, lastIndex, Now, _group.NodeBackup.UnixTimeMs);
             EnforceBudget();
             (mustWake, changedBytes) = (previousState != (_core.NextDeadline, _core.IsLinked), _core.BytesSinceSnapshot);
         }
 
         // An open snapshot retains the values that later writes replace. Abandon it before a slow store doubles the memory use.
-        if (_snapshot is { } snapshot && Math.Min(changedBytes, _group.Parts.Machine.LargeState?.StateBytes ?? changedBytes) > _group.Context.Node.Memory.MaxRetainedLogBytes)
+        if (_snapshot is { } snapshot && Math.Min(changedBytes, _group.Components.Machine.LargeState?.StateBytes ?? changedBytes) > _group.Context.NodeContext.Memory.MaxRetainedLogBytes)
             snapshot.Release();
         if (mustWake)
             _wakeSignal.Set();
@@ -129,7 +129,7 @@ internal sealed partial class Uploader
         await backgroundTasks.WhenEmptyAsync().ConfigureAwait(false);
         lock (_lock)
         {
-            _group.Node.AddBufferedBytes(-_budgetedBytes);
+            _group.NodeBackup.AddBufferedBytes(-_budgetedBytes);
             _budgetedBytes = 0;
         }
 
@@ -167,12 +167,12 @@ internal sealed partial class Uploader
         if (await _reader.FindEpochEndAsync(index, epoch, stopToken).ConfigureAwait(false) is not var (snapshot, chain)
             || (await _reader.Client.ReadAsync(snapshot.ManifestName, stopToken).ConfigureAwait(false)).Body is not { } body
             || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest
-            || !await TryMatchLastEntryAsync(_reader.Client, snapshot, chain, stopToken).ConfigureAwait(false))
+            || !await VerifyLastEntryAsync(_reader.Client, snapshot, chain, stopToken).ConfigureAwait(false))
             return;
 
         // A null layout forces a snapshot, after which the latest restore point needs neither the previous key nor a lost chunk.
         _lastSnapshot = (snapshot.Time, body.UsesCurrentKey && snapshot != _group.DamagedSnapshot ? manifest.Layout : null);
-        await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, chain, _group.Parts.Log, Now))).ConfigureAwait(false);
+        await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, chain, _group.Components.Log, Now))).ConfigureAwait(false);
     }
 
     private async Task UploadAsync(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
@@ -198,13 +198,13 @@ internal sealed partial class Uploader
 
     // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
     private bool IsSnapshotDue(UploadCore core) => core.IsLogCostlierThanSnapshot || _lastSnapshot.Layout is null || _snapshotFailure is not null
-        || (core.HasLog && (_lastSnapshot.Layout != _group.Layout || _group.Node.UnixTimeMs - _lastSnapshot.Time > _group.Node.Settings.Retention.TotalMilliseconds / 4));
+        || (core.HasLogAfterSnapshot && (_lastSnapshot.Layout != _group.Layout || _group.NodeBackup.UnixTimeMs - _lastSnapshot.Time > _group.NodeBackup.Settings.Retention.TotalMilliseconds / 4));
 
     private void BeginSnapshot(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
     {
         var (commitPosition, config) = (_raft.Committed, _raft.CommittedConfigEntry?.Entry);
-        var (previousEnd, time) = WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, _group.Node.UnixTimeMs)));
-        var manifest = new SnapshotManifest(commitPosition.Term, config?.Level ?? 1, config?.IsSealed == true, _group.Parts.Sync?.SnapshotStore is null, _group.Layout, previousEnd);
+        var (previousEnd, time) = WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, _group.NodeBackup.UnixTimeMs)));
+        var manifest = new SnapshotManifest(commitPosition.Term, config?.Level ?? 1, config?.IsSealed == true, _group.Components.Sync?.SnapshotStore is null, _group.Layout, previousEnd);
         var upload = _snapshot = new SnapshotUpload(_group, new SnapshotName(epoch, commitPosition.Index.Value, time, _group.Context.Random.NextUInt64()), manifest, () => IsHistoryCurrent);
         backgroundTasks.Start(() => _group.RunUntilStoppedAsync(() => UploadSnapshotAsync(upload, stopToken)));
     }
@@ -216,7 +216,7 @@ internal sealed partial class Uploader
             var manifest = await upload.RunAsync(_reader.Client with { ShouldRetry = HandleSnapshotFailure }, stopToken).ConfigureAwait(false);
             _snapshotFailure = null;
             _lastSnapshot = (upload.Name.Time, manifest.Layout);
-            OnUploaded(core => core.CompleteSnapshot(upload.Name.Index, manifest.TotalBytes));
+            OnUploaded(core => core.CompleteSnapshot(upload.Name.IndexRootPrefix, manifest.TotalBytes));
         }
         catch (BackupException error)
         {
@@ -237,7 +237,7 @@ internal sealed partial class Uploader
         WithLockedCore(updateCore);
         if (WithLockedCore(static core => core.IsLinked))
             _error = null;
-        _group.LastUploadTime = _group.Node.UnixTimeMs;
+        _group.LastUploadTime = _group.NodeBackup.UnixTimeMs;
     }
 
     /// <summary>Logs a failure, and returns whether to retry. A former leader stops retrying if a successor can upload its writes.</summary>
@@ -285,7 +285,7 @@ internal sealed partial class Uploader
         while (_core.BufferedBytes - _budgetedBytes is var growth and not 0)
         {
             _budgetedBytes += growth;
-            if (_group.Node.AddBufferedBytes(growth) > _group.Node.MaxBufferedBytes && growth > 0 && _core.BufferedBytes > _group.Node.Settings.Limits.ReservedBytesPerGroup)
+            if (_group.NodeBackup.AddBufferedBytes(growth) > _group.NodeBackup.MaxBufferedBytes && growth > 0 && _core.BufferedBytes > _group.NodeBackup.Settings.Limits.ReservedBytesPerGroup)
                 _core.DropBufferedEntries(Now);
         }
     }

@@ -11,9 +11,9 @@ internal sealed class BackupIndex
     private readonly List<SnapshotName> _snapshots = [];
 
     /// <summary>Parses the ordered listing of a group's index. The caller then passes the record of each epoch to <see cref="AddEpoch"/>.</summary>
-    public BackupIndex(string folder, IEnumerable<string> names)
+    public BackupIndex(string directory, IEnumerable<string> names)
     {
-        Folder = folder;
+        GroupDirectory = directory;
         List<(string Name, (ulong Epoch, ulong Index) Position, SnapshotName? Snapshot)> objects = [];
         (ulong, ulong) retentionFloor = default;
         foreach (var name in names)
@@ -24,7 +24,7 @@ internal sealed class BackupIndex
             if (kind == "floor" && index != ulong.MaxValue)
                 (retentionFloor, HasRetentionFloor) = ((epoch, index), true);
             var snapshot = kind == "state" && fields is [_, var timeText, var history, var nonceText] && (BackupNames.ParseTime(timeText), BackupNames.ParseNumber(nonceText)) is ({ } time, { } nonce)
-                ? new SnapshotName(new EpochName(folder, epoch, history), index, time, nonce)
+                ? new SnapshotName(new EpochName(directory, epoch, history), index, time, nonce)
                 : null;
             objects.Add((name, (epoch, index), snapshot));
         }
@@ -41,7 +41,7 @@ internal sealed class BackupIndex
         EpochNumbers = [.. objects.Select(static item => item.Position.Epoch).Where(epoch => epoch >= retentionFloor.Item1).Distinct()];
     }
 
-    public string Folder { get; }
+    public string GroupDirectory { get; }
 
     /// <summary>Whether the index has a retention floor, which is the marker before which all restore points have expired.</summary>
     public bool HasRetentionFloor { get; }
@@ -59,7 +59,7 @@ internal sealed class BackupIndex
 
     public void AddEpoch(ulong number, EpochRecord record)
     {
-        var name = new EpochName(Folder, number, BackupNames.Abbreviate(record.History.Id));
+        var name = new EpochName(GroupDirectory, number, BackupNames.Abbreviate(record.History.Id));
         Epochs.Add(new BackupEpoch(name, record));
         _snapshots.RemoveAll(snapshot => snapshot.Epoch.Number == number && snapshot.Epoch != name);
     }

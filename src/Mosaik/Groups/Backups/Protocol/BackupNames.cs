@@ -6,24 +6,24 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <summary>The names of the objects in a backup (docs/protocol/continuous-backup.md#objects). Times are Unix milliseconds.</summary>
 internal static class BackupNames
 {
-    public const string OwnerObject = "owner", ClustersPrefix = "clusters/", Index = "index/";
+    public const string OwnerObject = "owner", ClustersPrefix = "clusters/", IndexRootPrefix = "index/";
 
     /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const ulong MaxTime = 253_402_300_799_999;
 
     /// <summary>Returns a group's directory. The base id excludes the voter count, so a cluster of any size finds the backup.</summary>
-    public static string GetFolder(GroupId baseId) => Convert.ToHexStringLower(((UniqueId)baseId).AsSpan()[..16]);
+    public static string GetGroupDirectory(GroupId baseId) => Convert.ToHexStringLower(((UniqueId)baseId).AsSpan()[..16]);
 
     /// <summary>Returns the prefix that lists the directories of a family, which is all groups with one name.</summary>
     public static string GetNamePrefix(UniqueId family) => $"names/{Abbreviate(family)}/";
 
-    public static string GetIndexPrefix(string folder) => $"{Index}{folder}/";
+    public static string GetIndexPrefix(string directory) => $"{IndexRootPrefix}{directory}/";
 
-    public static string GetEpochPrefix(string folder, ulong epoch) => string.Create(CultureInfo.InvariantCulture, $"{Index}{folder}/{epoch:x8}/");
+    public static string GetEpochPrefix(string directory, ulong epoch) => string.Create(CultureInfo.InvariantCulture, $"{IndexRootPrefix}{directory}/{epoch:x8}/");
 
-    public static string GetEpochRecordName(string folder, ulong epoch) => GetEpochPrefix(folder, epoch) + "history";
+    public static string GetEpochRecordName(string directory, ulong epoch) => GetEpochPrefix(directory, epoch) + "history";
 
-    public static string GetDataPrefix(string folder) => $"data/{folder}/";
+    public static string GetDataPrefix(string directory) => $"data/{directory}/";
 
     public static string Abbreviate(UniqueId id) => Convert.ToHexStringLower(id.AsSpan()[..8]);
 
@@ -37,20 +37,20 @@ internal static class BackupNames
         if (name.Split('/', '-') is not [_, _, var epoch, _, var kind, var index, ..])
             return false;
         return ParseNumber(epoch) != oldestSnapshot.Epoch.Number ? ParseNumber(epoch) < oldestSnapshot.Epoch.Number
-            : kind == "state" ? ParseNumber(index) < oldestSnapshot.Index
-            : LogObjectName.Parse(name, 0)?.LastIndex <= oldestSnapshot.Index;
+            : kind == "state" ? ParseNumber(index) < oldestSnapshot.IndexRootPrefix
+            : LogObjectName.Parse(name, 0)?.LastIndex <= oldestSnapshot.IndexRootPrefix;
     }
 }
 
 /// <summary>Names an epoch: the part of a group's backup that one history has written. A restore or recovery starts the next epoch.</summary>
-/// <param name="Folder">The group's directory in the store.</param>
+/// <param name="GroupDirectory">The group's directory in the store.</param>
 /// <param name="Number">The position among the group's epochs, from 1.</param>
 /// <param name="ShortHistoryId">The abbreviated history id, which keeps object names distinct even if two histories claim the same number.</param>
-internal sealed record EpochName(string Folder, ulong Number, string ShortHistoryId)
+internal sealed record EpochName(string GroupDirectory, ulong Number, string ShortHistoryId)
 {
-    public string IndexPrefix => BackupNames.GetEpochPrefix(Folder, Number);
+    public string IndexPrefix => BackupNames.GetEpochPrefix(GroupDirectory, Number);
 
-    public string DataPrefix => string.Create(CultureInfo.InvariantCulture, $"{BackupNames.GetDataPrefix(Folder)}{Number:x8}-{ShortHistoryId}/");
+    public string DataPrefix => string.Create(CultureInfo.InvariantCulture, $"{BackupNames.GetDataPrefix(GroupDirectory)}{Number:x8}-{ShortHistoryId}/");
 
     public string ChunkPrefix => DataPrefix + "state/";
 
@@ -58,14 +58,14 @@ internal sealed record EpochName(string Folder, ulong Number, string ShortHistor
 }
 
 /// <summary>Names a snapshot. The random nonce separates the chunks of two members that save a snapshot at the same log index.</summary>
-internal sealed record SnapshotName(EpochName Epoch, ulong Index, long Time, ulong Nonce)
+internal sealed record SnapshotName(EpochName Epoch, ulong IndexRootPrefix, long Time, ulong Nonce)
 {
-    public string ManifestName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}state-{Index:x16}-{Time:x12}-{Epoch.ShortHistoryId}-{Nonce:x16}");
+    public string ManifestName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}state-{IndexRootPrefix:x16}-{Time:x12}-{Epoch.ShortHistoryId}-{Nonce:x16}");
 
     /// <summary>The marker that makes this snapshot the oldest restore point.</summary>
-    public string FloorMarkerName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}floor-{Index:x16}");
+    public string FloorMarkerName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}floor-{IndexRootPrefix:x16}");
 
-    public string GetChunkName(int number) => string.Create(CultureInfo.InvariantCulture, $"{Epoch.ChunkPrefix}{Index:x16}-{Nonce:x16}-{number:x8}");
+    public string GetChunkName(int number) => string.Create(CultureInfo.InvariantCulture, $"{Epoch.ChunkPrefix}{IndexRootPrefix:x16}-{Nonce:x16}-{number:x8}");
 }
 
 /// <summary>Describes a log object, which holds consecutive committed entries.</summary>

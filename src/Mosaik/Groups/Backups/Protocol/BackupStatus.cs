@@ -28,10 +28,10 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
 }
 
 /// <summary>The restore points that a store holds for one group.</summary>
-/// <param name="Folder">The group's directory in the store.</param>
+/// <param name="GroupDirectory">The group's directory in the store.</param>
 /// <param name="Name">The group's name.</param>
 /// <param name="Label">The group's kind and types.</param>
-internal sealed record BackedUpGroup(string Folder, string Name, string Label)
+internal sealed record BackedUpGroup(string GroupDirectory, string Name, string Label)
 {
     /// <summary>The periods in which every moment is a restore point, oldest first. Each period ends with its last write.</summary>
     public List<(DateTimeOffset From, DateTimeOffset To)> Ranges { get; } = [];

@@ -11,10 +11,10 @@ internal sealed class LogChain
     /// <param name="nextSnapshot">The epoch's next snapshot, at which the chain stops, or null.</param>
     public LogChain(SnapshotName snapshot, IEnumerable<LogObjectName> logs, SnapshotName? nextSnapshot = null)
     {
-        (EndIndex, EndTime) = (snapshot.Index, snapshot.Time);
+        (EndIndex, EndTime) = (snapshot.IndexRootPrefix, snapshot.Time);
         foreach (var log in logs)
         {
-            if (log.LastIndex <= EndIndex || log.FirstIndex > nextSnapshot?.Index)
+            if (log.LastIndex <= EndIndex || log.FirstIndex > nextSnapshot?.IndexRootPrefix)
                 continue;
             if (log.FirstIndex > EndIndex + 1)
             {

@@ -33,7 +33,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
     public void Load(SnapshotName name, SnapshotManifest manifest, List<byte[]> chunks)
     {
         SetLevel(manifest.FeatureLevel, manifest.IsSealed);
-        AppliedPosition = new LogCursor(manifest.Term, new LogIndex(name.Index));
+        AppliedPosition = new LogCursor(manifest.Term, new LogIndex(name.IndexRootPrefix));
         (snapshots ?? throw new BackupException(BackupProblem.Mismatch, "the backup contains a snapshot, but this state machine cannot load snapshots"))
             .Restore(EnumerateAndRelease(), AppliedPosition);
 

@@ -38,7 +38,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     public bool IsLinked => _unlinkedSince is null;
 
     /// <summary>Whether the store has log objects after its latest snapshot.</summary>
-    public bool HasLog => _logCost > 0;
+    public bool HasLogAfterSnapshot => _logCost > 0;
 
     /// <summary>Whether replaying the log costs more than loading another snapshot.</summary>
     public bool IsLogCostlierThanSnapshot => _logCost >= Math.Max(limits.SnapshotThresholdBytes, _snapshotBytes);
@@ -74,7 +74,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     /// <summary>Continues the backup that earlier leaders have written, if the local log still has the entries that the store lacks.</summary>
     public void Resume(SnapshotName snapshot, long snapshotBytes, LogChain chain, ILogStore log, TimeSpan now)
     {
-        (_chainStartIndex, RestorableIndex, _logCost, _snapshotBytes) = (snapshot.Index, chain.EndIndex, chain.RestoreCost, snapshotBytes);
+        (_chainStartIndex, RestorableIndex, _logCost, _snapshotBytes) = (snapshot.IndexRootPrefix, chain.EndIndex, chain.RestoreCost, snapshotBytes);
         if (_range is { } range && chain.EndIndex < range.Start && log.Available.Start.Value <= chain.EndIndex)
         {
             List<LogBatch> missingBatches = [];

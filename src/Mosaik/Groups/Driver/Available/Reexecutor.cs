@@ -44,7 +44,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
                 if (missed > 0 || next.From.Index.Value - next.To.Index.Value > (ulong)next.RolledBackEntries.Count)
                     ReexecutionLog.CommandsNotRetained(driver.Context.Logger, driver.GroupId);
                 var reexecutor = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, next);
-                if (!await reexecutor.RunAsync(driver.Loop, driver.Context.Node).ConfigureAwait(false))
+                if (!await reexecutor.RunAsync(driver.Loop, driver.Context.NodeContext).ConfigureAwait(false))
                     return;
                 ReexecutionLog.Reexecuted(driver.Context.Logger, driver.GroupId, next.RolledBackEntries.Count - reexecutor._confirmedProgress.Skipped, reexecutor._confirmedProgress.Skipped);
             }
@@ -91,9 +91,9 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
             bytes += encoded.Length;
         }
 
-        var call = commands.Count > 0 ? new CommandCall([.. commands], bytes, SubmitMode.AppendedCall, _context.Scheduler) : null;
+        var call = commands.Count > 0 ? new CommandCall([.. commands], bytes, SubmitMode.WaitForCommit, _context.Scheduler) : null;
         if (call is not null)
-            driver.Calls.Add(call);
+            driver.CallQueue.Add(call);
         _submittedProgress = (index, _confirmedProgress.Skipped + skippedCount);
         return WaitForOutcomeAsync(call);
     }

@@ -26,7 +26,7 @@ internal sealed partial class BondConnection
         {
             var payload = await _link.Receiver.ReceiveAsync(CancellationToken.None).ConfigureAwait(false);
             var hasDelivered = false;
-            _progress.Inbound.OnComplete(_context.Node.ToElapsedTime(LastReadAt));
+            _progress.Inbound.OnComplete(_context.NodeContext.ToElapsedTime(LastReadAt));
             do
             {
                 _context.Metrics.Bonds.RecordReceived(payload.Length);
@@ -37,20 +37,20 @@ internal sealed partial class BondConnection
                 hasDelivered = true;
                 if (!_inbox.TryAdd(raftMessage))
                 {
-                    _owner.OnMessage();
+                    _owner.OnActivity();
                     if (!await _inbox.AddAsync(raftMessage).ConfigureAwait(false))
                         return;
                 }
 
                 if (_inbox.ExceedsByteLimit)
                 {
-                    _owner.OnMessage();
+                    _owner.OnActivity();
                     await _inbox.WaitForSpaceAsync().ConfigureAwait(false);
                 }
             }
             while (_link.Receiver.TryReceive(out payload));
             if (hasDelivered)
-                _context.Loop.WakeNext();
+                _context.Loop.WakeOnCurrentThread();
         }
     }
 
@@ -71,7 +71,7 @@ internal sealed partial class BondConnection
                 if (SupportsExtensions && payload.Span.SequenceEqual(BondMessage.ProgressAck))
                     _progress.OnProgress();
                 SharedHeartbeat?.OnPong(payload.Span);
-                _context.Clocks?.OnPong(this, payload.Span[1..]);
+                _context.ClockSampler?.OnPong(this, payload.Span[1..]);
                 return true;
             case BondMessage.Departure:
                 HasDeparted = true;
@@ -113,10 +113,10 @@ internal sealed partial class BondConnection
                     continue;
                 }
 
-                if (Volatile.Read(ref _isLeaving))
+                if (Volatile.Read(ref _isDeparting))
                 {
                     await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
-                    _flushCompletion.TrySetResult();
+                    _departureAcknowledged.TrySetResult();
                 }
 
                 await _writeSignal.WaitAsync().ConfigureAwait(false);

@@ -40,10 +40,10 @@ internal sealed partial class BondConnection
     private readonly BondInbox _inbox;
     private readonly IBondHeartbeat _heartbeat;
     private readonly Signal _writeSignal;
-    private readonly Completion _flushCompletion;
+    private readonly Completion _departureAcknowledged;
     private readonly BondProgress _progress;
     private SignedPeerEntry _peer;
-    private bool _isLeaving;
+    private bool _isDeparting;
 
     public BondConnection(
         GroupContext context, IBondOwner owner, Link link, long number, SignedPeerEntry peer, BondExtension? extension)
@@ -54,12 +54,12 @@ internal sealed partial class BondConnection
         _peer = peer;
         Number = number;
         Extension = extension;
-        Clock = (extension?.Capabilities & BondExtension.ReportsClock) > 0 ? new ClockProbe() : null;
+        ClockProbe = (extension?.Capabilities & BondExtension.ReportsClock) > 0 ? new ClockProbe() : null;
         _queue = new BondQueue(canRepairGaps: extension is not null);
         Handle = new Bond(this, BondSecrets.DeriveBondId(link));
         _inbox = new BondInbox(context);
         _writeSignal = new Signal(context.Scheduler, context.TimeProvider);
-        _flushCompletion = new Completion(context.Scheduler);
+        _departureAcknowledged = new Completion(context.Scheduler);
         CloseCompletion = new Completion<CloseCode>(context.Scheduler);
         _heartbeat = link.Connection is StreamConnection stream && (extension?.Capabilities & BondExtension.SharedHeartbeats) > 0
             ? new SharedHeartbeatMonitor(context, this, stream.Shared)
@@ -86,13 +86,13 @@ internal sealed partial class BondConnection
     public long LastReadAt => _link.Receiver.LastReadAt;
 
     /// <summary>When this node last received data on this bond or a shared heartbeat on the underlying connection.</summary>
-    public TimeSpan LastReceivedAt => _context.Node.ToElapsedTime(LastReadAt) is var readAt && SharedHeartbeat?.LastReceivedAt > readAt ? SharedHeartbeat.LastReceivedAt : readAt;
+    public TimeSpan LastReceivedAt => _context.NodeContext.ToElapsedTime(LastReadAt) is var readAt && SharedHeartbeat?.LastReceivedAt > readAt ? SharedHeartbeat.LastReceivedAt : readAt;
 
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
     public BondExtension? Extension { get; }
 
     /// <summary>Samples the peer's wall clock. Null if the peer does not report its time.</summary>
-    public ClockProbe? Clock { get; }
+    public ClockProbe? ClockProbe { get; }
 
     /// <summary>Whether both ends support the .NET protocol extensions.</summary>
     public bool SupportsExtensions => Extension is not null;
@@ -213,11 +213,11 @@ internal sealed partial class BondConnection
     public async Task DepartAsync(CancellationToken cancellationToken)
     {
         Send(BondMessage.DepartureFrame, FrameKind.Message);
-        Volatile.Write(ref _isLeaving, true);
+        Volatile.Write(ref _isDeparting, true);
         _writeSignal.Set();
         try
         {
-            await _flushCompletion.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await _departureAcknowledged.WaitAsync(cancellationToken).ConfigureAwait(false);
             await CloseCompletion.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
@@ -260,7 +260,7 @@ internal sealed partial class BondConnection
         {
             // This must run even after a failure, because leaving the group waits for every bond to report that it is closed.
             FinalCloseCode = info.RemoteCode ?? _link.Receiver.State.LocalCloseCode ?? CloseCode.None;
-            _flushCompletion.TrySetResult();
+            _departureAcknowledged.TrySetResult();
             if (!await _owner.OnClosedAsync(this).ConfigureAwait(false))
                 CloseCompletion.TrySetResult(FinalCloseCode);
         }

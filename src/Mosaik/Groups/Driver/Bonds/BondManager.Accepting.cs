@@ -39,17 +39,17 @@ internal sealed partial class BondManager
     private CloseCode? AcceptOrReject(InboundHandshake handshake)
     {
         var (peer, extension) = (handshake.Link.RemoteId, FilterExtension(handshake.Body.Extension));
-        if (_isStopped || _context.IsSuspended || !_context.Node.Cluster.IsPeerAllowed(handshake.Initiator))
+        if (_isStopped || _context.IsSuspended || !_context.NodeContext.Cluster.IsPeerAllowed(handshake.Initiator))
             return CloseCode.GroupNotFound;
         var hasMissedHeartbeat = _bonds.TryGet(peer, out var existing) && existing.HasMissedHeartbeat;
-        var decision = _table.CheckInbound(peer, extension?.ProcessId, hasMissedHeartbeat);
+        var decision = _table.CheckInbound(peer, extension?.ProcessInstanceId, hasMissedHeartbeat);
         if (decision == InboundBondDecision.AlreadyBonded)
             return CloseCode.AlreadyBonded;
         if (!handshake.HasValidTickets || !HasRequiredExtension(extension))
             return CloseCode.GroupNotAllowed;
         if (!handshake.HasValidProof)
             return CloseCode.InvalidProof;
-        if (IsOutdated(peer, extension))
+        if (LacksRequiredResizeSupport(peer, extension))
             return CloseCode.GroupNotAllowed;
         if (handshake.Link.Connection.CloseInfo is not null)
             return CloseCode.Cancelled; // the peer disconnected during validation
@@ -69,7 +69,7 @@ internal sealed partial class BondManager
 
         var bondNumber = ++_lastBondNumber;
         var entries = CollectMemberEntries(handshake.Link);
-        _table.AcceptInbound(peer, bondNumber, extension?.ProcessId, _context.Now);
+        _table.AcceptInbound(peer, bondNumber, extension?.ProcessInstanceId, _context.Now);
         ApplyEffects();
         var bond = new BondConnection(_context, this, handshake.Link, bondNumber, handshake.Initiator, extension);
         SendResponse(bond, entries);

@@ -18,7 +18,7 @@ internal sealed partial class BondManager
     {
         if (!_evidence.TryGetValue(peer, out var evidence) || evidence.Entry is not { } entry)
         {
-            _table.OnDialFailed(peer, number, isRefused: false, _context.Now);
+            _table.OnDialFailed(peer, number, isPersistentRejection: false, _context.Now);
             return;
         }
 
@@ -53,8 +53,8 @@ internal sealed partial class BondManager
     {
         for (var retries = 0; ; retries++)
         {
-            var mayShare = _context.Node.Options.SharesConnections && !entry.Entry.IsRustPeer && !_context.Options.DisablesExtensions;
-            var link = await _context.Node.Connections.OpenLinkAsync(entry.Entry.Address, mayShare, dial.Token).ConfigureAwait(false);
+            var mayShareConnection = _context.NodeContext.Options.SharesConnections && !entry.Entry.IsRustPeer && !_context.Options.DisablesExtensions;
+            var link = await _context.NodeContext.Connections.OpenLinkAsync(entry.Entry.Address, mayShareConnection, dial.Token).ConfigureAwait(false);
             var keepLink = false;
             try
             {
@@ -66,9 +66,9 @@ internal sealed partial class BondManager
             }
             catch (LinkException error) when (error.RemoteCode == CloseCode.UnknownPeer && retries < MaxUnknownPeerRetries)
             {
-                if (!await _context.Loop.InvokeAsync(() => _table.OnRequestSent(dial.Peer, dial.Number, isSent: false)).ConfigureAwait(false))
+                if (!await _context.Loop.InvokeAsync(() => _table.TrySetRequestSent(dial.Peer, dial.Number, isSent: false)).ConfigureAwait(false))
                     throw new OperationCanceledException(dial.Token);
-                await _context.Node.CatalogExchanges.ExchangeAsync(_context.Node, entry.Entry.Address, dial.Token).ConfigureAwait(false);
+                await _context.NodeContext.CatalogExchanges.ExchangeAsync(_context.NodeContext, entry.Entry.Address, dial.Token).ConfigureAwait(false);
             }
             finally
             {
@@ -83,30 +83,30 @@ internal sealed partial class BondManager
 
     private async ValueTask<DialResult> HandshakeAsync(DialAttempt dial, Link link)
     {
-        var exporter = BondSecrets.Export(link, _context.GroupId);
+        var linkSecret = BondSecrets.Export(link, _context.GroupId);
         List<SignedPeerEntry> entries = [];
         BondExtension? extension = null;
         if (!await _context.Loop.InvokeAsync(() =>
             {
                 (entries, extension) = (CollectMemberEntries(link), CreateLocalExtension());
-                return _table.OnRequestSent(dial.Peer, dial.Number);
+                return _table.TrySetRequestSent(dial.Peer, dial.Number);
             }).ConfigureAwait(false))
             throw new OperationCanceledException(dial.Token);
         using var deadline = new Deadline(
-            _context.TimeProvider, _context.Node.Options.HandshakeTimeout, "A group handshake", dial.Peer, null, dial.Token);
+            _context.TimeProvider, _context.NodeContext.Options.HandshakeTimeout, "A group handshake", dial.Peer, null, dial.Token);
         var request = BondHandshake.EncodeRequest(
-            _context.NetworkId, _context.GroupId, BondProof.Compute(_context.Key, exporter, _context.LocalId), entries, extension);
+            _context.NetworkId, _context.GroupId, BondProof.Compute(_context.Key, linkSecret, _context.LocalId), entries, extension);
         await link.SendRawAsync(request, deadline).ConfigureAwait(false);
         var payload = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         if (!BondHandshake.TryReadResponse(payload.ToArray(), out var response))
             return await RejectAsync(link, CloseCode.InvalidHandshake).ConfigureAwait(false);
         response = response with { Extension = FilterExtension(response.Extension) };
-        if (!BondProof.Verify(response.Proof, _context.Key, exporter, dial.Peer))
+        if (!BondProof.Verify(response.Proof, _context.Key, linkSecret, dial.Peer))
             return await RejectAsync(link, CloseCode.InvalidProof).ConfigureAwait(false);
         if (!HasRequiredExtension(response.Extension))
             return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
         if (_context.RequiresQuorum && response.Extension?.Profile.DesiredVoters is null
-            && await _context.Loop.InvokeAsync(() => IsOutdated(dial.Peer, response.Extension)).ConfigureAwait(false))
+            && await _context.Loop.InvokeAsync(() => LacksRequiredResizeSupport(dial.Peer, response.Extension)).ConfigureAwait(false))
             return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
         return new DialResult(link, response, null, null);
     }
@@ -183,9 +183,9 @@ internal sealed partial class BondManager
         var isIncompatible = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number)
             && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(entry, response.Extension));
         if (isIncompatible)
-            _table.OnDialFailed(dial.Peer, dial.Number, isRefused: true, _context.Now);
+            _table.OnDialFailed(dial.Peer, dial.Number, isPersistentRejection: true, _context.Now);
         var isAccepted = !_isStopped && entry is not null
-            && _table.OnDialSucceeded(dial.Peer, dial.Number, number, response.Extension?.ProcessId, _context.Now);
+            && _table.OnDialSucceeded(dial.Peer, dial.Number, number, response.Extension?.ProcessInstanceId, _context.Now);
         if (!isAccepted)
         {
             link.Abort(isIncompatible ? CloseCode.GroupNotAllowed : _isStopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded);

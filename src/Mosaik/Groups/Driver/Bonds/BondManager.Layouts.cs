@@ -23,7 +23,7 @@ internal sealed partial class BondManager
     private async ValueTask SendRejectionResponseAsync(Link link, byte[] response)
     {
         using var deadline = new Deadline(
-            _context.TimeProvider, _context.Node.Options.HandshakeTimeout, "A group handshake", link.RemoteId, null, CancellationToken.None);
+            _context.TimeProvider, _context.NodeContext.Options.HandshakeTimeout, "A group handshake", link.RemoteId, null, CancellationToken.None);
         try
         {
             await link.SendRawAsync(response, deadline).ConfigureAwait(false);

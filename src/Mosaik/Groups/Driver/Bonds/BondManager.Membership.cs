@@ -61,7 +61,7 @@ internal sealed partial class BondManager
         SharedFrame? frame = null;
         foreach (var bond in All)
         {
-            if (_context.Node.SentEntries.TryMarkSent(bond.Link, localEntry))
+            if (_context.NodeContext.SentEntries.TryMarkSent(bond.Link, localEntry))
                 bond.Send(frame ??= BondMessage.CreateFrame(BondMessage.PeerEntryUpdate, localEntry.Bytes), FrameKind.Message);
         }
 
@@ -91,7 +91,7 @@ internal sealed partial class BondManager
         {
             try
             {
-                var members = await VerifyAsync(sender, entries).ConfigureAwait(false);
+                var members = await VerifyAndImportAsync(sender, entries).ConfigureAwait(false);
                 if (isHint && members.Count > 0)
                     await _context.Loop.PostAsync(() => AddHints(members)).ConfigureAwait(false);
             }
@@ -106,7 +106,7 @@ internal sealed partial class BondManager
         });
     }
 
-    private async ValueTask<List<PeerId>> VerifyAsync(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries)
+    private async ValueTask<List<PeerId>> VerifyAndImportAsync(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries)
     {
         var state = _context.Discovery.Catalog.State;
         var members = new List<PeerId>();
@@ -122,7 +122,7 @@ internal sealed partial class BondManager
         }
 
         var driver = _context.Discovery.Driver;
-        var (verifiedEntries, faults) = await driver.Verification.VerifyWithFaultsAsync(unverifiedEntries, CancellationToken.None).ConfigureAwait(false);
+        var (verifiedEntries, faults) = await driver.EntryVerifier.VerifyWithFaultsAsync(unverifiedEntries, CancellationToken.None).ConfigureAwait(false);
         if (faults.Count > 0)
         {
             _context.Metrics.Bonds.RecordRejectedEntries(faults.Count);
@@ -145,7 +145,7 @@ internal sealed partial class BondManager
         {
             if (!_evidence.TryGetValue(peer, out var evidence))
             {
-                if (_evidence.Count >= MaxHints || catalog.GetSigned(peer) is not { } entry)
+                if (_evidence.Count >= MaxHintedPeers || catalog.GetSigned(peer) is not { } entry)
                     continue;
                 _evidence[peer] = evidence = new PeerEvidence { Entry = entry };
             }
@@ -223,8 +223,8 @@ internal sealed partial class BondManager
 
     private void UpdateDialTarget(PeerId peer, PeerEvidence evidence, bool entryChanged)
     {
-        var isTarget = !_isStopped && !_isDuplicateIdentity && !_context.IsSuspended && evidence.IsMember && evidence.HasValidTickets == true && !_context.Node.ExceedsMaxRtt(peer, null)
-            && _context.Node.Cluster.IsPeerAllowed(evidence.Entry);
+        var isTarget = !_isStopped && !_isDuplicateIdentity && !_context.IsSuspended && evidence.IsMember && evidence.HasValidTickets == true && !_context.NodeContext.ExceedsMaxRtt(peer, null)
+            && _context.NodeContext.Cluster.IsPeerAllowed(evidence.Entry);
         _table.SetTarget(peer, isTarget, entryChanged, _context.Now);
         if (_bonds.TryGet(peer, out var bond))
         {

@@ -21,7 +21,7 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>
     /// The maximum number of peers to track based on hints. A hint is another member's report that a peer belongs to the group.
     /// </summary>
-    internal const int MaxHints = 4096;
+    internal const int MaxHintedPeers = 4096;
 
     /// <summary>
     /// The limit for concurrent verifications of received peer entries. Further entries are dropped, because gossip also delivers them.
@@ -169,7 +169,7 @@ internal sealed partial class BondManager : IBondOwner
         foreach (var dial in _dials.Values)
         {
             dial.Abort(CloseCode.Cancelled);
-            _table.OnDialFailed(dial.Peer, dial.Number, isRefused: false, _context.Now);
+            _table.OnDialFailed(dial.Peer, dial.Number, isPersistentRejection: false, _context.Now);
         }
 
         foreach (var bond in All)
@@ -198,7 +198,7 @@ internal sealed partial class BondManager : IBondOwner
     public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
 
     /// <inheritdoc/>
-    void IBondOwner.OnMessage() => _context.Loop.Wake();
+    void IBondOwner.OnActivity() => _context.Loop.Wake();
 
     /// <inheritdoc/>
     ValueTask<bool> IBondOwner.OnClosedAsync(BondConnection bond) => _context.Loop.InvokeAsync(() =>
@@ -287,7 +287,7 @@ internal sealed partial class BondManager : IBondOwner
     /// does not list this group is always sent, because the receiver cannot infer the membership from it.
     /// </summary>
     private bool ShouldSendHint(Link link, SignedPeerEntry member) =>
-        _context.Node.SentEntries.TryMarkSent(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
+        _context.NodeContext.SentEntries.TryMarkSent(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
 
     /// <summary>The peer entries of the bonded members, as many as fit into a handshake message.</summary>
     private List<SignedPeerEntry> CollectMemberEntries(Link link)
@@ -311,7 +311,7 @@ internal sealed partial class BondManager : IBondOwner
     {
         var capabilities = BondExtension.TrailingTlvs | (_context.RequiresQuorum ? BondExtension.SupportsBootstrapQuorum : 0)
             | BondExtension.SharedHeartbeats | BondExtension.AnnouncesDeparture | BondExtension.PreVote | BondExtension.ReducedVoterSets
-            | BondExtension.ToCapabilities(_observer.Traits) | (_context.Clocks is null ? 0 : BondExtension.ReportsClock);
+            | BondExtension.ToCapabilities(_observer.Traits) | (_context.ClockSampler is null ? 0 : BondExtension.ReportsClock);
         return FilterExtension(new BondExtension(capabilities, _role, _context.Incarnation)
         {
             StartId = _context.StartId,
@@ -331,7 +331,7 @@ internal sealed partial class BondManager : IBondOwner
     /// Returns whether the peer must be rejected because the group's voter count was changed and the peer's version cannot read the
     /// resulting log. Logs the rejection.
     /// </summary>
-    private bool IsOutdated(PeerId peer, BondExtension? extension)
+    private bool LacksRequiredResizeSupport(PeerId peer, BondExtension? extension)
     {
         if (!_observer.IsResized || extension?.Profile.DesiredVoters is not null)
             return false;

@@ -20,7 +20,7 @@ internal sealed class BondProgress(ConsensusOptions options, IBondOwner owner)
     public void OnProgress()
     {
         Volatile.Write(ref _hasProgress, 1);
-        owner.OnMessage();
+        owner.OnActivity();
     }
 
     /// <summary>Returns whether there was progress since the last call.</summary>

@@ -57,7 +57,7 @@ internal sealed class BondQueue(bool canRepairGaps = true)
             if (_isClosed)
                 return Result.Closed;
             var exceedsLimit = _bytes > 0 && _bytes + frame.Bytes.Length > MaxBytes;
-            if (kind.MayBeSkipped(canRepairGaps) && (_bytes > SoftLimitBytes || exceedsLimit))
+            if (kind.MayBeDropped(canRepairGaps) && (_bytes > SoftLimitBytes || exceedsLimit))
                 return Result.Skipped;
             if (_frames.Count >= MaxMessages || exceedsLimit)
                 return Result.Full;

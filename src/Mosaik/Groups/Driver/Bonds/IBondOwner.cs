@@ -6,7 +6,7 @@ internal interface IBondOwner
     /// <summary>
     /// Signals that the bond has received a Raft message, or that a large message has made progress. The implementation must not block.
     /// </summary>
-    void OnMessage();
+    void OnActivity();
 
     /// <summary>
     /// Delivers an unverified peer entry. <paramref name="isUpdate"/> is true for a new version of the sender's own entry, and false for

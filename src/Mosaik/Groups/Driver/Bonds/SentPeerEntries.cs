@@ -29,7 +29,7 @@ internal sealed class SentPeerEntries
         {
             if (versions.TryGetValue(entry.Id, out var sentVersion) && !entry.Version.IsNewerThan(sentVersion))
                 return false;
-            if (versions.Count >= BondManager.MaxHints)
+            if (versions.Count >= BondManager.MaxHintedPeers)
                 versions.Clear();
             versions[entry.Id] = entry.Version;
             return true;

@@ -75,13 +75,13 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
     private void Load(ReadOnlySpan<byte> serializedIds)
     {
         Invariant.Holds(loop.IsCurrent);
-        var isComplete = _applied.Load(serializedIds);
+        var hasAllIds = _applied.Load(serializedIds);
         lock (_lock)
         {
             foreach (var call in _awaitedCalls.Values)
             {
                 call.Result = null;
-                if (!isComplete && !_applied.Contains(call.Id))
+                if (!hasAllIds && !_applied.Contains(call.Id))
                     call.PossibleEvictionCount++;
             }
         }

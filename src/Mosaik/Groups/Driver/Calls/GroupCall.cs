@@ -35,7 +35,7 @@ internal abstract class GroupCall
 }
 
 /// <summary>
-/// A call that submits commands. The call completes when the commands are applied or, with <see cref="SubmitMode.Feed"/>, as soon as they
+/// A call that submits commands. The call completes when the commands are applied or, with <see cref="SubmitMode.WaitForAppend"/>, as soon as they
 /// are appended to the log.
 /// </summary>
 internal class CommandCall(
@@ -101,7 +101,7 @@ internal class CommandCall(
 
 /// <summary>A call that executes commands and returns the state machine's replies.</summary>
 internal sealed class ReplyCall<TReply>(ReadOnlyMemory<byte>[] commands, long bytes, TaskScheduler scheduler)
-    : CommandCall(commands, bytes, SubmitMode.AppendedCall, scheduler)
+    : CommandCall(commands, bytes, SubmitMode.WaitForCommit, scheduler)
 {
     /// <summary>One reply per command, set before <see cref="CommandCall.Result"/>. It is null if this node did not apply the commands.</summary>
     public TReply[]? Replies { get; set; }

@@ -82,7 +82,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     /// Returns a completion that is signaled at the end of a step once no calls are pending, or once the pending calls can no longer
     /// succeed.
     /// </summary>
-    public Completion Drain() => _drainCompletion ??= new Completion(context.Scheduler);
+    public Completion GetDrainCompletion() => _drainCompletion ??= new Completion(context.Scheduler);
 
     /// <summary>Records that the leader has appended a batch, so that the pacer can schedule the next batch.</summary>
     public void OnBatchAppended(LogIndex end) => _pacer.OnBatchAppended(end, context.Now);
@@ -98,7 +98,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     public void Submit(CommandCall call, RaftEffects effects)
     {
         AddPending(call);
-        if (call.Mode == SubmitMode.AppendedCall)
+        if (call.Mode == SubmitMode.WaitForCommit)
             context.Statistics.OnWriteStarted(call);
         if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1 } && context.RequiresQuorum)
             context.RecentReplies ??= new RecentReplies();
@@ -212,9 +212,9 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         }
 
         context.Statistics.OnWriteCompleted(call, completion.IsSuccess);
-        if (call is { Mode: SubmitMode.Feed, Trace: { } trace } && completion is { IsSuccess: true, AssignedRange: { } feedRange })
+        if (call is { Mode: SubmitMode.WaitForAppend, Trace: { } trace } && completion is { IsSuccess: true, AssignedRange: { } feedRange })
             traces.OnFeedAppended(trace, feedRange, status.Term);
-        var isInFlight = call.Mode == SubmitMode.Feed && completion.AssignedRange is { } range && range.End > status.Committed.Index;
+        var isInFlight = call.Mode == SubmitMode.WaitForAppend && completion.AssignedRange is { } range && range.End > status.Committed.Index;
         if (isInFlight)
             _uncommittedFeeds.OnAppended(completion.AssignedRange!.Value.End, call.CommandCount, call.CommandBytes); // isInFlight implies an assigned range
         using (ContinuationChain.BeginHandOff())
@@ -231,7 +231,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
             return;
         }
 
-        if (completion.Outcome == QueryOutcome.Offline && call.Retry is { } retry && _retrier.TryRetry(retry, context.Now))
+        if (completion.Outcome == QueryOutcome.Offline && call.Retry is { } retry && _retrier.TryRetryQuery(retry, context.Now))
             return;
         if (!_pendingCalls.Remove(call))
             return;

@@ -4,8 +4,8 @@ namespace Mosaik.Groups.Driver.Calls;
 internal static class OfflineMessages
 {
     /// <summary>Describes the cause of a failure, followed by an optional detail such as which voters are missing.</summary>
-    public static string Describe(OfflineReason reason, string? missingVoters) =>
-        missingVoters is null ? Describe(reason) : $"{Describe(reason)} ({missingVoters})";
+    public static string Describe(OfflineReason reason, string? detail) =>
+        detail is null ? Describe(reason) : $"{Describe(reason)} ({detail})";
 
     /// <summary>Describes the cause of a failure, as a clause to embed in a sentence.</summary>
     public static string Describe(OfflineReason reason) => reason switch

@@ -18,13 +18,13 @@ internal sealed class RecentReplies
     {
         foreach (var reply in replies)
         {
-            _slots[firstIndex % Capacity] = GetGeneration(firstIndex) | (reply ? 1u : 0u);
+            _slots[firstIndex % Capacity] = GetGenerationBits(firstIndex) | (reply ? 1u : 0u);
             firstIndex++;
         }
     }
 
     /// <summary>Returns the reply at an index, or null if this node has not applied that command recently.</summary>
-    public bool? Find(ulong index) => _slots[index % Capacity] is var slot && (slot & ~1u) == GetGeneration(index) ? (slot & 1) == 1 : null;
+    public bool? Find(ulong index) => _slots[index % Capacity] is var slot && (slot & ~1u) == GetGenerationBits(index) ? (slot & 1) == 1 : null;
 
-    private static uint GetGeneration(ulong index) => unchecked((uint)((index / Capacity) + 1) << 1);
+    private static uint GetGenerationBits(ulong index) => unchecked((uint)((index / Capacity) + 1) << 1);
 }

@@ -8,9 +8,9 @@ internal sealed class SealHolders
     private int _count;
 
     /// <summary>Schedules the unseal requests. Only the group's event loop uses it.</summary>
-    public UnsealCoordinator UnsealScheduler { get; } = new();
+    public UnsealCoordinator UnsealCoordinator { get; } = new();
 
     public bool HasHolders => Volatile.Read(ref _count) > 0;
 
-    public void AddHolders(int delta) => Interlocked.Add(ref _count, delta);
+    public void AdjustCount(int delta) => Interlocked.Add(ref _count, delta);
 }

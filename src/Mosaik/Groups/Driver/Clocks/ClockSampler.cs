@@ -18,7 +18,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
 {
     private const long SkewWarningThresholdMs = 5000;
 
-    private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(250), IdleInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(250), IdleInterval = TimeSpan.FromSeconds(5);
 
     // Skew is reported only after this delay. If all clocks jump together, the local clock appears skewed until the peers are sampled
     // again.
@@ -31,10 +31,10 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     private object? _lastVoters;
     private bool _isSkewReported, _isTimeAheadReported;
 
-    public GroupTime Time { get; } = new(context.Node, wallClockMachine is not null);
+    public GroupTime Time { get; } = new(context.NodeContext, wallClockMachine is not null);
 
     /// <summary>The next multiple of the idle interval, so that all idle groups of a node share one timer wake-up.</summary>
-    public TimeSpan NextDeadline => TimeMath.RoundDown(_checkedAt + BusyInterval + IdleInterval, IdleInterval);
+    public TimeSpan NextDeadline => TimeMath.RoundDown(_checkedAt + MinCheckInterval + IdleInterval, IdleInterval);
 
     /// <summary>
     /// Requests the time from a newly connected member. The request precedes all Raft messages, so a new leader already has clock samples
@@ -42,7 +42,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     /// </summary>
     public void OnBondUp(BondConnection bond)
     {
-        Probe(bond, QuorumClock.ToOffset(Time.LocalTime, context.Now));
+        Probe(bond, QuorumClock.ToOffset(Time.LocalTimeMs, context.Now));
         _hasChanged = true;
     }
 
@@ -52,16 +52,16 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     public void OnPong(BondConnection bond, ReadOnlySpan<byte> message)
     {
         if (message.StartsWith(ClockProbe.Request))
-            Send(bond, ClockProbe.EncodeResponse(Time.LocalTime));
+            Send(bond, ClockProbe.EncodeResponse(Time.LocalTimeMs));
         lock (_lock)
         {
-            if (bond.Clock?.TryAcceptResponse(message, context.Now) != true)
+            if (bond.ClockProbe?.TryAcceptResponse(message, context.Now) != true)
                 return;
         }
 
         _hasChanged = true;
         context.Loop.Wake();
-        if (bond.SharedHeartbeat is { } heartbeat && heartbeat.Clock.Update(bond.Clock.Sample, QuorumClock.ToOffset(Time.LocalTime, context.Now)))
+        if (bond.SharedHeartbeat is { } heartbeat && heartbeat.PeerClock.Update(bond.ClockProbe.Sample, QuorumClock.ToOffset(Time.LocalTimeMs, context.Now)))
             heartbeat.WakeGroups();
     }
 
@@ -71,19 +71,19 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     /// </summary>
     public void Advance(RaftCore core, in RaftStatus status, ReadOnlySpan<BondConnection> bonds, RaftEffects effects)
     {
-        if (!_hasChanged && context.Now < _checkedAt + BusyInterval && ReferenceEquals(_lastVoters, status.Voters))
+        if (!_hasChanged && context.Now < _checkedAt + MinCheckInterval && ReferenceEquals(_lastVoters, status.Voters))
             return;
         (_hasChanged, _checkedAt, _lastVoters) = (false, context.Now, status.Voters);
-        if (context.Node.Policy.ApplicationTime is not null)
+        if (context.NodeContext.Policy.ApplicationTime is not null)
             return; // a test's clock differs from the voters' wall clocks on purpose
         var (hasQuorum, needsRewind) = SampleVoterClocks(status, bonds);
-        var skew = Time.LocalTime - Time.QuorumTime;
+        var skew = Time.LocalTimeMs - Time.QuorumTimeMs;
         _skewedSince = hasQuorum && Math.Abs(skew) > SkewWarningThresholdMs ? _skewedSince ?? context.Now : null;
-        if (context.Now - _skewedSince >= SkewReportDelay && context.Node.ClockWarningLimiter.ShouldLog(nameof(ClockIsSkewed), out _))
+        if (context.Now - _skewedSince >= SkewReportDelay && context.NodeContext.ClockWarningLimiter.ShouldLog(nameof(ClockIsSkewed), out _))
         {
             var text = ClockSkewDetector.FormatSkew(TimeSpan.FromMilliseconds(skew));
             ClockIsSkewed(context.Logger, text, context.GroupId);
-            context.Node.RecordEvent(new NodeEvent(NodeEventKind.ClockIgnored, context.LocalId) { Text = text });
+            context.NodeContext.RecordEvent(new NodeEvent(NodeEventKind.ClockIgnored, context.LocalId) { Text = text });
             _isSkewReported = true;
         }
 
@@ -97,10 +97,10 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         {
             wallClockMachine?.OnClockRewindRequired();
         }
-        else if (core.RequestFeatureLevel(AgreedClock.RewindLevel, context.Now, effects) is { } blocker && context.Node.ClockWarningLimiter.ShouldLog(nameof(TimeIsAhead), out _))
+        else if (core.RequestFeatureLevel(AgreedClock.RewindLevel, context.Now, effects) is { } blocker && context.NodeContext.ClockWarningLimiter.ShouldLog(nameof(TimeIsAhead), out _))
         {
             TimeIsAhead(context.Logger, context.GroupId, Time.Current, blocker.Reason);
-            context.Node.RecordEvent(new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = blocker.Reason });
+            context.NodeContext.RecordEvent(new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = blocker.Reason });
             _isTimeAheadReported = true;
         }
     }
@@ -109,7 +109,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     private void ReportCorrection(ref bool isReported, UniqueId? subject)
     {
         if (isReported)
-            context.Node.RecordEvent(new NodeEvent(NodeEventKind.ClockCorrected, context.LocalId) { Subject = subject });
+            context.NodeContext.RecordEvent(new NodeEvent(NodeEventKind.ClockCorrected, context.LocalId) { Subject = subject });
         isReported = false;
     }
 
@@ -134,13 +134,13 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         // If the group has no voter set, treat every member that is not a learner as a voter.
         var voters = status.Voters is { Count: > 0 } knownVoters ? knownVoters : null;
         var isVoter = voters is null ? context.Options.Role != GroupRole.Learner : status.IsVoter;
-        var (localOffset, connectedVoterCount, legacyVoterCount) = (QuorumClock.ToOffset(Time.LocalTime, context.Now), isVoter ? 1 : 0, 0);
+        var (localOffset, connectedVoterCount, legacyVoterCount) = (QuorumClock.ToOffset(Time.LocalTimeMs, context.Now), isVoter ? 1 : 0, 0);
         List<ClockSample> samples = [];
         foreach (var bond in bonds)
         {
             if (!(voters?.Contains(bond.Member) ?? bond.Extension?.Role != GroupRole.Learner))
                 continue;
-            (connectedVoterCount, legacyVoterCount) = (connectedVoterCount + 1, legacyVoterCount + (bond.Clock is null ? 1 : 0));
+            (connectedVoterCount, legacyVoterCount) = (connectedVoterCount + 1, legacyVoterCount + (bond.ClockProbe is null ? 1 : 0));
             if (Probe(bond, localOffset) is { } sample)
                 samples.Add(sample);
         }
@@ -153,12 +153,12 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
 
     private ClockSample? Probe(BondConnection bond, long localOffset)
     {
-        if (bond.Clock is not { } probe)
+        if (bond.ClockProbe is not { } probe)
             return null;
         bool isDue;
         ClockSample? sample;
         lock (_lock)
-            (isDue, sample) = bond.SharedHeartbeat?.Clock.TryStartRequest(probe, localOffset, context.Now) ?? (probe.TryStartRequest(localOffset, context.Now), probe.Sample);
+            (isDue, sample) = bond.SharedHeartbeat?.PeerClock.TryStartRequest(probe, localOffset, context.Now) ?? (probe.TryStartRequest(localOffset, context.Now), probe.Sample);
         if (isDue)
             Send(bond, ClockProbe.Request.ToArray());
         return sample;

@@ -33,7 +33,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
     // All groups of a node together poll at most a thousand times per second.
-    private TimeSpan PollDelay => context.Node.Definitions.Count * PollIntervalPerGroup is var delay && delay > PollInterval ? delay : PollInterval;
+    private TimeSpan PollDelay => context.NodeContext.Definitions.Count * PollIntervalPerGroup is var delay && delay > PollInterval ? delay : PollInterval;
 
     /// <summary>Decides whether this voter may bootstrap the group now.</summary>
     /// <param name="group">The group that the node has joined.</param>
@@ -57,8 +57,8 @@ internal sealed class BootstrapGuard(GroupContext context)
             Backup = backup,
             ConnectedVoterWithData = backup is null ? null
                 : Array.Find(bonds.All.ToArray(), static b => b.Extension is { Role: GroupRole.Voter, History.IsEstablished: true })?.PeerId,
-            IsClusterConfigured = context.Node.ClusterId is not null,
-            IsOutsideCluster = !context.Node.Cluster.AllowsBootstrap(requiresQuorum: true),
+            IsClusterConfigured = context.NodeContext.ClusterId is not null,
+            IsOutsideCluster = !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: true),
             AwaitedPeers = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || elapsed < context.Options.RejoinTimeout ? formerMembers : [],
         };
         if (backup is not null && elapsed >= SilenceTimeout)
@@ -80,7 +80,7 @@ internal sealed class BootstrapGuard(GroupContext context)
 
     // A killed node remains in the catalog for minutes. Ignore a node's announcement if the node did not persist the group and was last
     // seen before this node started.
-    private bool MayBeAlive(DiscoveredGroup discoveredGroup) => discoveredGroup.HasFlags(GroupStateFlags.Stored) || context.Node.ClusterId is not null
+    private bool MayBeAlive(DiscoveredGroup discoveredGroup) => discoveredGroup.HasFlags(GroupStateFlags.Stored) || context.NodeContext.ClusterId is not null
         || (discoveredGroup.Peer is { } peer && context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry)
             && (entry.Version.Update >= context.Discovery.Driver.Local.ProcessStartMs || !discoveredGroup.HasFlags(GroupStateFlags.Bootstrapped)));
 
@@ -90,20 +90,20 @@ internal sealed class BootstrapGuard(GroupContext context)
     /// </summary>
     private string? FindReasonToWait(List<DiscoveredGroup> peerGroups, BondManager bonds)
     {
-        var anchor = context.UsesReplicasSetting ? context.Node.Definitions.Anchor : null;
+        var anchor = context.UsesReplicasSetting ? context.NodeContext.Definitions.Anchor : null;
         if (anchor is not null && !HasContactedQuorum(anchor, bonds))
             return $"bootstrapping it needs a quorum of \"{anchor.Statistics.Name ?? $"{anchor.GroupId:S}"}\", which rules out a second group in a network partition";
         if (context.Safety is Safety.StrictProfile || anchor?.Status.Current.Voters.Any(voter => voter.PeerId != context.LocalId) == true)
             return null;
-        var seeds = context.Discovery.Driver.Seeds;
-        if (seeds.DescribeUnresponsivePeers(peer => !bonds.TryGet(peer, out _) && peerGroups.Exists(s => s.Peer == peer && !MayBeAlive(s))) is not { } silenceDescription)
+        var configuredPeers = context.Discovery.Driver.Seeds;
+        if (configuredPeers.DescribeUnresponsivePeers(peer => !bonds.TryGet(peer, out _) && peerGroups.Exists(s => s.Peer == peer && !MayBeAlive(s))) is not { } silenceDescription)
             return null;
-        var node = seeds.GetContext();
-        if (node.Uptime < ReadinessContext.IsolationTimeout)
+        var readiness = configuredPeers.GetReadinessContext();
+        if (readiness.Uptime < ReadinessContext.IsolationTimeout)
         {
             context.Loop.TimeoutsStartAt = context.Now;
         }
-        else if (!node.IsAwaitingFirstSync)
+        else if (!readiness.IsAwaitingFirstSync)
         {
             if (!_hasWarnedOfSilence)
                 DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, silenceDescription);
@@ -162,7 +162,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         else if (context.Now - (_waitingSince ??= context.Now) >= WarningDelay)
         {
             _waitingSince = context.Now;
-            DefinitionsLog.BootstrapWaits(context.Logger, context.Node.WaitingLogLevel, context.GroupId, reason);
+            DefinitionsLog.BootstrapWaits(context.Logger, context.NodeContext.WaitingLogLevel, context.GroupId, reason);
         }
     }
 }

@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// after a deployment rollback. Without the announcement, a replica with an empty disk would bootstrap a second group with the same name
 /// (docs/protocol/definitions.md#closed-groups).
 /// </summary>
-internal sealed class ClosedGroupAnnouncer(GroupsContext context, DataFolder dataDirectory)
+internal sealed class ClosedGroupAnnouncer(GroupsContext context, NodeDataDirectory dataDirectory)
 {
     /// <summary>
     /// How long after startup the application is expected to open its groups. A stored group that is still not open then is considered
@@ -46,7 +46,7 @@ internal sealed class ClosedGroupAnnouncer(GroupsContext context, DataFolder dat
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            DefinitionsLog.DirectoryNotListed(context.Logger, error, dataDirectory.Groups.Path);
+            DefinitionsLog.DirectoryNotListed(context.Logger, error, dataDirectory.GroupsDirectory.Path);
             return false;
         }
     }
@@ -55,10 +55,10 @@ internal sealed class ClosedGroupAnnouncer(GroupsContext context, DataFolder dat
     {
         foreach (var (id, file) in dataDirectory.Index.Find(static _ => true))
         {
-            if (file.Definition is not { } text || Safety.TryParse(file.Safety) is not Safety.MajorityProfile safety)
+            if (file.DefinitionFingerprint is not { } text || Safety.TryParse(file.Safety) is not Safety.MajorityProfile safety)
                 continue;
             var family = UniqueId.From(text);
-            if (!context.Definitions.IsOpen(family) && FolderProbe.Of(dataDirectory.Groups.Open($"{id}"), file).HasEntries)
+            if (!context.Definitions.IsOpen(family) && DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file).HasEntries)
                 yield return (family, new DiscoveredGroup(id, safety, GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended));
         }
     }

@@ -16,8 +16,8 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     private readonly Lock _lock = new();
     private readonly ClusterCore _core = new(context.ClusterId);
     private IReadOnlyList<Guid> _announcedIds = [];
-    private volatile GroupSuspension? _mismatch;
-    private volatile bool _isEstablished;
+    private volatile GroupSuspension? _mismatchSuspension;
+    private volatile bool _hasDataAndId;
     private long _peersVersion;
 
     public string Kind => "cluster";
@@ -27,7 +27,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     public bool AffectsReadiness => true;
 
     /// <summary>The file that persists the cluster ids, or null if the node has no data directory.</summary>
-    public ClusterFile? File { get; } = context.Data is { } data ? new(context, data) : null;
+    public ClusterFile? File { get; } = context.DataDirectory is { } data ? new(context, data) : null;
 
     /// <summary>The cluster id that the operator should configure, or null if neither this node nor its peers know a cluster id.</summary>
     public Guid? Id => GetKnownIds().Min(static id => (Guid?)id);
@@ -35,7 +35,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// <summary>
     /// The reason for suspending all groups if the cluster id on disk or on the peers differs from the configured id; otherwise null.
     /// </summary>
-    public GroupSuspension? Mismatch => _mismatch;
+    public GroupSuspension? MismatchSuspension => _mismatchSuspension;
 
     /// <summary>
     /// Returns whether the configured cluster id allows this node to bootstrap a group. Groups that need no quorum can be merged later, so
@@ -52,9 +52,9 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// </summary>
     public bool IsPeerAllowed(SignedPeerEntry? peer)
     {
-        if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is not { } ticket)
+        if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitionsClass).FirstOrDefault() is not { } ticket)
             return true;
-        var ids = DefinitionCodec.DecodeCluster(ticket.Data.Span, includesUnconfirmed: true);
+        var ids = DefinitionCodec.DecodeClusterIds(ticket.Data.Span, includesUnconfirmed: true);
         lock (_lock)
         {
             if (!_core.IsForeign(ids))
@@ -119,7 +119,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// <summary>Called by each quorum-based group after every iteration of its loop while the group is online.</summary>
     public void OnGroupOnline(PeerId leader)
     {
-        if (_isEstablished || (leader != context.LocalId && !context.Discovery.Driver.State.SignedEntries.ContainsKey(leader)))
+        if (_hasDataAndId || (leader != context.LocalId && !context.Discovery.Driver.State.SignedEntries.ContainsKey(leader)))
             return;
         Refresh();
         lock (_lock)
@@ -137,7 +137,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         lock (_lock)
         {
             return _core.IsConfirmed ? ComponentReadiness.Ready
-                : _mismatch is { } mismatch ? ComponentReadiness.NotReady($"has not been found: {mismatch.Reason}")
+                : _mismatchSuspension is { } mismatch ? ComponentReadiness.NotReady($"has not been found: {mismatch.Reason}")
                 : ComponentReadiness.WaitingForPeers("has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
         }
     }
@@ -146,9 +146,9 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     {
         _peersVersion = context.Definitions.Peers.Version;
         _core.MergePeerIds(context.Definitions.Peers.GetClusterIds());
-        _isEstablished = _core is { HasData: true, Ids.Count: > 0 };
-        if (DescribeMismatch() is var mismatch && mismatch != _mismatch)
-            _mismatch = mismatch;
+        _hasDataAndId = _core is { HasData: true, Ids.Count: > 0 };
+        if (CreateMismatchSuspension() is var mismatch && mismatch != _mismatchSuspension)
+            _mismatchSuspension = mismatch;
         if (!_core.IsConfirmed || _core.Ids.SequenceEqual(_announcedIds))
             return;
         if (context.ClusterId is null && (_announcedIds.Count == 0 || _announcedIds[0] != _core.Ids[0]))
@@ -158,7 +158,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         File?.Store(_announcedIds);
     }
 
-    private GroupSuspension? DescribeMismatch() => _core.MismatchedId is not { } otherId ? null : new(
+    private GroupSuspension? CreateMismatchSuspension() => _core.MismatchedId is not { } otherId ? null : new(
         SuspensionKind.DefinitionConflict,
         $"Mosaik:ClusterId is {context.ClusterId}, but {(_core.Ids.Count > 0 ? "the data directory belongs" : "the peers belong")} to cluster {otherId}",
         $"correct that setting or {(_core.Ids.Count > 0 ? "mount the right volume" : "Mosaik:Peers")}");

@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>Persists the cluster ids in the data directory (docs/protocol/definitions.md#cluster-id). Thread-safe.</summary>
-internal sealed class ClusterFile(GroupsContext context, DataFolder dataDirectory)
+internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataDirectory)
 {
     /// <summary>The file name. It is also the key under which a backup records the cluster ids in its <c>group</c> metadata file.</summary>
     public const string Name = "cluster";
@@ -13,7 +13,7 @@ internal sealed class ClusterFile(GroupsContext context, DataFolder dataDirector
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30), ShutdownTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Signal _changeSignal = new(context.Scheduler, context.TimeProvider);
-    private readonly Signal _stopSignal = new(context.Scheduler, context.TimeProvider);
+    private readonly Signal _stoppedSignal = new(context.Scheduler, context.TimeProvider);
     private volatile string? _pendingText;
     private volatile bool _isStopping;
     private bool _isStarted;
@@ -56,7 +56,7 @@ internal sealed class ClusterFile(GroupsContext context, DataFolder dataDirector
         _isStopping = true;
         _changeSignal.Set();
         if (_isStarted)
-            await _stopSignal.WaitAsync(ShutdownTimeout).ConfigureAwait(false);
+            await _stoppedSignal.WaitAsync(ShutdownTimeout).ConfigureAwait(false);
     }
 
     private async Task WriteChangesAsync(string? storedText)
@@ -80,6 +80,6 @@ internal sealed class ClusterFile(GroupsContext context, DataFolder dataDirector
             }
         }
 
-        _stopSignal.Set();
+        _stoppedSignal.Set();
     }
 }

@@ -69,7 +69,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         Resolve(progress);
         if (!context.RequiresQuorum || !core.IsVoter || core.CurrentVoters.Count > 0 || context.IsSuspended)
         {
-            var isOutsideCluster = !context.RequiresQuorum && progress == LocalProgress.None && !context.Node.Cluster.AllowsBootstrap(requiresQuorum: false);
+            var isOutsideCluster = !context.RequiresQuorum && progress == LocalProgress.None && !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: false);
             (_bootstrapGuard, Bootstrap) = (null, isOutsideCluster ? BootstrapDecision.OutsideCluster : null);
             return;
         }
@@ -87,7 +87,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         // Only a voter confirms the cluster id. A non-voter may be reading another service's group, which does not prove that this service
         // still has its own data.
         if (context.RequiresQuorum && !context.IsSuspended && core is { IsVoter: true, IsOnline: true, Voters.Count: > 0, Leader: { } leader })
-            context.Node.Cluster.OnGroupOnline(leader);
+            context.NodeContext.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;
         var isBootstrapped = context.RequiresQuorum ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
         var flags = (isBootstrapped ? GroupStateFlags.Bootstrapped : GroupStateFlags.None)
@@ -96,8 +96,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (_lastAnnouncement is var (wasListed, previous, group) && wasListed != context.IsSuspended && previous == flags && group == Resolution)
             return;
         _lastAnnouncement = (!context.IsSuspended, flags, Resolution);
-        var isAnchor = context.UsesReplicasSetting && flags.HasFlag(GroupStateFlags.Bootstrapped) && Conflict is null;
-        registration.Announce(!context.IsSuspended, CreateAnnouncement(flags), isAnchor);
+        var canBeAnchor = context.UsesReplicasSetting && flags.HasFlag(GroupStateFlags.Bootstrapped) && Conflict is null;
+        registration.Announce(!context.IsSuspended, CreateAnnouncement(flags), canBeAnchor);
     }
 
     private static DiscoveredGroup? ApplyOptions(GroupOptions options, DiscoveredGroup group, GroupStateFlags flags) => options.DisablesExtensions ? null : group with
@@ -110,10 +110,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     {
         const GroupStateFlags OnDisk = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored;
         var localGroup = new DiscoveredGroup(context.GroupId, context.Safety, flags) { Description = registration.Definition.Description };
-        var storedGroup = Scan?.Groups.FirstOrDefault(s => s.Id == localGroup.Id && s.HasFlags(OnDisk));
+        var storedGroup = Scan?.ConflictingGroups.FirstOrDefault(s => s.Id == localGroup.Id && s.HasFlags(OnDisk));
         flags |= storedGroup is not null || context.Layouts is { IsDirectoryIncompatible: true } ? OnDisk : GroupStateFlags.None;
         if (!context.IsSuspended)
-            return ApplyOptions(context.Options, localGroup with { Seed = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.Seed?.Seed }, flags);
+            return ApplyOptions(context.Options, localGroup with { SeedPosition = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.SeedGroup?.SeedPosition }, flags);
 
         // Announce stored data even while suspended. A replica with an empty disk must learn that the data exists, even if no node is
         // serving it.
@@ -124,10 +124,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
     private void Resolve(LocalProgress progress)
     {
-        var peers = context.Node.Definitions.Peers;
+        var peers = context.NodeContext.Definitions.Peers;
         if (progress == LocalProgress.None)
-            context.Node.Cluster.Refresh(); // refresh now, because catalog notifications reach the groups with a delay
-        _clusterMismatch = context.Node.Cluster.Mismatch;
+            context.NodeContext.Cluster.Refresh(); // refresh now, because catalog notifications reach the groups with a delay
+        _clusterMismatch = context.NodeContext.Cluster.MismatchSuspension;
         var inputs = (peers.Version, registration.SiblingOpenCount, progress);
         if (inputs == _lastInputs || context.Options.DisablesExtensions)
             return;
@@ -137,10 +137,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups);
 
         // A new replica that has a collection secret must not start empty while other replicas still store the collection without a secret.
-        if (progress == LocalProgress.None && context.Node.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
+        if (progress == LocalProgress.None && context.NodeContext.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
             _peerGroups = [.. _peerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
         var previous = Resolution;
-        if (_resolver.Resolve(Scan?.Groups ?? [], _peerGroups, progress) is var current && current.Conflict != previous.Conflict)
+        if (_resolver.Resolve(Scan?.ConflictingGroups ?? [], _peerGroups, progress) is var current && current.Conflict != previous.Conflict)
             Conflict = current.Conflict is { } conflictingGroup ? ConflictText.CreateSuspension(registration.Definition, conflictingGroup, context.Options.ConflictFix) : null;
     }
 }

@@ -32,12 +32,12 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private readonly Dictionary<UniqueId, List<OpenGroupRegistration>> _byFamily = [];
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _announcements = [];
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _closedGroups = [];
-    private readonly SortedDictionary<GroupId, OpenGroupRegistration> _anchors = [];
+    private readonly SortedDictionary<GroupId, OpenGroupRegistration> _anchorCandidates = [];
     private readonly HashSet<GroupId> _formerIds = [];
     private readonly Queue<GroupId> _formerIdQueue = [];
     private (IReadOnlyList<Guid> Ids, bool IsConfirmed) _cluster = ([], false);
     private ITimer? _batchTimer;
-    private Ticket? _ticket;
+    private Ticket? _definitionsTicket;
     private bool _isStopped;
 
     public PeerDefinitions Peers { get; } = new();
@@ -52,7 +52,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         get
         {
             lock (_lock)
-                return _anchors.Count == 0 ? null : _anchors.First().Value.Driver;
+                return _anchorCandidates.Count == 0 ? null : _anchorCandidates.First().Value.Driver;
         }
     }
 
@@ -137,7 +137,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             UpdateAnnouncement(registration, null, null);
             _byId.Remove(registration.Id);
             _byDefinition.Remove(registration.Definition.Id);
-            _anchors.Remove(registration.Id);
+            _anchorCandidates.Remove(registration.Id);
             if (_byFamily[registration.Definition.Family] is var family && family.Remove(registration) && family.Count == 0)
                 _byFamily.Remove(registration.Definition.Family);
             if (_formerIds.Add(registration.Id))
@@ -165,24 +165,24 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             if (!IsRegistered(registration) || IsOpenByOther(registration, id))
                 return false;
             _byId.Remove(registration.Id);
-            _anchors.Remove(registration.Id);
+            _anchorCandidates.Remove(registration.Id);
             _byId[registration.Id = id] = registration;
             return true;
         }
     }
 
     /// <inheritdoc cref="OpenGroupRegistration.Announce"/>
-    internal void Announce(OpenGroupRegistration registration, bool isListed, DiscoveredGroup? group, bool isAnchor)
+    internal void Announce(OpenGroupRegistration registration, bool isListed, DiscoveredGroup? group, bool canBeAnchor)
     {
         lock (_lock)
         {
             if (!IsRegistered(registration))
                 return;
             UpdateAnnouncement(registration, isListed ? registration.Id : default(GroupId?), group);
-            if (isAnchor)
-                _anchors[registration.Id] = registration;
+            if (canBeAnchor)
+                _anchorCandidates[registration.Id] = registration;
             else
-                _anchors.Remove(registration.Id);
+                _anchorCandidates.Remove(registration.Id);
         }
     }
 
@@ -250,9 +250,9 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private void Publish(GroupId? oldId, GroupId? newId)
     {
         var records = DefinitionCodec.Encode(_announcements.Values.Concat(_closedGroups.Values), _cluster.Ids, _cluster.IsConfirmed);
-        if (_ticket is null || !_ticket.Data.Span.SequenceEqual(records))
-            _ticket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitions, records);
-        var ticket = _ticket;
+        if (_definitionsTicket is null || !_definitionsTicket.Data.Span.SequenceEqual(records))
+            _definitionsTicket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitionsClass, records);
+        var ticket = _definitionsTicket;
         try
         {
             discovery.ReplaceGroup(oldId, newId, ticket);

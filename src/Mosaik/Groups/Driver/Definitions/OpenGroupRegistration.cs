@@ -35,8 +35,8 @@ internal sealed class OpenGroupRegistration(DefinitionRegistry registry, GroupDe
     /// <summary>Updates the peer entry.</summary>
     /// <param name="isListed">Whether to list the group's id, so that other members connect to this node.</param>
     /// <param name="group">The local state of the group, or null to announce nothing.</param>
-    /// <param name="isAnchor">Whether the group is eligible as <see cref="DefinitionRegistry.Anchor"/>.</param>
-    public void Announce(bool isListed, DiscoveredGroup? group, bool isAnchor) => registry.Announce(this, isListed, group, isAnchor);
+    /// <param name="canBeAnchor">Whether the group is eligible as <see cref="DefinitionRegistry.Anchor"/>.</param>
+    public void Announce(bool isListed, DiscoveredGroup? group, bool canBeAnchor) => registry.Announce(this, isListed, group, canBeAnchor);
 
     /// <summary>Wakes the group when the node opens a sibling, because this may resolve a configuration conflict.</summary>
     public void OnSiblingOpened()

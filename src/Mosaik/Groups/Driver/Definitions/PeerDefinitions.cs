@@ -112,9 +112,9 @@ internal sealed class PeerDefinitions
         public PeerAnnouncement(PeerEntry entry)
         {
             _entry = entry;
-            var bytes = entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is { } ticket ? ticket.Data.Span : [];
+            var bytes = entry.TicketsOf(Descriptions.GroupDefinitionsClass).FirstOrDefault() is { } ticket ? ticket.Data.Span : [];
             var records = DefinitionCodec.Decode(bytes, entry);
-            ClusterIds = DefinitionCodec.DecodeCluster(bytes);
+            ClusterIds = DefinitionCodec.DecodeClusterIds(bytes);
             Groups = records.ToLookup(static r => r.Family, static r => r.Group);
             IdsWithoutDefinition = [.. entry.Groups];
             IdsWithoutDefinition.ExceptWith(records.Select(static r => r.Group.Id));

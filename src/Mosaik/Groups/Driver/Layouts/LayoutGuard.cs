@@ -54,7 +54,7 @@ internal sealed class LayoutGuard
     }
 
     /// <summary>Resets the guard if the group id has changed. Called before the Raft core starts.</summary>
-    public void Prepare()
+    public void ResetIfGroupChanged()
     {
         if (_group != _context.GroupId)
             (_group, Record, Conflict, IsDirectoryIncompatible, _conflictingProcess) = (_context.GroupId, new(_localLayouts.Data), null, false, null);
@@ -78,7 +78,7 @@ internal sealed class LayoutGuard
 
         // Accept a directory without log entries regardless of its layout. It contains no data to misread, and may have been created by a
         // release that the group rejected.
-        if (storedLayout.Equals(Record.Layout) || !FolderProbe.Of(directory, file).HasEntries)
+        if (storedLayout.Equals(Record.Layout) || !DirectoryProbe.Run(directory, file).HasEntries)
             return true;
         if (Record.Layout.FindConflict(storedLayout) is { } conflict)
             (Conflict, IsDirectoryIncompatible, _conflictingProcess) = (CreateSuspension("its data directory was written by a release", conflict), true, null);
@@ -89,12 +89,12 @@ internal sealed class LayoutGuard
 
     /// <summary>
     /// Returns the layout to record when a compatible directory is opened. A directory with log entries keeps its stored layout until a new
-    /// entry is appended (<see cref="Persistence.Driver.GroupFileRecorder.Start"/>).
+    /// entry is appended (<see cref="Persistence.Driver.GroupFileRecorder.Initialize"/>).
     /// </summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public LayoutRecord GetInitialRecord(IDisk directory) =>
         GroupFile.Read(directory) is { Layout: { } text } file && LayoutRecord.Parse(text) is { } storedLayout
-        && !storedLayout.Equals(Record.Layout) && FolderProbe.Of(directory, file).HasEntries
+        && !storedLayout.Equals(Record.Layout) && DirectoryProbe.Run(directory, file).HasEntries
             ? new LayoutRecord(storedLayout)
             : Record;
 
@@ -122,7 +122,7 @@ internal sealed class LayoutGuard
         if (Record.Layout.FindConflict(claim.Data) is not { } conflict)
         {
             Record = Record.Merge(claim.Data);
-            Members.Set(peer.Id, _localLayouts.FindGap(claim), _localLayouts.FindQueryConflict(claim));
+            Members.Set(peer.Id, _localLayouts.FindUnreadableParts(claim), _localLayouts.FindQueryConflict(claim));
             return true;
         }
 

@@ -12,18 +12,18 @@ internal sealed class MemberTypeCompatibility
     private volatile Member[] _members = [];
 
     /// <summary>Whether some member cannot read all commands.</summary>
-    public bool HasUndecodableCommands => Array.Exists(_members, static member => member.Gap is not null);
+    public bool HasUndecodableCommands => Array.Exists(_members, static member => member.UndecodableParts is not null);
 
     public PeerId[] Peers => _members is [_, ..] members ? Array.ConvertAll(members, static member => member.Peer) : [];
 
     /// <summary>
-    /// Records which parts of the command type a member cannot decode (<paramref name="gap"/>) and why it cannot answer queries
+    /// Records which parts of the command type a member cannot decode (<paramref name="undecodableParts"/>) and why it cannot answer queries
     /// (<paramref name="queryConflict"/>). Removes the member if both arguments are null.
     /// </summary>
-    public void Set(PeerId peer, LayoutDifference? gap, string? queryConflict)
+    public void Set(PeerId peer, LayoutDifference? undecodableParts, string? queryConflict)
     {
         var others = Array.FindAll(_members, member => member.Peer != peer);
-        _members = gap is null && queryConflict is null ? others : [.. others, new Member(peer, gap, queryConflict)];
+        _members = undecodableParts is null && queryConflict is null ? others : [.. others, new Member(peer, undecodableParts, queryConflict)];
     }
 
     /// <summary>
@@ -34,7 +34,7 @@ internal sealed class MemberTypeCompatibility
     {
         foreach (var member in _members)
         {
-            if (member.Gap?.FindUnknownPart(command) is { } unknownPart)
+            if (member.UndecodableParts?.FindUnknownPart(command) is { } unknownPart)
                 return $"{member.Peer:N} does not know {unknownPart}";
         }
 
@@ -53,5 +53,5 @@ internal sealed class MemberTypeCompatibility
         return null;
     }
 
-    private sealed record Member(PeerId Peer, LayoutDifference? Gap, string? QueryConflict);
+    private sealed record Member(PeerId Peer, LayoutDifference? UndecodableParts, string? QueryConflict);
 }

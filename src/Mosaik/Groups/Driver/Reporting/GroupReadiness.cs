@@ -31,7 +31,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
     public bool AffectsReadiness => group.Options.AffectsReadiness;
 
-    public bool HasQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.QuorumSize: > 1 };
+    public bool HasMultiVoterQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.QuorumSize: > 1 };
 
     /// <summary>
     /// Whether too few replicas have opened the group to elect a leader. If so, there is no point in a call waiting for a leader.
@@ -45,7 +45,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         lock (_lock)
         {
             var now = context.Now;
-            _leaderlessSince = inputs.Core.Leader is null && inputs.Core.QuorumStatus.PresentCount >= inputs.Core.QuorumStatus.QuorumSize ? _leaderlessSince ?? now : null;
+            _leaderlessSince = inputs.Status.Leader is null && inputs.Status.QuorumStatus.PresentCount >= inputs.Status.QuorumStatus.QuorumSize ? _leaderlessSince ?? now : null;
             inputs = inputs with
             {
                 WasReady = _wasReady,
@@ -57,7 +57,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             _wasReady |= result.State == ComponentState.Ready;
             _previousResult = result;
             _bootstrappingSince = result.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
-            var isBlocked = AffectsReadiness && inputs.Core is { IsSealed: true, CanVote: true } && !group.Driver.SealHolders.HasHolders;
+            var isBlocked = AffectsReadiness && inputs.Status is { IsSealed: true, CanVote: true } && !group.Driver.SealHolders.HasHolders;
             return isBlocked && result.State == ComponentState.Ready ? SealedResult : result;
         }
     }
@@ -71,12 +71,12 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         return new GroupReadinessInputs(status.Core, context.Now - _openedAt)
         {
             RequiresQuorum = group.Options.Safety.Digest is not null,
-            IsNew = status.Core is { Log.Index.IsZero: true, HasPeerWithLog: false }
+            IsNew = status.Core is { LastLogEntry.Index.IsZero: true, HasPeerWithLog: false }
                 && !announcements.Exists(static s => s.HasFlags(GroupStateFlags.Bootstrapped | GroupStateFlags.Voter))
                 && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true),
             HasSettled = status.HasSettled,
             Failure = driver.Statistics.Failure,
-            MissingVoters = MissingVotersText.Describe(status.Core),
+            MissingVotersDescription = UnavailabilityText.Describe(status.Core),
             HasUnreachedMembers = catalog.PeersOf(group.Id).Any(peer => IsAbsent(peer.Id)),
             AreAllVotersAccountedFor = absentVoters.TrueForAll(context.Discovery.Driver.Node.Events.HasLeft),
             IsClosedOnPeer = announcements.Exists(static s => s.HasFlags(GroupStateFlags.Closed)),

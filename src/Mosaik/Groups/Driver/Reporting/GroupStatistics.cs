@@ -6,16 +6,16 @@ namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>Records a member's events and write latency for monitoring tools.</summary>
 /// <remarks>The group's loop writes the statistics, and any thread may read them.</remarks>
-/// <param name="node">Provides the clock and the event history.</param>
+/// <param name="context">Provides the clock and the event history.</param>
 /// <param name="group">The group.</param>
 /// <param name="name">The group name that may be shared with other nodes, or null if it is private.</param>
-internal sealed class GroupStatistics(GroupsContext node, GroupId group, string? name)
+internal sealed class GroupStatistics(GroupsContext context, GroupId group, string? name)
 {
     private const long NothingPending = -1;
 
     private readonly Lock _lock = new();
     private (long Count, TimeSpan Time) _writes;
-    private TimeSpan _leaderChangedAt = node.Now;
+    private TimeSpan _leaderChangedAt = context.Now;
     private PeerId? _lastLeader;
     private object? _sampledCall;
     private TimeSpan _sampleStartedAt;
@@ -27,7 +27,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     public string SharedName => name ?? $"{Group:S}";
 
     /// <summary>How long this leader has had uncommitted entries without committing any entry.</summary>
-    public TimeSpan CommitStallDuration => Volatile.Read(ref _pendingSinceTicks) is not NothingPending and var since ? node.Now - new TimeSpan(since) : TimeSpan.Zero;
+    public TimeSpan CommitStallDuration => Volatile.Read(ref _pendingSinceTicks) is not NothingPending and var since ? context.Now - new TimeSpan(since) : TimeSpan.Zero;
 
     /// <summary>Whether a flush has been pending for several seconds.</summary>
     public bool IsFlushStalled { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -53,7 +53,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         get
         {
             lock (_lock)
-                return node.Now - _leaderChangedAt;
+                return context.Now - _leaderChangedAt;
         }
     }
 
@@ -64,7 +64,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     public void OnWriteStarted(object call)
     {
         if (_sampledCall is null)
-            (_sampledCall, _sampleStartedAt) = (call, node.Now);
+            (_sampledCall, _sampleStartedAt) = (call, context.Now);
     }
 
     public void OnWriteCompleted(object call, bool hasSucceeded)
@@ -74,17 +74,17 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         _sampledCall = null;
         if (!hasSucceeded)
             return;
-        var elapsed = node.Now - _sampleStartedAt;
+        var elapsed = context.Now - _sampleStartedAt;
         lock (_lock)
             _writes = (_writes.Count + 1, _writes.Time + elapsed);
     }
 
     public void OnStatusChanged(GroupStatus before, GroupStatus after)
     {
-        if (!after.IsLeader || after.Log.Index <= after.Committed.Index)
+        if (!after.IsLeader || after.LogPosition.Index <= after.Committed.Index)
             Volatile.Write(ref _pendingSinceTicks, NothingPending);
         else if (_pendingSinceTicks == NothingPending || after.Committed != before.Committed)
-            Volatile.Write(ref _pendingSinceTicks, node.Now.Ticks);
+            Volatile.Write(ref _pendingSinceTicks, context.Now.Ticks);
     }
 
     public void OnEvent(RaftEvent item)
@@ -92,7 +92,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         if (item is RaftEvent.LeaderElected or RaftEvent.LeaderLost)
         {
             lock (_lock)
-                _leaderChangedAt = node.Now;
+                _leaderChangedAt = context.Now;
         }
 
         switch (item)
@@ -123,5 +123,5 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         RecordEvent(new NodeEvent(NodeEventKind.GroupEnded) { Number = errorCode });
     }
 
-    private void RecordEvent(NodeEvent item) => node.RecordEvent(item with { Subject = Group, SubjectName = name ?? "" });
+    private void RecordEvent(NodeEvent item) => context.RecordEvent(item with { Subject = Group, SubjectName = name ?? "" });
 }

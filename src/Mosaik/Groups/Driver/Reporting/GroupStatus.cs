@@ -20,7 +20,7 @@ internal sealed record GroupStatus(RaftStatus Core)
 
     public LogCursor Committed => Core.Committed;
 
-    public LogCursor Log => Core.Log;
+    public LogCursor LogPosition => Core.LastLogEntry;
 
     public bool IsVoter => Core.IsVoter;
 
@@ -79,8 +79,8 @@ internal sealed record GroupStatus(RaftStatus Core)
             OnlineTransitionCount = OnlineTransitionCount + (current.IsOnline && !IsOnline ? 1 : 0),
             CommitChangeCount = CommitChangeCount + (current.Committed.Index != Committed.Index ? 1 : 0),
             CommitRollbackCount = CommitRollbackCount + (current.Committed.Index < Committed.Index ? 1 : 0),
-            LogChangeCount = LogChangeCount + (current.Log != Log ? 1 : 0),
-            LogRollbackCount = LogRollbackCount + (current.Log.Index < Log.Index ? 1 : 0),
+            LogChangeCount = LogChangeCount + (current.LastLogEntry != LogPosition ? 1 : 0),
+            LogRollbackCount = LogRollbackCount + (current.LastLogEntry.Index < LogPosition.Index ? 1 : 0),
         };
     }
 }

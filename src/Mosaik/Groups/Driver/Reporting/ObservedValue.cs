@@ -16,7 +16,7 @@ internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler)
     private Exception? _error;
 
     /// <summary>The clock for waits that have a timeout.</summary>
-    public TimeProvider Time { get; init; } = TimeProvider.System;
+    public TimeProvider Clock { get; init; } = TimeProvider.System;
 
     public T Current => Volatile.Read(ref _current);
 

@@ -51,10 +51,10 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.TooManyVoters(logger, group, e.Count, e.Limit);
                 break;
             case RaftEvent.NoQuorum e:
-                GroupsLog.NoQuorum(logger, _lastLeader is null ? context.Node.WaitingLogLevel : LogLevel.Warning, group, e.PresentCount, e.QuorumSize);
+                GroupsLog.NoQuorum(logger, _lastLeader is null ? context.NodeContext.WaitingLogLevel : LogLevel.Warning, group, e.PresentCount, e.QuorumSize);
                 break;
             case RaftEvent.WaitsForData:
-                StorageLog.WaitsForData(logger, context.Node.WaitingLogLevel, group);
+                StorageLog.WaitsForData(logger, context.NodeContext.WaitingLogLevel, group);
                 break;
             case RaftEvent.WaitsForKnownPeers e:
                 StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.MissingPeers.Select(static p => p.ToString("N", null)));
@@ -66,7 +66,7 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.LevelActivated(logger, group, e.Level, e.Index);
                 break;
             case RaftEvent.Resized e:
-                GroupsLog.VoterCountChanged(logger, group, e.Voters, e.Index);
+                GroupsLog.VoterCountChanged(logger, group, e.TargetSize, e.Index);
                 break;
             case RaftEvent.VoterAdded e:
                 GroupsLog.VoterAdded(logger, group, e.Member, e.Index, e.VoterCount);

@@ -23,7 +23,7 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
         }),
         context.Scheduler)
     {
-        Time = context.TimeProvider,
+        Clock = context.TimeProvider,
     };
 
     /// <summary>Publishes the entries that were rolled back.</summary>
@@ -71,7 +71,7 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
             ChangeLeadership(after.IsLeader);
         if (after.Committed != before.Committed)
             context.Metrics.RecordCommitIndex(after.Committed.Index);
-        if (after.Log != before.Log)
+        if (after.LogPosition != before.LogPosition)
             logGauge?.OnLogChanged();
         if (!ReferenceEquals(current.VoterRecords, before.Core.VoterRecords) || current.TargetVoterCount != before.Core.TargetVoterCount)
             WarnIfQuorumIsDiskless(current);

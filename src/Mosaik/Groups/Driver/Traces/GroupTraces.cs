@@ -82,7 +82,7 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         var record = new TraceRecord(context.GroupId, term, range, call.Context);
         _correlator.Add(record, context.Now);
         EmitSpans();
-        if (call.Context.TraceFlags.HasFlag(ActivityTraceFlags.Recorded) && context.Node.Traces is { } sender)
+        if (call.Context.TraceFlags.HasFlag(ActivityTraceFlags.Recorded) && context.NodeContext.Traces is { } sender)
             context.Metrics.RecordDroppedTraceRecords(sender.Send(members, record));
     }
 
@@ -102,7 +102,7 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
             _commonTags.Add("mosaik.network", context.NetworkId.ToString("S", null));
             _commonTags.Add("mosaik.group", context.GroupId.ToString("S", null));
             _commonTags.Add("mosaik.node", context.LocalId.ToString("S", null));
-            _commonTags.Add("mosaik.node.name", context.Node.LocalName);
+            _commonTags.Add("mosaik.node.name", context.NodeContext.LocalName);
             if (context.GroupId.Name is { } name)
                 _commonTags.Add("mosaik.name", name);
         }

@@ -21,5 +21,5 @@ internal sealed record BatchRequest(GroupId Group, JournalWriter Writer, Journal
     });
 
     /// <summary>An upper bound for the size of the batch on disk.</summary>
-    public long MaxBytes => BatchHeader.SizeOfBatch(Batch.Changes.MaxBytes);
+    public long MaxBytes => BatchHeader.GetBatchSize(Batch.Changes.MaxBodyBytes);
 }

@@ -14,47 +14,47 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
     private const int MaxThreads = 16;
 
     // Limits concurrent jobs that open or create a group, which takes several fsyncs. This keeps threads free for running groups.
-    private const int MaxOpening = 4;
+    private const int MaxConcurrentOpens = 4;
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     // This queue is also the lock object, and the monitor on which idle threads wait.
     private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _queue = new();
-    private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _waitingToOpen = new();
-    private int _opening;
-    private int _threads;
-    private int _idle;
+    private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _queuedOpens = new();
+    private int _runningOpenCount;
+    private int _threadCount;
+    private int _idleThreadCount;
     private bool _isClosed;
 
-    public int Backlog
+    public int QueuedOpenCount
     {
         get
         {
             lock (_queue)
-                return _waitingToOpen.Count;
+                return _queuedOpens.Count;
         }
     }
 
     /// <summary>Starts a job. The callback runs on the job's thread when the job has finished.</summary>
-    public void Start(DiskJob job, Action<DiskJob> done)
+    public void Start(DiskJob job, Action<DiskJob> onCompleted)
     {
         if (!job.OpensGroup)
         {
-            Run(job, done);
+            Dispatch(job, onCompleted);
             return;
         }
 
         lock (_queue)
         {
-            if (_opening == MaxOpening)
+            if (_runningOpenCount == MaxConcurrentOpens)
             {
-                _waitingToOpen.Enqueue((job, done));
+                _queuedOpens.Enqueue((job, onCompleted));
                 return;
             }
 
-            _opening++;
+            _runningOpenCount++;
         }
 
-        RunOpening(job, done);
+        DispatchOpenJob(job, onCompleted);
     }
 
     /// <summary>Runs an action as a job, and rethrows its exception.</summary>
@@ -75,23 +75,23 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
         }
     }
 
-    private void RunOpening(DiskJob job, Action<DiskJob> done) => Run(job, _ =>
+    private void DispatchOpenJob(DiskJob job, Action<DiskJob> onCompleted) => Dispatch(job, _ =>
     {
-        done(job);
+        onCompleted(job);
         (DiskJob Job, Action<DiskJob> Done) next;
         lock (_queue)
         {
-            if (!_waitingToOpen.TryDequeue(out next))
+            if (!_queuedOpens.TryDequeue(out next))
             {
-                _opening--;
+                _runningOpenCount--;
                 return;
             }
         }
 
-        RunOpening(next.Job, next.Done);
+        DispatchOpenJob(next.Job, next.Done);
     });
 
-    private void Run(DiskJob job, Action<DiskJob> done)
+    private void Dispatch(DiskJob job, Action<DiskJob> onCompleted)
     {
         if (scheduler != TaskScheduler.Default)
         {
@@ -99,34 +99,34 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
             {
                 await (latency?.Invoke() ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext);
                 job.Run();
-                done(job);
+                onCompleted(job);
             });
             return;
         }
 
         lock (_queue)
         {
-            _queue.Enqueue((job, done));
+            _queue.Enqueue((job, onCompleted));
             Monitor.Pulse(_queue);
-            if (_queue.Count <= _idle || _threads == MaxThreads)
+            if (_queue.Count <= _idleThreadCount || _threadCount == MaxThreads)
                 return;
-            _threads++;
+            _threadCount++;
         }
 
         using (CallerContext.Leave())
-            _ = Task.Factory.StartNew(Work, CancellationToken.None, TaskCreationOptions.LongRunning, scheduler); // never fails
+            _ = Task.Factory.StartNew(RunWorkerLoop, CancellationToken.None, TaskCreationOptions.LongRunning, scheduler); // never fails
     }
 
-    private void Work()
+    private void RunWorkerLoop()
     {
-        while (TryTake(out var next))
+        while (WaitForJob(out var next))
         {
             next.Job.Run();
             next.Done(next.Job);
         }
     }
 
-    private bool TryTake(out (DiskJob Job, Action<DiskJob> Done) next)
+    private bool WaitForJob(out (DiskJob Job, Action<DiskJob> Done) next)
     {
         lock (_queue)
         {
@@ -134,13 +134,13 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
             {
                 if (!wasSignaled || _isClosed)
                 {
-                    _threads--;
+                    _threadCount--;
                     return false;
                 }
 
-                _idle++;
+                _idleThreadCount++;
                 wasSignaled = Monitor.Wait(_queue, IdleTimeout);
-                _idle--;
+                _idleThreadCount--;
             }
 
             return true;

@@ -18,21 +18,21 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// </remarks>
 /// <param name="context">The group's context.</param>
 /// <param name="jobs">Runs the writes.</param>
-/// <param name="folder">The directory.</param>
-/// <param name="stored">The layout that is currently in the file, or null if type checking is disabled.</param>
-internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, GroupFolder folder, LayoutRecord? stored)
+/// <param name="directory">The directory.</param>
+/// <param name="storedLayout">The layout that is currently in the file, or null if type checking is disabled.</param>
+internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker jobs, GroupDirectory directory, LayoutRecord? storedLayout)
 {
-    private readonly RejoinTimer _retry = new(context);
-    private (LayoutRecord? Layout, GroupHistory? History) _stored = (stored, null);
-    private (DiskJob Job, (LayoutRecord?, GroupHistory?) Content)? _writing;
-    private LogCursor? _openedAt;
-    private bool _isFailing;
+    private readonly RejoinTimer _retryTimer = new(context);
+    private (LayoutRecord? Layout, GroupHistory? History) _storedContent = (storedLayout, null);
+    private (DiskJob Job, (LayoutRecord?, GroupHistory?) Content)? _pendingWrite;
+    private LogCursor? _lastEntryAtOpen;
+    private bool _hasWriteFailed;
 
     /// <summary>When a failed write will be retried, or <see cref="TimeSpan.MaxValue"/> if no retry is pending.</summary>
-    public TimeSpan NextDeadline => _isFailing && _writing is null ? _retry.Deadline : TimeSpan.MaxValue;
+    public TimeSpan NextDeadline => _hasWriteFailed && _pendingWrite is null ? _retryTimer.Deadline : TimeSpan.MaxValue;
 
     /// <summary>Whether a write is in flight. Journal writes wait for it, so that entries never reach the disk before their metadata.</summary>
-    public bool IsWriting => _writing is not null;
+    public bool IsWriting => _pendingWrite is not null;
 
     /// <summary>
     /// Whether a recovery has assigned a new history id that is not in the file yet. Journal writes then stay delayed even if writing the
@@ -45,50 +45,50 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
     /// because until then the other members may reject it as incompatible. A member that had stored a rejected layout could not rejoin,
     /// even after a downgrade.
     /// </summary>
-    public void Start(LogCursor last, GroupHistory? history) => (_openedAt, _stored.History) = (last, history);
+    public void Initialize(LogCursor lastEntry, GroupHistory? history) => (_lastEntryAtOpen, _storedContent.History) = (lastEntry, history);
 
     /// <summary>Starts a write if the layout or the history has changed. Called after each iteration of the event loop.</summary>
     /// <param name="layout">The member's layout record.</param>
     /// <param name="history">The member's history.</param>
-    /// <param name="last">The position of the member's last log entry.</param>
-    public void WriteIfChanged(LayoutRecord? layout, GroupHistory? history, LogCursor last)
+    /// <param name="lastEntry">The position of the member's last log entry.</param>
+    public void WriteIfChanged(LayoutRecord? layout, GroupHistory? history, LogCursor lastEntry)
     {
-        if (last == _openedAt)
-            layout = _stored.Layout;
+        if (lastEntry == _lastEntryAtOpen)
+            layout = _storedContent.Layout;
         else
-            _openedAt = null;
-        if (_writing is ({ IsDone: true } job, var written))
-            Complete(job.Error, written);
-        HasUnsavedRecoveryId = history is { RecoveryTerm.IsZero: false } && history.Id != _stored.History?.Id;
-        if (_writing is not null)
+            _lastEntryAtOpen = null;
+        if (_pendingWrite is ({ IsDone: true } job, var writtenContent))
+            OnWriteCompleted(job.Error, writtenContent);
+        HasUnsavedRecoveryId = history is { RecoveryTerm.IsZero: false } && history.Id != _storedContent.History?.Id;
+        if (_pendingWrite is not null)
             return;
-        if (ReferenceEquals(layout, _stored.Layout) && ReferenceEquals(history, _stored.History))
-            _isFailing = false;
-        else if (context.Now >= _retry.Deadline)
-            Write(layout, history);
+        if (ReferenceEquals(layout, _storedContent.Layout) && ReferenceEquals(history, _storedContent.History))
+            _hasWriteFailed = false;
+        else if (context.Now >= _retryTimer.Deadline)
+            StartWrite(layout, history);
     }
 
-    private void Write(LayoutRecord? layout, GroupHistory? history)
+    private void StartWrite(LayoutRecord? layout, GroupHistory? history)
     {
-        var next = new DiskJob(() => folder.Record(layout?.Text, history));
-        _writing = (next, (layout, history));
-        jobs.Start(next);
+        var job = new DiskJob(() => directory.UpdateMetadata(layout?.Text, history));
+        _pendingWrite = (job, (layout, history));
+        jobs.Start(job);
     }
 
-    private void Complete(Exception? error, (LayoutRecord?, GroupHistory?) written)
+    private void OnWriteCompleted(Exception? error, (LayoutRecord?, GroupHistory?) writtenContent)
     {
-        _writing = null;
+        _pendingWrite = null;
         if (error is null)
         {
-            (_stored, _isFailing) = (written, false);
+            (_storedContent, _hasWriteFailed) = (writtenContent, false);
             return;
         }
 
         if (error is not (IOException or UnauthorizedAccessException))
             ExceptionDispatchInfo.Throw(error);
-        if (!_isFailing)
+        if (!_hasWriteFailed)
             LayoutsLog.NotRecorded(context.Logger, error, context.GroupId);
-        _isFailing = true;
-        _retry.ScheduleRetry();
+        _hasWriteFailed = true;
+        _retryTimer.ScheduleRetry();
     }
 }

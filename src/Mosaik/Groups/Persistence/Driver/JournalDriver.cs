@@ -27,45 +27,45 @@ internal sealed class JournalDriver
 {
     // A hung fsync is detected by counting polls instead of measuring elapsed time, so that a process pause is not mistaken for a disk
     // stall.
-    private const int MaxPolls = 12;
+    private const int MaxFlushPolls = 12;
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
-    private static readonly GroupSuspension HungDisk = new(
+    private static readonly GroupSuspension HungDiskOutage = new(
         SuspensionKind.Rejoining, "a flush to its disk has been pending for a minute, and it rejoins when the flush completes");
 
     private readonly GroupContext _context;
-    private readonly DataFolder _data;
-    private readonly DiskJobs _jobs;
-    private readonly GroupId _id;
-    private readonly (Task Free, Action Release) _lease;
+    private readonly NodeDataDirectory _dataDirectory;
+    private readonly DiskJobTracker _jobs;
+    private readonly GroupId _groupId;
+    private readonly (Task Free, Action Release) _reservation;
     private readonly StorageMetrics _metrics;
-    private readonly RejoinTimer _retry;
+    private readonly RejoinTimer _retryTimer;
     private readonly ILogStore _log;
-    private readonly List<(JournalJob Job, DiskJob Work)> _running = [];
-    private GroupFolder? _folder;
-    private VoterRecorder? _voters;
+    private readonly List<(JournalJob Job, DiskJob Work)> _runningJobs = [];
+    private GroupDirectory? _groupDirectory;
+    private VoterRecorder? _voterRecorder;
     private (JournalCore Core, JournalWriter Writer)? _journal;
     private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _pendingFlush;
-    private DiskJob? _reopening;
-    private OpenedJournal? _reopened;
-    private GroupFileRecorder? _recorder;
+    private DiskJob? _reopenJob;
+    private OpenedJournal? _openResult;
+    private GroupFileRecorder? _groupFileRecorder;
 
-    public JournalDriver(GroupContext context, DataFolder data, DiskJobs jobs, ILogStore log)
+    public JournalDriver(GroupContext context, NodeDataDirectory dataDirectory, DiskJobTracker jobs, ILogStore log)
     {
         _log = log;
-        (_context, _data, _jobs, _id, _lease) = (context, data, jobs, context.GroupId, data.Reserve(context.GroupId));
+        (_context, _dataDirectory, _jobs, _groupId, _reservation) = (context, dataDirectory, jobs, context.GroupId, dataDirectory.Reserve(context.GroupId));
         _metrics = new StorageMetrics(context);
-        _retry = new RejoinTimer(context);
-        jobs.Completed = OnCompleted;
+        _retryTimer = new RejoinTimer(context);
+        jobs.CompletionCallback = OnJobCompleted;
     }
 
-    public static GroupSuspension Full { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed");
+    public static GroupSuspension FullDiskOutage { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed");
 
     /// <inheritdoc cref="StorageMetrics.Totals"/>
     public DiskTotals Totals => _metrics.Totals;
 
     /// <summary>The combined size of the newest snapshot and the log that follows it.</summary>
-    public long Bytes => _journal?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
+    public long StoredBytes => _journal?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
 
     public bool IsSavingSnapshot => _journal?.Core.IsSavingSnapshot == true;
 
@@ -92,56 +92,56 @@ internal sealed class JournalDriver
     {
         get
         {
-            if (IsFull)
-                return _jobs.IsIdle ? _retry.Deadline : TimeSpan.MaxValue;
+            if (IsDiskFull)
+                return _jobs.IsIdle ? _retryTimer.Deadline : TimeSpan.MaxValue;
             var next = Journal.IsWriting ? _pendingFlush.PollAt : Journal.NextDeadline;
-            return _recorder?.NextDeadline is { } retry && retry < next ? retry : next;
+            return _groupFileRecorder?.NextDeadline is { } retryAt && retryAt < next ? retryAt : next;
         }
     }
 
-    private JournalCore Journal => Opened.Core;
+    private JournalCore Journal => CoreAndWriter.Core;
 
-    private (JournalCore Core, JournalWriter Writer) Opened => _journal ?? throw new InvalidOperationException("The group's directory is not open.");
+    private (JournalCore Core, JournalWriter Writer) CoreAndWriter => _journal ?? throw new InvalidOperationException("The group's directory is not open.");
 
-    private bool IsFull => ReferenceEquals(Outage, Full);
+    private bool IsDiskFull => ReferenceEquals(Outage, FullDiskOutage);
 
-    private string Path => _data.PathOf(_id);
+    private string Path => _dataDirectory.GetGroupPath(_groupId);
 
     /// <summary>
     /// Opens the directory and replays the journal. In Majority mode, the member then reuses its stored incarnation id, so that peers know
     /// that it has retained its state.
     /// </summary>
     /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
-    /// <param name="machine">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
-    /// <param name="seed">The stored group in Available mode that this Majority group replaces, if any.</param>
-    /// <param name="converts">Whether to copy the data of <paramref name="seed"/> into this directory.</param>
+    /// <param name="snapshotStore">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
+    /// <param name="seedGroup">The stored group in Available mode that this Majority group replaces, if any.</param>
+    /// <param name="shouldConvert">Whether to copy the data of <paramref name="seedGroup"/> into this directory.</param>
     /// <returns>
     /// The journal, or null if the stored entries are incompatible with this release's types. In that case no file was changed.
     /// </returns>
     /// <exception cref="StorageException">The directory cannot be used.</exception>
-    public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? machine, GroupId? seed, bool converts)
+    public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? snapshotStore, GroupId? seedGroup, bool shouldConvert)
     {
-        await _jobs.WaitForAsync(_lease.Free).ConfigureAwait(false);
+        await _jobs.WaitForAsync(_reservation.Free).ConfigureAwait(false);
         try
         {
-            await _jobs.RunAsync(() => _reopened = Open(settings, seed, converts), opensGroup: true).ConfigureAwait(false);
+            await _jobs.RunAsync(() => _openResult = Open(settings, seedGroup, shouldConvert), opensGroup: true).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw _data.ToStorageException(Path, error);
+            throw _dataDirectory.ToStorageException(Path, error);
         }
 
-        if (TakeOpened() is not { } opened)
+        if (TakeOpenResult() is not { } opened)
             return null;
-        var limits = _data.Limits with { SuffixBytes = _context.Node.Memory.MaxLogBytesDuringSnapshot };
-        _journal = (new JournalCore(opened, _log, machine, settings.IsDurable, limits), new JournalWriter(opened));
-        _recorder?.Start(opened.Log.Last, History = opened.History);
+        var limits = _dataDirectory.Limits with { MaxLogBytesDuringSnapshot = _context.NodeContext.Memory.MaxLogBytesDuringSnapshot };
+        _journal = (new JournalCore(opened, _log, snapshotStore, settings.IsDurable, limits), new JournalWriter(opened));
+        _groupFileRecorder?.Initialize(opened.Log.Last, History = opened.History);
         if (opened.Damage is { } damage)
-            StorageLog.Quarantined(_context.Logger, _id, Path, damage);
+            StorageLog.Quarantined(_context.Logger, _groupId, Path, damage);
         else if (!opened.IsNew)
-            StorageLog.Restored(_context.Logger, _id, opened.Log.Last, opened.HardState.CommitIndex, opened.HardState.Term);
+            StorageLog.Restored(_context.Logger, _groupId, opened.Log.Last, opened.HardState.CommitIndex, opened.HardState.Term);
         foreach (var name in opened.Files.SkippedSnapshots)
-            StorageLog.SnapshotSkipped(_context.Logger, _id, name, Path);
+            StorageLog.SnapshotSkipped(_context.Logger, _groupId, name, Path);
         settings.AllowBootstrap &= !opened.IsReplacement;
 
         // Available mode delays fsyncs, so after a crash the node may not remember that it was the leader of a term. In that mode the node
@@ -160,9 +160,9 @@ internal sealed class JournalDriver
         _jobs.ProcessCompleted();
         try
         {
-            if (!IsFull)
+            if (!IsDiskFull)
                 return CompleteJobs();
-            Recover();
+            RecoverFromFullDisk();
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -180,7 +180,7 @@ internal sealed class JournalDriver
     {
         if (request is not null)
             Journal.Accept(request);
-        if (IsFull)
+        if (IsDiskFull)
             return;
         try
         {
@@ -195,35 +195,35 @@ internal sealed class JournalDriver
             return;
         }
 
-        _recorder?.WriteIfChanged(_context.Layouts?.Record, History, _log.Last);
+        _groupFileRecorder?.WriteIfChanged(_context.Layouts?.Record, History, _log.Last);
         if (Journal.TakeSnapshotError() is { } failure)
-            StorageLog.SnapshotNotSaved(_context.Logger, failure, _id, Path);
-        while (_recorder is not ({ IsWriting: true } or { HasUnsavedRecoveryId: true }) && Journal.Jobs.TryDequeue(out var job))
-            Start(job);
+            StorageLog.SnapshotNotSaved(_context.Logger, failure, _groupId, Path);
+        while (_groupFileRecorder is not ({ IsWriting: true } or { HasUnsavedRecoveryId: true }) && Journal.Jobs.TryDequeue(out var job))
+            StartJob(job);
     }
 
     /// <inheritdoc cref="VoterRecorder.WriteIfChanged"/>
-    public void Record(IReadOnlyList<VoterRecord> voters)
+    public void RecordVoters(IReadOnlyList<VoterRecord> voters)
     {
         if (Outage is null)
-            _voters?.WriteIfChanged(voters);
+            _voterRecorder?.WriteIfChanged(voters);
     }
 
     /// <summary>Writes pending changes during shutdown. Returns true once there is nothing more to wait for.</summary>
     public bool TryDrain()
     {
-        if (IsFull)
+        if (IsDiskFull)
             return true;
-        Journal.Close();
+        Journal.BeginShutdown();
         Advance();
         Persist(null);
-        return IsFull || ((Journal.IsIdle || _recorder is { HasUnsavedRecoveryId: true }) && _recorder is not { IsWriting: true });
+        return IsDiskFull || ((Journal.IsIdle || _groupFileRecorder is { HasUnsavedRecoveryId: true }) && _groupFileRecorder is not { IsWriting: true });
     }
 
-    /// <inheritdoc cref="JournalCore.Reclaim"/>
-    public void Reclaim() => _journal?.Core.Reclaim();
+    /// <inheritdoc cref="JournalCore.RequestCompaction"/>
+    public void RequestCompaction() => _journal?.Core.RequestCompaction();
 
-    public StorageException ToStorageException(IOException error) => _data.ToStorageException(Path, error);
+    public StorageException ToStorageException(IOException error) => _dataDirectory.ToStorageException(Path, error);
 
     /// <summary>
     /// Creates the exception for a directory that was restored from an outdated copy. If the exception is passed to
@@ -235,14 +235,14 @@ internal sealed class JournalDriver
     /// <param name="cause">The error that stopped the member, or null if the application left the group.</param>
     public async Task CloseAsync(Exception? cause)
     {
-        var closing = _context.Scheduler.Start(() => ReleaseAsync(cause));
+        var releaseTask = _context.Scheduler.Start(() => ReleaseAsync(cause));
         try
         {
-            await _jobs.WaitForAsync(closing, isClosing: true).ConfigureAwait(false);
+            await _jobs.WaitForAsync(releaseTask, isClosing: true).ConfigureAwait(false);
         }
-        catch (DiskHangsException)
+        catch (DiskTimeoutException)
         {
-            StorageLog.Abandoned(_context.Logger, _id, Path, DiskJobs.ShutdownTimeout);
+            StorageLog.HungDiskAbandoned(_context.Logger, _groupId, Path, DiskJobTracker.ShutdownTimeout);
         }
     }
 
@@ -250,147 +250,147 @@ internal sealed class JournalDriver
     {
         try
         {
-            await _lease.Free.ConfigureAwait(false);
+            await _reservation.Free.ConfigureAwait(false);
             await _jobs.DrainAsync().ConfigureAwait(false);
             _journal?.Core.AbandonSnapshot();
             _journal?.Writer.Dispose();
-            _reopened?.Files.Dispose();
-            if (_data.Flusher.IsActive)
-                await _data.Workers.RunAsync(_data.Flusher.Stop).ConfigureAwait(false);
-            if (_journal is not null && _folder is { } folder && cause is StorageException { Problem: StorageProblem.OldCopy })
-                await _data.Workers.RunAsync(folder.MarkAsStaleRestore).ConfigureAwait(false);
+            _openResult?.Files.Dispose();
+            if (_dataDirectory.Flusher.IsActive)
+                await _dataDirectory.Workers.RunAsync(_dataDirectory.Flusher.Stop).ConfigureAwait(false);
+            if (_journal is not null && _groupDirectory is { } directory && cause is StorageException { Problem: StorageProblem.OldCopy })
+                await _dataDirectory.Workers.RunAsync(directory.MarkAsStaleCopy).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            StorageLog.NotMarked(_context.Logger, error, _id, Path);
+            StorageLog.StaleCopyNotMarked(_context.Logger, error, _groupId, Path);
         }
         finally
         {
-            _lease.Release();
+            _reservation.Release();
         }
     }
 
-    private OpenedJournal? Open(RaftSettings settings, GroupId? seed, bool converts)
+    private OpenedJournal? Open(RaftSettings settings, GroupId? seedGroup, bool shouldConvert)
     {
-        _data.Flusher.Detach(_id);
-        var disk = _data.Groups.Open($"{_id}");
-        _data.Groups.FlushDirectory(); // a killed process may have created the directory without an fsync
-        if (_context.Layouts is { } layouts && !(layouts.CheckCompatibility(disk) && (seed is null || layouts.CheckCompatibility(_data.Groups.Open($"{seed}")))))
+        _dataDirectory.Flusher.Detach(_groupId);
+        var disk = _dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
+        _dataDirectory.GroupsDirectory.FlushDirectory(); // a killed process may have created the directory without an fsync
+        if (_context.Layouts is { } layouts && !(layouts.CheckCompatibility(disk) && (seedGroup is null || layouts.CheckCompatibility(_dataDirectory.GroupsDirectory.OpenDirectory($"{seedGroup}")))))
             return null;
-        if (converts && seed is { } source)
+        if (shouldConvert && seedGroup is { } source)
         {
-            var journal = SeedConversion.Read(_data.Groups.Open($"{source}"), source, _context.Random);
-            SeedConversion.Write(journal, disk, _id, _context.LocalId, _context.Random, _data.Limits.Segments);
-            DefinitionsLog.Converted(_context.Logger, _id, journal.Log.Last, _data.PathOf(source));
+            var journal = SeedConversion.Read(_dataDirectory.GroupsDirectory.OpenDirectory($"{source}"), source, _context.Random);
+            SeedConversion.Write(journal, disk, _groupId, _context.LocalId, _context.Random, _dataDirectory.Limits.Segments);
+            DefinitionsLog.Converted(_context.Logger, _groupId, journal.Log.Last, _dataDirectory.GetGroupPath(source));
         }
-        else if (seed is not null && GroupFile.Read(disk) is null)
+        else if (seedGroup is not null && GroupFile.Read(disk) is null)
         {
             SeedConversion.Clear(disk); // a conversion was interrupted
         }
 
         settings.StoredVoters = VotersFile.Read(disk);
-        _voters = new VoterRecorder(_context, _jobs, disk, settings.StoredVoters);
+        _voterRecorder = new VoterRecorder(_context, _jobs, disk, settings.StoredVoters);
 
-        var record = _context.Layouts?.GetInitialRecord(disk);
-        var metadata = _context.Metadata with { ConvertedFrom = seed?.ToString(null, null), Layout = record?.Text };
-        var folder = new GroupFolder(disk, _id, metadata, settings.InitialVoterCount) { MaxLevel = settings.MaxLevel };
-        _folder = folder;
-        _recorder = new GroupFileRecorder(_context, _jobs, folder, record);
-        if (DiscardedHistory is { } yield)
+        var layoutRecord = _context.Layouts?.GetInitialRecord(disk);
+        var metadata = _context.Metadata with { ConvertedFrom = seedGroup?.ToString(null, null), Layout = layoutRecord?.Text };
+        var directory = new GroupDirectory(disk, _groupId, metadata, settings.InitialVoterCount) { MaxLevel = settings.MaxLevel };
+        _groupDirectory = directory;
+        _groupFileRecorder = new GroupFileRecorder(_context, _jobs, directory, layoutRecord);
+        if (DiscardedHistory is { } discard)
         {
-            var empty = folder.Replace(yield, new StoredLog(disk), _context.Random, _data.Limits.Segments, out var suffix);
-            HistoriesLog.FilesArchived(_context.Logger, _id, Path, suffix);
-            return empty;
+            var emptyJournal = directory.ReplaceDiscardedJournal(discard, new StoredLog(disk), _context.Random, _dataDirectory.Limits.Segments, out var suffix);
+            HistoriesLog.FilesArchived(_context.Logger, _groupId, Path, suffix);
+            return emptyJournal;
         }
 
         // A sole voter has no peer to fetch its data from, so its corrupted journal is never replaced by an empty one.
         var isOnlyVoter = settings is { InitialVoterCount: 1, DesiredVoters: 1, IsVoter: true };
-        return folder.Open(new StoredLog(disk), mayQuarantine: !isOnlyVoter, _context.Random, _data.Limits.Segments);
+        return directory.Open(new StoredLog(disk), mayQuarantine: !isOnlyVoter, _context.Random, _dataDirectory.Limits.Segments);
     }
 
-    private OpenedJournal? TakeOpened()
+    private OpenedJournal? TakeOpenResult()
     {
-        var opened = _reopened;
-        _reopened = null;
+        var opened = _openResult;
+        _openResult = null;
         return opened;
     }
 
-    private void Start(JournalJob job)
+    private void StartJob(JournalJob job)
     {
-        var writer = Opened.Writer;
-        DiskJob work;
+        var writer = CoreAndWriter.Writer;
+        DiskJob diskJob;
         if (job is JournalJob.Batch batch)
-            _pendingFlush.Job = work = _jobs.StartBatch(_data.Flusher, _id, writer, batch);
+            _pendingFlush.Job = diskJob = _jobs.StartBatch(_dataDirectory.Flusher, _groupId, writer, batch);
         else
-            _jobs.Start(work = new DiskJob(() => writer.Execute(job)));
-        _running.Add((job, work));
+            _jobs.Start(diskJob = new DiskJob(() => writer.Execute(job)));
+        _runningJobs.Add((job, diskJob));
     }
 
     private LogIndex? CompleteJobs()
     {
-        LogIndex? durable = null;
-        for (var i = _running.Count - 1; i >= 0; i--)
+        LogIndex? durableIndex = null;
+        for (var i = _runningJobs.Count - 1; i >= 0; i--)
         {
-            var (job, work) = _running[i];
-            if (!work.IsDone)
+            var (job, diskJob) = _runningJobs[i];
+            if (!diskJob.IsDone)
                 continue;
-            _running.RemoveAt(i);
-            durable = Journal.Complete(job, work.Error, Opened.Writer.Usage) ?? durable;
+            _runningJobs.RemoveAt(i);
+            durableIndex = Journal.Complete(job, diskJob.Error, CoreAndWriter.Writer.Usage) ?? durableIndex;
         }
 
         CheckForHungFlush();
-        return durable;
+        return durableIndex;
     }
 
     private void OnError(Exception error)
     {
-        if (_data.ToStorageException(Path, error) is { Problem: not StorageProblem.Full } failure)
+        if (_dataDirectory.ToStorageException(Path, error) is { Problem: not StorageProblem.Full } failure)
             throw failure;
-        Outage = Full;
-        _retry.ScheduleRetry();
+        Outage = FullDiskOutage;
+        _retryTimer.ScheduleRetry();
     }
 
-    private void Recover()
+    private void RecoverFromFullDisk()
     {
         if (!_jobs.IsIdle)
             return;
-        if (_reopening is { } job)
+        if (_reopenJob is { } job)
         {
-            _reopening = null;
+            _reopenJob = null;
             if (job.Error is { } error)
                 ExceptionDispatchInfo.Throw(error);
-            var opened = TakeOpened()!; // The job has succeeded.
-            _running.Clear();
+            var opened = TakeOpenResult()!; // The job has succeeded.
+            _runningJobs.Clear();
             Journal.Resume(opened);
             _journal = (Journal, new JournalWriter(opened));
             Outage = null;
         }
-        else if (_context.Now >= _retry.Deadline)
+        else if (_context.Now >= _retryTimer.Deadline)
         {
-            var (incarnation, flushed) = (Opened.Writer.Incarnation, Journal.Durable);
+            var (incarnation, durableIndex) = (CoreAndWriter.Writer.Incarnation, Journal.DurableIndex);
             Journal.AbandonSnapshot();
-            Opened.Writer.Dispose();
-            _jobs.Start(_reopening = new DiskJob(() => Reopen(incarnation, flushed)));
+            CoreAndWriter.Writer.Dispose();
+            _jobs.Start(_reopenJob = new DiskJob(() => Reopen(incarnation, durableIndex)));
         }
     }
 
-    private void Reopen(Incarnation incarnation, LogIndex flushed)
+    private void Reopen(Incarnation incarnation, LogIndex durableIndex)
     {
         // Replaying the journal is expensive, so first check that the disk has space for a segment. Delete any unfinished snapshot
         // beforehand, because it may have filled the disk.
-        var disk = _data.Groups.Open($"{_id}");
-        disk.Delete(SnapshotWriter.Name);
-        _data.Flusher.Detach(_id);
-        JournalFiles.PrepareSegment(disk, _data.Limits.Segments.Smallest);
-        _reopened = _folder!.Open(new StoredLog(disk), mayQuarantine: false, _context.Random, _data.Limits.Segments); // Open has set it
-        if (_reopened.Files.Incarnation != incarnation || _reopened.Log.Last.Index < flushed)
+        var disk = _dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
+        disk.Delete(SnapshotWriter.TempFileName);
+        _dataDirectory.Flusher.Detach(_groupId);
+        JournalFiles.PreallocateSegment(disk, _dataDirectory.Limits.Segments.MinBytes);
+        _openResult = _groupDirectory!.Open(new StoredLog(disk), mayQuarantine: false, _context.Random, _dataDirectory.Limits.Segments); // Open has set it
+        if (_openResult.Files.Incarnation != incarnation || _openResult.Log.Last.Index < durableIndex)
             throw new IOException("Files were removed from the directory while the group was running.");
     }
 
-    private void OnCompleted(DiskJob job)
+    private void OnJobCompleted(DiskJob job)
     {
         if (job == _pendingFlush.Job && job.Error is null && _journal is not null)
-            _metrics.Flushed(_context.Now - _pendingFlush.Since, Bytes);
+            _metrics.RecordFlush(_context.Now - _pendingFlush.Since, StoredBytes);
     }
 
     private void CheckForHungFlush()
@@ -404,8 +404,8 @@ internal sealed class JournalDriver
         _pendingFlush = _pendingFlush with { PollAt = _context.Now + PollInterval, Polls = _pendingFlush.Polls + 1 };
         _context.Statistics.IsFlushStalled = true;
         if (_pendingFlush.Polls == 1)
-            StorageLog.Slow(_context.Logger, _id, Path, PollInterval);
-        if (_pendingFlush.Polls == MaxPolls)
-            Outage = HungDisk;
+            StorageLog.FlushSlow(_context.Logger, _groupId, Path, PollInterval);
+        if (_pendingFlush.Polls == MaxFlushPolls)
+            Outage = HungDiskOutage;
     }
 }

@@ -244,10 +244,10 @@ internal sealed class SharedFlusher(
 
     private void Empty(RedoLog log)
     {
-        foreach (var (folder, records) in RedoReplay.GroupByFolder(root.Open(DataFolder.GroupsName), log.Records))
+        foreach (var (directory, records) in RedoReplay.GroupByDirectory(root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName), log.Records))
         {
             lock (_dependents[records.First().Group])
-                RedoReplay.Apply(folder, records);
+                RedoReplay.Apply(directory, records);
         }
 
         log.End();

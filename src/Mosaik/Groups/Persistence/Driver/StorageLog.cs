@@ -32,13 +32,13 @@ internal static partial class StorageLog
     public static partial void StartsEmptyWithRelatedGroup(ILogger logger, GroupId group, string label, string folder);
 
     [LoggerMessage(4105, LogLevel.Warning,
-        "Group {Group:N}: a flush (fsync) in '{Folder}' has been pending for more than {Time}. Check the disk.")]
-    public static partial void Slow(ILogger logger, GroupId group, string folder, TimeSpan time);
+        "Group {Group:N}: a flush (fsync) in '{Folder}' has been pending for more than {Time}. Check the disk.", EventName = "Slow")]
+    public static partial void FlushSlow(ILogger logger, GroupId group, string folder, TimeSpan time);
 
     [LoggerMessage(4206, LogLevel.Warning,
         "Group {Group:N}: the disk of '{Folder}' has not responded for {Time}, so the group is left without waiting for it. " +
-        "The directory stays locked until the disk responds.")]
-    public static partial void Abandoned(ILogger logger, GroupId group, string folder, TimeSpan time);
+        "The directory stays locked until the disk responds.", EventName = "Abandoned")]
+    public static partial void HungDiskAbandoned(ILogger logger, GroupId group, string folder, TimeSpan time);
 
     [LoggerMessage(EventId = 4107,
         Message = "Group {Group:N}: this node has no data for the group and waits for a member that does. It does not "
@@ -57,6 +57,6 @@ internal static partial class StorageLog
 
     [LoggerMessage(4106, LogLevel.Warning,
         "Group {Group:N}: the directory '{Folder}' is a stale copy and could not be marked as such. Delete it "
-        + "before you restart the node.")]
-    public static partial void NotMarked(ILogger logger, Exception error, GroupId group, string folder);
+        + "before you restart the node.", EventName = "NotMarked")]
+    public static partial void StaleCopyNotMarked(ILogger logger, Exception error, GroupId group, string folder);
 }

@@ -10,35 +10,35 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// The file is written in the background, and no operation waits for it. A failed write is retried the next time the voters or their
 /// connections change. Detecting disk failures is left to the journal.
 /// </remarks>
-internal sealed class VoterRecorder(GroupContext context, DiskJobs jobs, IDisk disk, IReadOnlyList<VoterRecord> stored)
+internal sealed class VoterRecorder(GroupContext context, DiskJobTracker jobs, IDisk disk, IReadOnlyList<VoterRecord> storedVoters)
 {
-    private IReadOnlyList<VoterRecord> _lastVoters = stored;
-    private string? _text = VotersFile.Format(stored);
-    private DiskJob? _writing;
+    private IReadOnlyList<VoterRecord> _lastVoters = storedVoters;
+    private string? _lastWrittenText = VotersFile.Format(storedVoters);
+    private DiskJob? _writeJob;
 
     /// <summary>Starts a write if the file is outdated. Called after each iteration of the event loop.</summary>
     public void WriteIfChanged(IReadOnlyList<VoterRecord> voters)
     {
-        if (_writing is { IsDone: false })
+        if (_writeJob is { IsDone: false })
             return;
-        if (_writing?.Error is { } error)
+        if (_writeJob?.Error is { } error)
         {
             GroupsLog.VotersNotRecorded(context.Logger, error, context.GroupId);
-            _text = null;
+            _lastWrittenText = null;
         }
 
-        _writing = null;
+        _writeJob = null;
         if (voters.Count == 0 || ReferenceEquals(voters, _lastVoters))
             return;
         _lastVoters = voters;
-        Write(VotersFile.Format(voters));
+        WriteTextIfChanged(VotersFile.Format(voters));
     }
 
-    private void Write(string text)
+    private void WriteTextIfChanged(string text)
     {
-        if (string.Equals(text, _text, StringComparison.Ordinal))
+        if (string.Equals(text, _lastWrittenText, StringComparison.Ordinal))
             return;
-        _text = text;
-        jobs.Start(_writing = new DiskJob(() => TextFile.WriteText(disk, VotersFile.FileName, text)));
+        _lastWrittenText = text;
+        jobs.Start(_writeJob = new DiskJob(() => TextFile.WriteText(disk, VotersFile.FileName, text)));
     }
 }

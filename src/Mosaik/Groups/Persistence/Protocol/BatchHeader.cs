@@ -17,21 +17,21 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="BodyLength">The length of the body, which follows the header.</param>
 /// <param name="Term">The current term.</param>
 /// <param name="Vote">The candidate that the member voted for in that term.</param>
-/// <param name="Committed">An index that was known to be committed. After a restart, entries up to this index are applied immediately.</param>
+/// <param name="CommitIndex">An index that was known to be committed. After a restart, entries up to this index are applied immediately.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct BatchHeader(
-    ulong Salt, ulong Number, uint BatchCount, int BodyLength, Term Term, GroupMember? Vote, LogIndex Committed)
+    ulong Salt, ulong Number, uint BatchCount, int BodyLength, Term Term, GroupMember? Vote, LogIndex CommitIndex)
 {
     public const int Length = 104;
 
     private const int ChecksumOffset = Length - sizeof(ulong);
 
-    public ulong Next => Number + BatchCount;
+    public ulong NextNumber => Number + BatchCount;
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAT1"u8;
 
     /// <summary>Returns the size of a batch on disk, including its header and padding.</summary>
-    public static long SizeOfBatch(long bodyBytes) => JournalBlock.RoundUp(Length + bodyBytes);
+    public static long GetBatchSize(long bodyBytes) => JournalBlock.RoundUp(Length + bodyBytes);
 
     /// <summary>Writes the header and the checksum. The body must already be in the buffer.</summary>
     public void Write(Span<byte> batch)
@@ -44,27 +44,27 @@ internal readonly record struct BatchHeader(
     /// <summary>
     /// Stores the final checksum in the header. The caller must have appended the body to the hash from <see cref="WriteFields"/>.
     /// </summary>
-    public static void WriteChecksum(Span<byte> head, XxHash3 checksum) =>
-        BinaryPrimitives.WriteUInt64LittleEndian(head[ChecksumOffset..], checksum.GetCurrentHashAsUInt64());
+    public static void WriteChecksum(Span<byte> headerBytes, XxHash3 checksum) =>
+        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[ChecksumOffset..], checksum.GetCurrentHashAsUInt64());
 
     /// <summary>Writes all fields but the checksum. Returns the checksum so far, to which the caller appends the body.</summary>
-    public XxHash3 WriteFields(Span<byte> head)
+    public XxHash3 WriteFields(Span<byte> headerBytes)
     {
-        head.Clear();
-        Magic.CopyTo(head);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[8..], Salt);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[16..], Number);
-        BinaryPrimitives.WriteInt32LittleEndian(head[24..], BodyLength);
-        BinaryPrimitives.WriteUInt32LittleEndian(head[28..], BatchCount);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[32..], Term.Value);
+        headerBytes.Clear();
+        Magic.CopyTo(headerBytes);
+        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[8..], Salt);
+        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[16..], Number);
+        BinaryPrimitives.WriteInt32LittleEndian(headerBytes[24..], BodyLength);
+        BinaryPrimitives.WriteUInt32LittleEndian(headerBytes[28..], BatchCount);
+        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[32..], Term.Value);
         if (Vote is { } vote)
         {
-            vote.PeerId.CopyTo(head[40..]);
-            vote.Incarnation.CopyTo(head[(40 + Primitives.PeerId.Length)..]);
+            vote.PeerId.CopyTo(headerBytes[40..]);
+            vote.Incarnation.CopyTo(headerBytes[(40 + Primitives.PeerId.Length)..]);
         }
 
-        BinaryPrimitives.WriteUInt64LittleEndian(head[88..], Committed.Value);
-        return StartChecksum(head);
+        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[88..], CommitIndex.Value);
+        return StartChecksum(headerBytes);
     }
 
     /// <summary>Reads a header. Returns false unless the bytes start with a complete batch that has this salt and a valid checksum.</summary>
@@ -75,7 +75,7 @@ internal readonly record struct BatchHeader(
             return false;
         var length = BinaryPrimitives.ReadInt32LittleEndian(bytes[24..]);
         if (length < 0 || length > bytes.Length - Length
-            || BinaryPrimitives.ReadUInt64LittleEndian(bytes[ChecksumOffset..]) != ChecksumOf(bytes, length))
+            || BinaryPrimitives.ReadUInt64LittleEndian(bytes[ChecksumOffset..]) != ComputeChecksum(bytes, length))
             return false;
         header = new BatchHeader(
             salt,
@@ -100,14 +100,14 @@ internal readonly record struct BatchHeader(
             Incarnation.FromRaw(bytes[Primitives.PeerId.Length..]))
         : null;
 
-    private static XxHash3 StartChecksum(ReadOnlySpan<byte> head)
+    private static XxHash3 StartChecksum(ReadOnlySpan<byte> headerBytes)
     {
         var checksum = new XxHash3();
-        checksum.Append(head[..ChecksumOffset]);
+        checksum.Append(headerBytes[..ChecksumOffset]);
         return checksum;
     }
 
-    private static ulong ChecksumOf(ReadOnlySpan<byte> batch, int bodyLength)
+    private static ulong ComputeChecksum(ReadOnlySpan<byte> batch, int bodyLength)
     {
         var checksum = StartChecksum(batch);
         checksum.Append(batch.Slice(Length, bodyLength));

@@ -10,7 +10,7 @@ internal static class BatchWriter
     /// <summary>Writes with one system call, and returns the size of the batch.</summary>
     public static long Write(IDiskFile file, long position, JournalBatch batch, BatchHeader header)
     {
-        var buffer = ArrayPool<byte>.Shared.Rent(checked((int)BatchHeader.SizeOfBatch(batch.MaxBytes)));
+        var buffer = ArrayPool<byte>.Shared.Rent(checked((int)BatchHeader.GetBatchSize(batch.MaxBodyBytes)));
         try
         {
             return JournalBlock.RoundUp(Write(file, position, batch, header, buffer));
@@ -26,7 +26,7 @@ internal static class BatchWriter
     {
         var writer = new PostcardWriter(buffer[BatchHeader.Length..]);
         batch.Write(ref writer);
-        var bytes = buffer[..(int)BatchHeader.SizeOfBatch(writer.Position)];
+        var bytes = buffer[..(int)BatchHeader.GetBatchSize(writer.Position)];
         bytes[(BatchHeader.Length + writer.Position)..].Clear();
         (header with { BodyLength = writer.Position }).Write(bytes);
         file.Write(position, bytes);
@@ -41,20 +41,20 @@ internal static class BatchWriter
     /// </remarks>
     public static long WriteInChunks(IDiskFile file, long position, JournalBatch batch, BatchHeader header, int chunkBytes)
     {
-        var (body, length) = (position + BatchHeader.Length, 0);
+        var (bodyOffset, bodyLength) = (position + BatchHeader.Length, 0);
         batch.WriteChunks(chunkBytes, chunk =>
         {
-            file.Write(body + length, chunk);
-            length += chunk.Length;
+            file.Write(bodyOffset + bodyLength, chunk);
+            bodyLength += chunk.Length;
         });
-        var size = BatchHeader.SizeOfBatch(length);
-        file.Write(body + length, new byte[size - BatchHeader.Length - length]);
+        var size = BatchHeader.GetBatchSize(bodyLength);
+        file.Write(bodyOffset + bodyLength, new byte[size - BatchHeader.Length - bodyLength]);
 
-        Span<byte> head = stackalloc byte[BatchHeader.Length];
-        var checksum = (header with { BodyLength = length }).WriteFields(head);
+        Span<byte> headerBytes = stackalloc byte[BatchHeader.Length];
+        var checksum = (header with { BodyLength = bodyLength }).WriteFields(headerBytes);
         batch.WriteChunks(chunkBytes, checksum.Append);
-        BatchHeader.WriteChecksum(head, checksum);
-        file.Write(position, head);
+        BatchHeader.WriteChecksum(headerBytes, checksum);
+        file.Write(position, headerBytes);
         return size;
     }
 }

@@ -11,14 +11,14 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// </summary>
 /// <param name="Label">A description of the collection or the state machine.</param>
 /// <param name="Safety">The safety mode, as it is written in settings.</param>
-/// <param name="Family">A fingerprint that is equal for all groups with the same group key.</param>
+/// <param name="KeyFingerprint">A fingerprint that is equal for all groups with the same group key.</param>
 /// <param name="Condition">The condition of the journal.</param>
-internal sealed record GroupFile(string Label, string Safety, string Family, FolderCondition Condition = FolderCondition.Intact)
+internal sealed record GroupFile(string Label, string Safety, string KeyFingerprint, JournalCondition Condition = JournalCondition.Intact)
 {
     public const string FileName = "group";
 
     // The spelling of each condition in the file, indexed by its enum value.
-    private static readonly string[] Conditions = ["whole", "damaged", "renewed", "old-copy"];
+    private static readonly string[] ConditionNames = ["whole", "damaged", "renewed", "old-copy"];
 
     /// <summary>The name that the application gave to the collection or group; null if it is not known.</summary>
     public string? Name { get; init; }
@@ -27,13 +27,13 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     public string? Cluster { get; init; }
 
     /// <summary>Equal for all groups with the same name, even if their settings differ. Null in files from earlier releases.</summary>
-    public string? Definition { get; init; }
+    public string? DefinitionFingerprint { get; init; }
 
     /// <summary>
     /// For a group registered with the .NET host, a fingerprint of its name and its state machine's signature (compatibility id). It
     /// locates the directory after the group key has changed.
     /// </summary>
-    public string? Identity { get; init; }
+    public string? RegistrationFingerprint { get; init; }
 
     /// <summary>The id of the Available group from which this Majority group was converted, if any.</summary>
     public string? ConvertedFrom { get; init; }
@@ -45,7 +45,7 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     public GroupHistory? History { get; init; }
 
     /// <summary>Removes the hexadecimal collection id, if there is one, from a label.</summary>
-    public static string DescriptionOf(string label) =>
+    public static string RemoveCollectionId(string label) =>
         string.Join(' ', label.Split(' ').Where(static word => word.Length != 2 * UniqueId.Length || !word.All(char.IsAsciiHexDigit)));
 
     /// <summary>Reads the file, or returns null if it does not exist.</summary>
@@ -53,38 +53,38 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     {
         if (TextFile.Read(disk, FileName, "label", "safety", "family", "condition") is not { } values)
             return null;
-        var condition = Array.IndexOf(Conditions, values["condition"]);
+        var condition = Array.IndexOf(ConditionNames, values["condition"]);
         return condition >= 0
-            ? new GroupFile(values["label"], values["safety"], values["family"], (FolderCondition)condition)
+            ? new GroupFile(values["label"], values["safety"], values["family"], (JournalCondition)condition)
             {
                 Name = values.GetValueOrDefault("name"),
                 Cluster = values.GetValueOrDefault("cluster"),
-                Definition = values.GetValueOrDefault("definition"),
-                Identity = values.GetValueOrDefault("identity"),
+                DefinitionFingerprint = values.GetValueOrDefault("definition"),
+                RegistrationFingerprint = values.GetValueOrDefault("identity"),
                 ConvertedFrom = values.GetValueOrDefault("converted-from"),
                 Layout = values.GetValueOrDefault("layout"),
                 History = values.TryGetValue("history", out var history) ? ParseHistory(history) : null,
             }
-            : throw TextFile.InvalidLineError(FileName, "condition");
+            : throw TextFile.CreateInvalidLineError(FileName, "condition");
     }
 
     public void Write(IDisk disk)
     {
         (string Name, string? Value)[] lines =
         [
-            ("label", Label), ("safety", Safety), ("family", Family), ("condition", Conditions[(int)Condition]), ("cluster", Cluster),
-            ("name", Name), ("definition", Definition), ("identity", Identity), ("converted-from", ConvertedFrom), ("layout", Layout),
+            ("label", Label), ("safety", Safety), ("family", KeyFingerprint), ("condition", ConditionNames[(int)Condition]), ("cluster", Cluster),
+            ("name", Name), ("definition", DefinitionFingerprint), ("identity", RegistrationFingerprint), ("converted-from", ConvertedFrom), ("layout", Layout),
             ("history", History is null ? null : Convert.ToBase64String(History.Encode())),
         ];
         TextFile.Write(disk, FileName, lines.Where(static line => line.Value is not null).Select(static line => (line.Name, line.Value ?? "")));
     }
 
     private static GroupHistory ParseHistory(string text) =>
-        (Base64.IsValid(text) ? GroupHistory.Decode(Convert.FromBase64String(text)) : null) ?? throw TextFile.InvalidLineError(FileName, "history");
+        (Base64.IsValid(text) ? GroupHistory.Decode(Convert.FromBase64String(text)) : null) ?? throw TextFile.CreateInvalidLineError(FileName, "history");
 }
 
 /// <summary>The condition of the journal in a group's directory.</summary>
-internal enum FolderCondition
+internal enum JournalCondition
 {
     Intact,
 

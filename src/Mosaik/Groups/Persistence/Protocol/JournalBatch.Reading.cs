@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed partial class JournalBatch
 {
     /// <summary>Replays the records of a body whose checksum the caller has verified. Returns false if the format is unknown.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> body, IJournalReader target)
+    public static bool TryReplay(ReadOnlySpan<byte> body, IJournalReplayTarget target)
     {
         var reader = new PostcardReader(body);
         while (!reader.IsAtEnd)
@@ -20,13 +20,13 @@ internal sealed partial class JournalBatch
         return true;
     }
 
-    private static bool TryReadRecord(Kind kind, ReadOnlySpan<byte> body, ref PostcardReader reader, IJournalReader target)
+    private static bool TryReadRecord(Kind kind, ReadOnlySpan<byte> body, ref PostcardReader reader, IJournalReplayTarget target)
     {
         if (kind is Kind.Resized or Kind.FeatureLevel)
             return true;
-        if (kind == Kind.KnownPeers)
+        if (kind == Kind.SetKnownPeers)
             return TryReadKnownPeers(ref reader, target);
-        if (kind == Kind.Watermarks)
+        if (kind == Kind.SetWatermarks)
             return TryReadWatermarks(ref reader, target);
         if (kind == Kind.Lineage)
             return TryReadLineage(ref reader, target);
@@ -46,7 +46,7 @@ internal sealed partial class JournalBatch
         return true;
     }
 
-    private static bool TryReadEntries(LogIndex index, Term term, ReadOnlySpan<byte> body, ref PostcardReader reader, IJournalReader target)
+    private static bool TryReadEntries(LogIndex index, Term term, ReadOnlySpan<byte> body, ref PostcardReader reader, IJournalReplayTarget target)
     {
         if (!reader.TryReadCount(1, out var count))
             return false;
@@ -61,25 +61,25 @@ internal sealed partial class JournalBatch
         return true;
     }
 
-    private static bool TryReadLineage(ref PostcardReader reader, IJournalReader target)
+    private static bool TryReadLineage(ref PostcardReader reader, IJournalReplayTarget target)
     {
         UniqueId? lineage = null;
-        if (!reader.TryReadOption(out var isKnown))
+        if (!reader.TryReadOption(out var hasLineage))
             return false;
-        if (isKnown)
+        if (hasLineage)
         {
             if (!reader.TryReadRaw(UniqueId.Length, out var bytes))
                 return false;
             lineage = UniqueId.FromRaw(bytes);
         }
 
-        if (!reader.TryReadBool(out var isMixed))
+        if (!reader.TryReadBool(out var hasHadLegacyPeer))
             return false;
-        target.Lineage(lineage, isMixed);
+        target.SetLineage(lineage, hasHadLegacyPeer);
         return true;
     }
 
-    private static bool TryReadKnownPeers(ref PostcardReader reader, IJournalReader target)
+    private static bool TryReadKnownPeers(ref PostcardReader reader, IJournalReplayTarget target)
     {
         if (!reader.TryReadCount(PeerId.Length, out var count))
             return false;
@@ -91,24 +91,24 @@ internal sealed partial class JournalBatch
             peers[i] = PeerId.FromRawUnchecked(bytes);
         }
 
-        target.KnownPeers(peers);
+        target.SetKnownPeers(peers);
         return true;
     }
 
-    private static bool TryReadWatermarks(ref PostcardReader reader, IJournalReader target)
+    private static bool TryReadWatermarks(ref PostcardReader reader, IJournalReplayTarget target)
     {
         if (!reader.TryReadCount(GroupMember.Length, out var count))
             return false;
-        var marks = new DurableWatermark[count];
+        var watermarks = new DurableWatermark[count];
         for (var i = 0; i < count; i++)
         {
             if (!GroupMember.TryRead(ref reader, out var member) || !Term.TryRead(ref reader, out var term)
                 || !LogIndex.TryRead(ref reader, out var index))
                 return false;
-            marks[i] = new DurableWatermark(member, term, index);
+            watermarks[i] = new DurableWatermark(member, term, index);
         }
 
-        target.Watermarks(marks);
+        target.SetWatermarks(watermarks);
         return true;
     }
 }

@@ -29,8 +29,8 @@ internal sealed partial class JournalBatch
         Truncate = 2,
         Begin = 3,
         Lineage = 4,
-        KnownPeers = 5,
-        Watermarks = 6,
+        SetKnownPeers = 5,
+        SetWatermarks = 6,
         Resized = 7,
         FeatureLevel = 8,
     }
@@ -42,11 +42,11 @@ internal sealed partial class JournalBatch
 
     public bool IsEmpty => _records.Count == 0 && _knownPeers is null && _watermarks is null;
 
-    public long MaxBytes => EntryBytes + ((long)_entries.Count * MaxEntryOverhead) + ((long)_records.Count * MaxRecordBytes)
-        + MaxBytesFor(_knownPeers?.Count) + MaxBytesFor(_watermarks?.Count);
+    public long MaxBodyBytes => EntryBytes + ((long)_entries.Count * MaxEntryOverhead) + ((long)_records.Count * MaxRecordBytes)
+        + GetMaxMemberListBytes(_knownPeers?.Count) + GetMaxMemberListBytes(_watermarks?.Count);
 
     /// <summary>An upper bound for the bytes that <see cref="AddMetadata"/> adds.</summary>
-    public static int MaxMetadataBytes(in HardState state) => (3 * MaxRecordBytes) + ((state.KnownPeers.Count + state.Watermarks.Count) * MaxMemberBytes);
+    public static int GetMaxMetadataBytes(in HardState state) => (3 * MaxRecordBytes) + ((state.KnownPeers.Count + state.Watermarks.Count) * MaxMemberBytes);
 
     /// <summary>Adds the truncation and the entries of a write request. The request must not be one that replaces the whole log.</summary>
     public void Add(WriteRequest request)
@@ -61,14 +61,14 @@ internal sealed partial class JournalBatch
     }
 
     /// <summary>Adds the fields of Raft's persistent state that have changed, except those that the batch header stores.</summary>
-    public void AddMetadata(in HardState state, in HardState since)
+    public void AddMetadata(in HardState state, in HardState previous)
     {
-        if (state.Lineage != since.Lineage || state.HasHadLegacyPeer != since.HasHadLegacyPeer)
+        if (state.Lineage != previous.Lineage || state.HasHadLegacyPeer != previous.HasHadLegacyPeer)
             Lineage(state.Lineage, state.HasHadLegacyPeer);
-        if (!ReferenceEquals(state.KnownPeers, since.KnownPeers) && !state.KnownPeers.SequenceEqual(since.KnownPeers))
-            KnownPeers(state.KnownPeers);
-        if (!ReferenceEquals(state.Watermarks, since.Watermarks) && !state.Watermarks.SequenceEqual(since.Watermarks))
-            Watermarks(state.Watermarks);
+        if (!ReferenceEquals(state.KnownPeers, previous.KnownPeers) && !state.KnownPeers.SequenceEqual(previous.KnownPeers))
+            SetKnownPeers(state.KnownPeers);
+        if (!ReferenceEquals(state.Watermarks, previous.Watermarks) && !state.Watermarks.SequenceEqual(previous.Watermarks))
+            SetWatermarks(state.Watermarks);
     }
 
     /// <summary>Adds the log entries from <paramref name="after"/> (exclusive) to <paramref name="last"/> (inclusive).</summary>
@@ -97,33 +97,33 @@ internal sealed partial class JournalBatch
         if (HasEntryKinds && ConfigEntry.HasTargetSize(bytes.Span))
             _records.Add(new Record(Kind.Resized, default, default, 0));
         if (HasEntryKinds)
-            MarkLevel(ConfigEntry.ReadLevel(bytes.Span));
+            AddFeatureLevelMarker(ConfigEntry.ReadLevel(bytes.Span));
     }
 
     /// <summary>
     /// Above feature level (state machine version) 1, adds a marker record that makes releases without feature levels reject the journal.
     /// </summary>
-    public void MarkLevel(int level)
+    public void AddFeatureLevelMarker(int level)
     {
         if (level > 1)
             _records.Add(new Record(Kind.FeatureLevel, default, default, 0));
     }
 
-    /// <inheritdoc cref="IJournalReader.Truncate"/>
-    public void Truncate(LogIndex at) => _records.Add(new Record(Kind.Truncate, at, default, 0));
+    /// <inheritdoc cref="IJournalReplayTarget.Truncate"/>
+    public void Truncate(LogIndex fromIndex) => _records.Add(new Record(Kind.Truncate, fromIndex, default, 0));
 
-    /// <inheritdoc cref="IJournalReader.StartAfterSnapshot"/>
+    /// <inheritdoc cref="IJournalReplayTarget.StartAfterSnapshot"/>
     public void StartAfterSnapshot(LogCursor cursor) => _records.Add(new Record(Kind.Begin, cursor.Index, cursor.Term, 0));
 
-    /// <inheritdoc cref="IJournalReader.Lineage"/>
-    public void Lineage(UniqueId? lineage, bool isMixed) =>
-        _records.Add(new Record(Kind.Lineage, default, default, isMixed ? 1 : 0, lineage));
+    /// <inheritdoc cref="IJournalReplayTarget.SetLineage"/>
+    public void Lineage(UniqueId? lineage, bool hasHadLegacyPeer) =>
+        _records.Add(new Record(Kind.Lineage, default, default, hasHadLegacyPeer ? 1 : 0, lineage));
 
-    /// <inheritdoc cref="IJournalReader.KnownPeers"/>
-    public void KnownPeers(IReadOnlyList<PeerId> peers) => _knownPeers = peers;
+    /// <inheritdoc cref="IJournalReplayTarget.SetKnownPeers"/>
+    public void SetKnownPeers(IReadOnlyList<PeerId> peers) => _knownPeers = peers;
 
-    /// <inheritdoc cref="IJournalReader.Watermarks"/>
-    public void Watermarks(IReadOnlyList<DurableWatermark> marks) => _watermarks = marks;
+    /// <inheritdoc cref="IJournalReplayTarget.SetWatermarks"/>
+    public void SetWatermarks(IReadOnlyList<DurableWatermark> watermarks) => _watermarks = watermarks;
 
     public void Clear()
     {
@@ -182,30 +182,30 @@ internal sealed partial class JournalBatch
             }
         }
 
-        WriteMembers(ref writer);
+        WriteMemberLists(ref writer);
     }
 
-    private static int MaxBytesFor(int? members) => (members * MaxMemberBytes) + MaxRecordBytes ?? 0;
+    private static int GetMaxMemberListBytes(int? memberCount) => (memberCount * MaxMemberBytes) + MaxRecordBytes ?? 0;
 
-    private void WriteMembers(ref PostcardWriter writer)
+    private void WriteMemberLists(ref PostcardWriter writer)
     {
         if (_knownPeers is { } peers)
         {
-            writer.WriteByte((byte)Kind.KnownPeers);
+            writer.WriteByte((byte)Kind.SetKnownPeers);
             writer.WriteCount(peers.Count);
             foreach (var peer in peers)
                 writer.WriteRaw(peer.AsSpan());
         }
 
-        if (_watermarks is not { } marks)
+        if (_watermarks is not { } watermarks)
             return;
-        writer.WriteByte((byte)Kind.Watermarks);
-        writer.WriteCount(marks.Count);
-        foreach (var mark in marks)
+        writer.WriteByte((byte)Kind.SetWatermarks);
+        writer.WriteCount(watermarks.Count);
+        foreach (var watermark in watermarks)
         {
-            mark.Member.Write(ref writer);
-            mark.Term.Write(ref writer);
-            mark.Index.Write(ref writer);
+            watermark.Member.Write(ref writer);
+            watermark.Term.Write(ref writer);
+            watermark.Index.Write(ref writer);
         }
     }
 

@@ -10,7 +10,7 @@ internal static class JournalBlock
     public const int Size = 4096;
 
     /// <summary>The storage format version. This release reads and writes only this version.</summary>
-    public const uint Format = 1;
+    public const uint FormatVersion = 1;
 
     public static long RoundUp(long bytes) => (bytes + Size - 1) / Size * Size;
 }

@@ -8,9 +8,9 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed partial class JournalCore
 {
     private SnapshotSaver? _saver;
-    private SnapshotPoint _applied;
+    private SnapshotPoint _appliedPosition;
     private LogCursor _lastSnapshot;
-    private (LogCursor At, int Checkpoints) _reclaim;
+    private (LogCursor At, int Checkpoints) _requestedCompaction;
     private TimeSpan _snapshotRetryAt;
     private Exception? _snapshotError;
 
@@ -19,14 +19,14 @@ internal sealed partial class JournalCore
 
     public bool IsSavingSnapshot => _saver is not null;
 
-    private bool MustSnapshot => _pending.NeedsSnapshot && _machine?.NeedsOldLog != true && !_applied.IsUnloaded;
+    private bool MustSnapshot => _pendingLog.NeedsSnapshot && _snapshotStore?.NeedsOldLog != true && !_appliedPosition.IsUnloaded;
 
     /// <summary>The size of the log at which a snapshot is due.</summary>
     /// <remarks>
     /// The log must have grown by the size of the last snapshot, which bounds write amplification. If the state machine does not support
     /// snapshots, compaction only removes the padding between batches, so it waits until at least half of the log is padding.
     /// </remarks>
-    private long CompactionThreshold => Math.Max(Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes), _machine is null ? 2 * _entryBytes : 0);
+    private long CompactionThreshold => Math.Max(Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes), _snapshotStore is null ? 2 * _entryBytes : 0);
 
     /// <summary>Returns and clears the error of the last failed snapshot attempt. The snapshot will be retried.</summary>
     public Exception? TakeSnapshotError()
@@ -44,64 +44,64 @@ internal sealed partial class JournalCore
     }
 
     /// <summary>Compacts early to free disk space. This takes two checkpoints, because each retains the files of the one before.</summary>
-    public void Reclaim()
+    public void RequestCompaction()
     {
-        if (_applied.Cursor != _reclaim.At && (_usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.Smallest))
-            _reclaim = (_applied.Cursor, _saver is null ? 2 : 3); // one more if a snapshot is in progress, because it may contain removed data
+        if (_appliedPosition.Cursor != _requestedCompaction.At && (_usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.MinBytes))
+            _requestedCompaction = (_appliedPosition.Cursor, _saver is null ? 2 : 3); // one more if a snapshot is in progress, because it may contain removed data
     }
 
     private void PlanSnapshot(TimeSpan now)
     {
-        if (_saver is { IsDiscarded: true } discarded)
+        if (_saver is { IsDiscarded: true } discardedSaver)
         {
-            if (discarded.Error is { } error && _pending.NeedsSnapshot && !discarded.IsObsolete)
+            if (discardedSaver.Error is { } error && _pendingLog.NeedsSnapshot && !discardedSaver.IsObsolete)
                 ExceptionDispatchInfo.Throw(error);
-            if (discarded.Error is not null)
-                (_snapshotError, _snapshotRetryAt) = (discarded.Error, now + _limits.SnapshotRetryDelay);
+            if (discardedSaver.Error is not null)
+                (_snapshotError, _snapshotRetryAt) = (discardedSaver.Error, now + _limits.SnapshotRetryDelay);
             _saver = null;
         }
 
         // Do not start a snapshot during a write. The write may be a checkpoint, which still needs the temporary snapshot file.
-        if (_saver is null && !_isWriting && !_isDeleting && (_pending.NeedsSnapshot ? MustSnapshot : IsCompactionDue(now)))
+        if (_saver is null && !_isWriting && !_isDeleting && (_pendingLog.NeedsSnapshot ? MustSnapshot : IsCompactionDue(now)))
             _saver = BeginSnapshot();
-        if (_isClosing && !_pending.NeedsSnapshot)
+        if (_isClosing && !_pendingLog.NeedsSnapshot)
             _saver?.Abandon();
-        if (_saver?.NextJob() is { } job)
+        if (_saver?.TakeNextJob() is { } job)
             Jobs.Enqueue(job);
     }
 
     private bool IsCompactionDue(TimeSpan now) => !_isClosing && now >= _snapshotRetryAt
-        && _applied is { IsConsistent: true, IsUnloaded: false } && !_applied.Cursor.Index.IsZero
-        && (_reclaim.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _applied.Cursor != _lastSnapshot));
+        && _appliedPosition is { IsConsistent: true, IsUnloaded: false } && !_appliedPosition.Cursor.Index.IsZero
+        && (_requestedCompaction.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshot));
 
     private SnapshotSaver BeginSnapshot()
     {
-        var cursor = _applied.Cursor;
+        var cursor = _appliedPosition.Cursor;
         var suffix = new JournalBatch { HasEntryKinds = _isSynchronous };
 
         // The log was replaced, so record a full truncation. Otherwise replay could combine the older snapshot with the new log if the old
         // log happens to contain an entry with this index and term.
-        if (_pending.NeedsSnapshot)
+        if (_pendingLog.NeedsSnapshot)
             suffix.Truncate(LogIndex.One);
         suffix.StartAfterSnapshot(cursor);
-        suffix.MarkLevel(_applied.VoterSet?.Entry.Level ?? 1);
+        suffix.AddFeatureLevelMarker(_appliedPosition.Configuration?.Entry.Level ?? 1);
         suffix.Append(_log, after: cursor.Index, _log.Last.Index);
-        return _machine is null
-            ? new SnapshotSaver(_applied with { VoterSet = null }, new EntrySnapshot(_log, cursor.Index), suffix)
-            : new SnapshotSaver(_applied, _machine.Save(), suffix);
+        return _snapshotStore is null
+            ? new SnapshotSaver(_appliedPosition with { Configuration = null }, new EntrySnapshot(_log, cursor.Index), suffix)
+            : new SnapshotSaver(_appliedPosition, _snapshotStore.Save(), suffix);
     }
 
-    private JournalJob.Checkpoint CheckpointOf(SnapshotSaver saver)
+    private JournalJob.Checkpoint CreateCheckpointJob(SnapshotSaver saver)
     {
-        saver.Suffix.AddMetadata(_requested, since: HardState.Empty);
-        var changes = _pending.BeginBatch(isCheckpoint: true);
+        saver.Suffix.AddMetadata(_requestedState, previous: HardState.Empty);
+        var changes = _pendingLog.BeginBatch(isCheckpoint: true);
         if (!changes.IsEmpty)
-            changes.AddMetadata(_requested, since: _started);
+            changes.AddMetadata(_requestedState, previous: _startedState);
         _saver = null;
         _lastSnapshot = saver.Point.Cursor;
-        if (_reclaim.Checkpoints > 0)
-            _reclaim.Checkpoints--;
-        _isSealed = false;
-        return new JournalJob.Checkpoint(changes, _requested, saver.Point, saver.Suffix, IsEntries: _machine is null);
+        if (_requestedCompaction.Checkpoints > 0)
+            _requestedCompaction.Checkpoints--;
+        _isLastBatchEmpty = false;
+        return new JournalJob.Checkpoint(changes, _requestedState, saver.Point, saver.Suffix, ContainsLogEntries: _snapshotStore is null);
     }
 }

@@ -20,40 +20,40 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed partial class JournalCore
 {
     private readonly ILogStore _log;
-    private readonly ISnapshotStore? _machine;
+    private readonly ISnapshotStore? _snapshotStore;
     private readonly JournalLimits _limits;
     private readonly bool _isSynchronous;
-    private readonly PendingLog _pending;
+    private readonly PendingLog _pendingLog;
 
     // Raft's persistent state (term, vote and metadata) as of the last write request, the last started batch and the last fsynced batch.
-    private HardState _requested, _started, _durable;
+    private HardState _requestedState, _startedState, _durableState;
     private JournalUsage _usage;
     private TimeSpan _lastBatchAt;
-    private ulong _preallocatedAfter;
+    private ulong _segmentAtLastPreallocation;
     private bool _isWriting, _isPreallocating, _isDeleting, _isClosing;
 
     // Whether the last batch is empty. An empty batch is written to prove that the preceding batch was complete. Replay then recognizes
     // corruption in the preceding batch instead of mistaking it for a torn write.
-    private bool _isSealed;
+    private bool _isLastBatchEmpty;
 
     /// <param name="journal">The journal that was replayed from disk.</param>
     /// <param name="log">Raft's in-memory log. This class only reads it.</param>
-    /// <param name="machine">Takes snapshots, or null if the state machine cannot.</param>
+    /// <param name="snapshotStore">Takes snapshots, or null if the state machine cannot.</param>
     /// <param name="isSynchronous">Whether Raft waits for the fsync before it acknowledges entries, as in Majority mode.</param>
     /// <param name="limits">The sizes and intervals.</param>
-    public JournalCore(OpenedJournal journal, ILogStore log, ISnapshotStore? machine, bool isSynchronous, JournalLimits limits)
+    public JournalCore(OpenedJournal journal, ILogStore log, ISnapshotStore? snapshotStore, bool isSynchronous, JournalLimits limits)
     {
-        (_log, _machine, _isSynchronous, _limits) = (log, machine, isSynchronous, limits);
-        _pending = new PendingLog(journal.Log.Last.Index, hasEntryKinds: isSynchronous);
-        _requested = journal.HardState;
+        (_log, _snapshotStore, _isSynchronous, _limits) = (log, snapshotStore, isSynchronous, limits);
+        _pendingLog = new PendingLog(journal.Log.Last.Index, hasEntryKinds: isSynchronous);
+        _requestedState = journal.HardState;
         Load(journal);
     }
 
     /// <summary>The jobs to start. The owner removes them.</summary>
     public Queue<JournalJob> Jobs { get; } = new();
 
-    /// <inheritdoc cref="PendingLog.Durable"/>
-    public LogIndex Durable => _pending.Durable;
+    /// <inheritdoc cref="PendingLog.DurableIndex"/>
+    public LogIndex DurableIndex => _pendingLog.DurableIndex;
 
     /// <summary>Whether a batch is in flight.</summary>
     public bool IsWriting => _isWriting;
@@ -62,10 +62,10 @@ internal sealed partial class JournalCore
     /// Whether the owner must stop passing input to Raft (backpressure), because too many entries are waiting for the next batch or for a
     /// snapshot to finish. The limit for the latter is up to eight times as high.
     /// </summary>
-    public bool IsBacklogged => _pending.Batch.EntryBytes > _limits.BacklogBytes || _saver?.Suffix.EntryBytes > Math.Min(8 * _limits.BacklogBytes, _limits.SuffixBytes);
+    public bool IsBacklogged => _pendingLog.Batch.EntryBytes > _limits.MaxBacklogBytes || _saver?.Suffix.EntryBytes > Math.Min(8 * _limits.MaxBacklogBytes, _limits.MaxLogBytesDuringSnapshot);
 
     /// <summary>Whether Raft's outputs must be delayed because the current term or vote is not durable yet.</summary>
-    public bool MustSync => _isSynchronous && !_requested.HasSameVote(_durable);
+    public bool MustSync => _isSynchronous && !_requestedState.HasSameVote(_durableState);
 
     /// <summary>Whether everything is on the disk and no job is running.</summary>
     public bool IsIdle => !_isWriting && !_isDeleting && !_isPreallocating && _saver is null && !MustSnapshot && NextDeadline == TimeSpan.MaxValue;
@@ -73,32 +73,32 @@ internal sealed partial class JournalCore
     /// <summary>
     /// When <see cref="Plan"/> will start a batch, unless a job completes first; <see cref="TimeSpan.MaxValue"/> if none is due.
     /// </summary>
-    public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsSegment) ? TimeSpan.MaxValue : BatchDueAt;
+    public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsNewSegment) ? TimeSpan.MaxValue : BatchDueAt;
 
     /// <summary>Whether the next batch might not fit into the current segment, and so must wait for a running preallocation.</summary>
-    private bool NeedsSegment => !_usage.HasSpaceFor(_pending.Batch.MaxBytes + JournalBatch.MaxMetadataBytes(_requested));
+    private bool NeedsNewSegment => !_usage.HasSpaceFor(_pendingLog.Batch.MaxBodyBytes + JournalBatch.GetMaxMetadataBytes(_requestedState));
 
     private TimeSpan BatchDueAt
     {
         get
         {
-            if (!_pending.Batch.IsEmpty || !_requested.HasSameVote(_started))
-                return _isSynchronous || _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.LazyInterval;
-            if (_isSealed && (_pending.NeedsSnapshot || _requested == _started))
+            if (!_pendingLog.Batch.IsEmpty || !_requestedState.HasSameVote(_startedState))
+                return _isSynchronous || _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.BackgroundFlushInterval;
+            if (_isLastBatchEmpty && (_pendingLog.NeedsSnapshot || _requestedState == _startedState))
                 return TimeSpan.MaxValue;
-            return _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.IdleAfter;
+            return _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.IdleBatchDelay;
         }
     }
 
     /// <summary>Adds the write request of one Raft step to the next batch.</summary>
     public void Accept(WriteRequest request)
     {
-        Invariant.Always(request.HardState.Term >= _requested.Term, "the term never decreases");
-        Invariant.Holds(!_isSynchronous || _requested.Vote is null || request.HardState.Term > _requested.Term || request.HardState.HasSameVote(_requested));
-        _pending.Add(request);
+        Invariant.Always(request.HardState.Term >= _requestedState.Term, "the term never decreases");
+        Invariant.Holds(!_isSynchronous || _requestedState.Vote is null || request.HardState.Term > _requestedState.Term || request.HardState.HasSameVote(_requestedState));
+        _pendingLog.Add(request);
         _saver?.Add(request);
-        _requested = request.HardState;
-        _applied = request.AppliedPosition;
+        _requestedState = request.HardState;
+        _appliedPosition = request.AppliedPosition;
         for (var i = 0; i < request.Entries.Count; i++)
             _entryBytes += request.Entries[i].Bytes.Length;
     }
@@ -112,14 +112,14 @@ internal sealed partial class JournalCore
             return;
         if (_saver is { IsComplete: true } saver && !_isPreallocating)
         {
-            Begin(CheckpointOf(saver), now);
+            StartBatch(CreateCheckpointJob(saver), now);
             return;
         }
 
-        if (!NeedsSegment)
+        if (!NeedsNewSegment)
             PlanPreallocation();
         if (now >= NextDeadline)
-            Begin(NextBatch(), now);
+            StartBatch(CreateAppendJob(), now);
     }
 
     /// <summary>Handles the outcome of a job.</summary>
@@ -140,24 +140,24 @@ internal sealed partial class JournalCore
             return null;
         if (error is not null)
             ExceptionDispatchInfo.Throw(error);
-        Invariant.Always(_isWriting && batch.HardState == _started, "batches complete in the order in which they began");
+        Invariant.Always(_isWriting && batch.HardState == _startedState, "batches complete in the order in which they began");
         _isWriting = false;
-        _durable = batch.HardState;
+        _durableState = batch.HardState;
         _usage = usage;
-        _pending.EndBatch();
+        _pendingLog.EndBatch();
         if (job is JournalJob.Checkpoint)
         {
             _isDeleting = true;
             Jobs.Enqueue(new JournalJob.DeleteObsolete());
         }
 
-        return _pending.Durable;
+        return _pendingLog.DurableIndex;
     }
 
     /// <summary>
     /// Prepares for shutdown. Pending changes are written without delay, and a snapshot is saved only if the log depends on it.
     /// </summary>
-    public void Close() => _isClosing = true;
+    public void BeginShutdown() => _isClosing = true;
 
     /// <summary>
     /// Resumes with a journal that was reopened after a failure. Earlier jobs must have finished, and must not be passed to
@@ -167,48 +167,48 @@ internal sealed partial class JournalCore
     {
         AbandonSnapshot();
         Jobs.Clear();
-        _isWriting = _isPreallocating = _isDeleting = _isSealed = false;
-        _preallocatedAfter = 0;
+        _isWriting = _isPreallocating = _isDeleting = _isLastBatchEmpty = false;
+        _segmentAtLastPreallocation = 0;
         _snapshotRetryAt = TimeSpan.Zero;
-        _pending.Resume(journal.Log.Available, _log);
+        _pendingLog.Resume(journal.Log.Available, _log);
         Load(journal);
     }
 
     [MemberNotNull(nameof(_usage))]
     private void Load(OpenedJournal journal)
     {
-        _started = _durable = journal.HardState;
+        _startedState = _durableState = journal.HardState;
         _usage = journal.Usage;
         _entryBytes = journal.Restored.EntryBytes;
         _lastSnapshot = journal.Restored.Snapshot?.Header.Cursor ?? default;
     }
 
-    private JournalJob.Append NextBatch()
+    private JournalJob.Append CreateAppendJob()
     {
         // While a required snapshot is unsaved, the disk still holds the old log. Update only the term and vote then, because the other
         // hard state fields describe the new log.
-        var state = _pending.NeedsSnapshot ? _started with { Term = _requested.Term, Vote = _requested.Vote } : _requested;
-        var batch = _pending.BeginBatch(isCheckpoint: false);
-        batch.AddMetadata(state, since: _started);
-        _isSealed = batch.IsEmpty && state.HasSameVote(_started);
+        var state = _pendingLog.NeedsSnapshot ? _startedState with { Term = _requestedState.Term, Vote = _requestedState.Vote } : _requestedState;
+        var batch = _pendingLog.BeginBatch(isCheckpoint: false);
+        batch.AddMetadata(state, previous: _startedState);
+        _isLastBatchEmpty = batch.IsEmpty && state.HasSameVote(_startedState);
         return new JournalJob.Append(batch, state);
     }
 
-    private void Begin(JournalJob.Batch job, TimeSpan now)
+    private void StartBatch(JournalJob.Batch job, TimeSpan now)
     {
         _isWriting = true;
-        _started = job.HardState;
+        _startedState = job.HardState;
         _lastBatchAt = now;
         Jobs.Enqueue(job);
     }
 
     private void PlanPreallocation()
     {
-        if (_isPreallocating || _isClosing || _usage.NextSegmentBytes is not { } bytes || _preallocatedAfter == _usage.Segment)
+        if (_isPreallocating || _isClosing || _usage.NextSegmentBytes is not { } bytes || _segmentAtLastPreallocation == _usage.SegmentNumber)
             return;
-        _preallocatedAfter = _usage.Segment;
+        _segmentAtLastPreallocation = _usage.SegmentNumber;
         _isPreallocating = true;
-        var distance = Math.Abs(CompactionThreshold - _usage.LogBytes - _usage.FreeBytes);
-        Jobs.Enqueue(new JournalJob.Preallocate(_limits.Segments.LimitNearCheckpoint(bytes, distance)));
+        var distanceToThreshold = Math.Abs(CompactionThreshold - _usage.LogBytes - _usage.FreeBytes);
+        Jobs.Enqueue(new JournalJob.Preallocate(_limits.Segments.LimitNearCheckpoint(bytes, distanceToThreshold)));
     }
 }

@@ -14,11 +14,11 @@ internal sealed partial class JournalFiles
     /// Checks that the segment named by the marker, or a later segment, exists. Call this method before modifying the directory.
     /// </summary>
     /// <exception cref="JournalDamagedException">The segment is missing.</exception>
-    public static void CheckNewest(IDisk disk)
+    public static void VerifyNewestSegmentExists(IDisk disk)
     {
-        var names = disk.List();
-        if (names.Max(static name => NumberOf(name, MarkerExtension)) is { } newest && !names.Any(name => NumberOf(name, SegmentExtension) >= newest))
-            throw new JournalDamagedException($"{NameOf(newest, SegmentExtension)} is missing");
+        var names = disk.ListFiles();
+        if (names.Max(static name => ParseFileNumber(name, MarkerExtension)) is { } newest && !names.Any(name => ParseFileNumber(name, SegmentExtension) >= newest))
+            throw new JournalDamagedException($"{FormatFileName(newest, SegmentExtension)} is missing");
     }
 
     /// <summary>
@@ -29,7 +29,7 @@ internal sealed partial class JournalFiles
     {
         if (_markedSegment == _segment.Number)
             return;
-        var name = NameOf(_markedSegment = _segment.Number, MarkerExtension);
+        var name = FormatFileName(_markedSegment = _segment.Number, MarkerExtension);
         _disk.CreateFile(name).Dispose();
         _disk.FlushDirectory();
         DeleteMarkers(_disk, except: name);
@@ -37,7 +37,7 @@ internal sealed partial class JournalFiles
 
     private static void DeleteMarkers(IDisk disk, string? except = null)
     {
-        foreach (var name in disk.List().Where(name => name != except && NumberOf(name, MarkerExtension) is not null))
+        foreach (var name in disk.ListFiles().Where(name => name != except && ParseFileNumber(name, MarkerExtension) is not null))
             disk.Delete(name);
     }
 }

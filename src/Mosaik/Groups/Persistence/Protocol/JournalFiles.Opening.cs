@@ -28,7 +28,7 @@ internal sealed partial class JournalFiles
         var files = new JournalFiles(disk, group, incarnation, random, sizes ?? new SegmentSizes());
         try
         {
-            restored = files.Read(log);
+            restored = files.ReplayAndCleanUp(log);
             files._readBuffer = [];
             return files;
         }
@@ -39,17 +39,17 @@ internal sealed partial class JournalFiles
         }
     }
 
-    private RestoredLog Read(ILogStore log)
+    private RestoredLog ReplayAndCleanUp(ILogStore log)
     {
         var segments = ReadHeaders();
-        CheckUnrecordedLength(segments);
-        var restored = ReplayFromNewest(segments, log, out var unusable) ?? ReplayAll(segments, log);
-        foreach (var name in _disk.List().Where(n => n.EndsWith(TempExtension, StringComparison.Ordinal)))
+        CheckLegacySegmentLength(segments);
+        var restored = ReplayFromNewestSnapshot(segments, log, out var unusableSnapshots) ?? ReplayAll(segments, log);
+        foreach (var name in _disk.ListFiles().Where(n => n.EndsWith(TempExtension, StringComparison.Ordinal)))
             _disk.Delete(name);
 
         // Delete unusable snapshots. A snapshot is named after the number of the batch that follows it. If that batch was never written, an
         // unrelated batch will reuse the number, and replay would wrongly pair the two.
-        foreach (var name in unusable)
+        foreach (var name in unusableSnapshots)
             _disk.Delete(name);
 
         // Fsync the directory, because the previous process may have been killed before its own directory fsync.
@@ -58,24 +58,24 @@ internal sealed partial class JournalFiles
     }
 
     /// <summary>Replays from the newest intact snapshot whose following log segment exists. Returns null if there is none.</summary>
-    private RestoredLog? ReplayFromNewest(List<Segment> segments, ILogStore log, out List<string> unusable)
+    private RestoredLog? ReplayFromNewestSnapshot(List<Segment> segments, ILogStore log, out List<string> unusableSnapshots)
     {
-        unusable = [];
-        foreach (var (name, firstBatch) in NamesOf(SnapshotExtension))
+        unusableSnapshots = [];
+        foreach (var (name, firstBatch) in ListNumberedFiles(SnapshotExtension))
         {
             // If several segments start with this batch number, all but the last are empty, because the process crashed before writing the
             // batch.
-            var begin = segments.FindLastIndex(s => s.Header.FirstBatch == firstBatch);
-            var isUsed = begin >= 0 && HasBatch(segments[begin]);
-            if (isUsed && StoredSnapshot.Read(_disk, name) is { } state)
+            var startIndex = segments.FindLastIndex(s => s.Header.FirstBatch == firstBatch);
+            var hasFollowingBatch = startIndex >= 0 && HasBatch(segments[startIndex]);
+            if (hasFollowingBatch && StoredSnapshot.Read(_disk, name) is { } snapshot)
             {
-                CheckGroup(name, state.Header.Group);
-                return Replay(CollectionsMarshal.AsSpan(segments)[begin..], new RestoredLog(log, state));
+                CheckGroup(name, snapshot.Header.Group);
+                return Replay(CollectionsMarshal.AsSpan(segments)[startIndex..], new RestoredLog(log, snapshot));
             }
 
-            if (isUsed)
+            if (hasFollowingBatch)
                 SkippedSnapshots.Add(name);
-            unusable.Add(name);
+            unusableSnapshots.Add(name);
         }
 
         return null;
@@ -83,7 +83,7 @@ internal sealed partial class JournalFiles
 
     private RestoredLog ReplayAll(List<Segment> segments, ILogStore log)
     {
-        if (segments.Count == 0 && NamesOf(SnapshotExtension).Any())
+        if (segments.Count == 0 && ListNumberedFiles(SnapshotExtension).Any())
             throw new JournalDamagedException("snapshots exist, but all log segments are missing");
         if (segments.Count > 0 && segments[0].Header.FirstBatch != 1)
             throw new JournalDamagedException(
@@ -92,9 +92,9 @@ internal sealed partial class JournalFiles
     }
 
     /// <summary>Returns the numbered files that have the given extension, highest number first.</summary>
-    private IEnumerable<(string Name, ulong Number)> NamesOf(string extension) =>
-        from name in _disk.List()
-        let number = NumberOf(name, extension)
+    private IEnumerable<(string Name, ulong Number)> ListNumberedFiles(string extension) =>
+        from name in _disk.ListFiles()
+        let number = ParseFileNumber(name, extension)
         where number is not null
         orderby number descending
         select (name, number.Value);
@@ -109,7 +109,7 @@ internal sealed partial class JournalFiles
     {
         List<Segment> segments = [];
         var block = new byte[JournalBlock.Size];
-        foreach (var (name, number) in NamesOf(SegmentExtension))
+        foreach (var (name, number) in ListNumberedFiles(SegmentExtension))
         {
             if (segments.Count > 0 && segments[0].Header.Number != number + 1)
                 break;
@@ -142,11 +142,11 @@ internal sealed partial class JournalFiles
 
     private bool HasBatch(Segment segment)
     {
-        var bytes = ReadAll(segment);
+        var bytes = ReadSegment(segment);
         return new SegmentReader(bytes, segment.Header).TryRead(out _, out _);
     }
 
-    private ArraySegment<byte> ReadAll(Segment segment)
+    private ArraySegment<byte> ReadSegment(Segment segment)
     {
         using var file = _disk.OpenFile(segment.Name);
         var length = checked((int)file.Length);
@@ -162,27 +162,27 @@ internal sealed partial class JournalFiles
         for (var i = 0; i < segments.Length; i++)
         {
             var segment = segments[i];
-            if (i > 0 && segment.Header.FirstBatch != _nextBatch)
-                throw new JournalDamagedException($"{segment.Name} begins with batch {segment.Header.FirstBatch} instead of {_nextBatch}");
-            var bytes = ReadAll(segment);
+            if (i > 0 && segment.Header.FirstBatch != _nextBatchNumber)
+                throw new JournalDamagedException($"{segment.Name} begins with batch {segment.Header.FirstBatch} instead of {_nextBatchNumber}");
+            var bytes = ReadSegment(segment);
             var reader = new SegmentReader(bytes, segment.Header);
-            long last = 0;
-            for (var at = reader.Position; reader.TryRead(out var batch, out var body); at = reader.Position)
+            long lastBatchOffset = 0;
+            for (var offset = reader.Position; reader.TryRead(out var batch, out var body); offset = reader.Position)
             {
-                last = at;
+                lastBatchOffset = offset;
                 restored.ApplyHeader(batch);
-                if (!restored.TryRead(body, segment.Name, at + BatchHeader.Length))
+                if (!restored.TryReplay(body, segment.Name, offset + BatchHeader.Length))
                     throw new JournalFormatException($"batch {batch.Number} of {segment.Name}");
             }
 
             if (reader.IsTruncated())
                 throw new JournalDamagedException($"{segment.Name} is truncated to {bytes.Count} bytes");
             if (reader.HasLaterBatch())
-                throw new JournalDamagedException($"batch {reader.Expected} in {segment.Name} is unreadable");
-            _nextBatch = reader.Expected;
-            Size += reader.Position;
+                throw new JournalDamagedException($"batch {reader.NextBatchNumber} in {segment.Name} is unreadable");
+            _nextBatchNumber = reader.NextBatchNumber;
+            LogBytesToReplay += reader.Position;
             if (i == segments.Length - 1)
-                ContinueSegment(segment, bytes, last, reader.Position);
+                OpenForAppending(segment, bytes, lastBatchOffset, reader.Position);
         }
 
         return restored;
@@ -192,16 +192,16 @@ internal sealed partial class JournalFiles
     /// Opens the last segment for appending, and rewrites and fsyncs its last batch. If the previous process was killed before its fsync, that batch
     /// may be in the page cache only, and its pages may not be marked as dirty.
     /// </summary>
-    private void ContinueSegment(Segment segment, ArraySegment<byte> bytes, long lastBatch, long end)
+    private void OpenForAppending(Segment segment, ArraySegment<byte> bytes, long lastBatchOffset, long endOffset)
     {
         _file = _disk.OpenFile(segment.Name);
 
         // Treat a segment from an earlier release, whose header has no length, as full. The next batch then starts a new segment, whose
         // first batch number lets replay detect a truncation of the old segment.
-        (_segment, _position, _length, NextSegmentBytes) = (segment.Header, end, segment.Header.Length > 0 ? bytes.Count : end, null);
-        if (lastBatch == 0)
+        (_segment, _position, _segmentLength, NextSegmentBytes) = (segment.Header, endOffset, segment.Header.Length > 0 ? bytes.Count : endOffset, null);
+        if (lastBatchOffset == 0)
             return;
-        _file.Write(lastBatch, bytes.AsSpan((int)lastBatch, (int)(end - lastBatch)));
+        _file.Write(lastBatchOffset, bytes.AsSpan((int)lastBatchOffset, (int)(endOffset - lastBatchOffset)));
         _file.Flush();
     }
 

@@ -11,7 +11,7 @@ internal sealed partial class JournalFiles
     /// <summary>The size of the largest batch that needs neither a new segment nor a new marker file.</summary>
     public long AppendableBytes => _markedSegment == _segment.Number ? FreeBytes : 0;
 
-    public static string GetSegmentName(ulong number) => NameOf(number, SegmentExtension);
+    public static string GetSegmentName(ulong number) => FormatFileName(number, SegmentExtension);
 
     /// <summary>
     /// Appends a batch of at most <see cref="AppendableBytes"/> to the segment and to the redo log. The caller must flush one of the two
@@ -22,11 +22,11 @@ internal sealed partial class JournalFiles
         var file = _file!; // without a file, AppendableBytes is 0
         if (_headerChecksum.Segment != _segment.Number)
             _headerChecksum = (_segment.Number, SegmentHeader.ReadChecksum(file));
-        var header = new BatchHeader(_segment.Salt, _nextBatch, BatchCount: 1, BodyLength: 0, state.Term, state.Vote, state.CommitIndex);
+        var header = new BatchHeader(_segment.Salt, _nextBatchNumber, BatchCount: 1, BodyLength: 0, state.Term, state.Vote, state.CommitIndex);
         var length = BatchWriter.Write(file, _position, batch, header, redo.FreeSpace.Span);
         redo.Add(new RedoRecord(_group, _segment.Number, _headerChecksum.Value, (int)_position, redo.FreeSpace[..length]));
         var size = JournalBlock.RoundUp(length);
-        AddToMean(size);
+        UpdateAverageBatchSize(size);
         Advance(size);
     }
 

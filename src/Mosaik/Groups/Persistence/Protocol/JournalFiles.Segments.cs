@@ -13,18 +13,18 @@ internal sealed partial class JournalFiles
     // Zeros are written in small chunks, because on Linux a large write creates a large page cache unit (folio), and each later write and
     // fsync must visit all blocks of that unit.
     private const int ZeroChunkBytes = 32 << 10;
-    private const int BatchesInMean = 8;
+    private const int AveragingWindow = 8;
 
     // An exponential moving average.
-    private long _meanBatch;
+    private long _averageBatchBytes;
 
-    private bool HasLargeBatches => _meanBatch >= _sizes.LargeBatch;
+    private bool HasLargeBatches => _averageBatchBytes >= _sizes.LargeBatchBytes;
 
     /// <summary>
     /// Preallocates the next segment by filling it with zeros, so that later fsyncs write no file system metadata. It may run concurrently
     /// with a batch that fits into the current segment.
     /// </summary>
-    public static void PrepareSegment(IDisk disk, long length)
+    public static void PreallocateSegment(IDisk disk, long length)
     {
         try
         {
@@ -43,10 +43,10 @@ internal sealed partial class JournalFiles
         var chunk = ArrayPool<byte>.Shared.Rent((int)Math.Min(length, ZeroChunkBytes));
         try
         {
-            var empty = chunk.AsSpan(0, (int)Math.Min(length, ZeroChunkBytes));
-            empty.Clear();
-            for (long at = 0; at < length; at += empty.Length)
-                file.Write(at, empty[..(int)Math.Min(empty.Length, length - at)]);
+            var zeros = chunk.AsSpan(0, (int)Math.Min(length, ZeroChunkBytes));
+            zeros.Clear();
+            for (long offset = 0; offset < length; offset += zeros.Length)
+                file.Write(offset, zeros[..(int)Math.Min(zeros.Length, length - offset)]);
         }
         finally
         {
@@ -57,16 +57,16 @@ internal sealed partial class JournalFiles
     }
 
     /// <summary>Caps each sample, so that a single huge batch cannot make <see cref="HasLargeBatches"/> true.</summary>
-    private void AddToMean(long batch) => _meanBatch += (Math.Min(batch, _sizes.LargeBatch * BatchesInMean / 2) - _meanBatch) / BatchesInMean;
+    private void UpdateAverageBatchSize(long batchBytes) => _averageBatchBytes += (Math.Min(batchBytes, _sizes.LargeBatchBytes * AveragingWindow / 2) - _averageBatchBytes) / AveragingWindow;
 
-    private void BeginSegment(long batch)
+    private void BeginSegment(long batchBytes)
     {
-        var minimum = JournalBlock.Size + batch;
-        if (!_disk.List().Contains(PreallocatedName, StringComparer.Ordinal) || LengthOf(PreallocatedName) < minimum)
-            PrepareOnDemand(Math.Max(_sizes.Smallest, minimum));
+        var minLength = JournalBlock.Size + batchBytes;
+        if (!_disk.ListFiles().Contains(PreallocatedName, StringComparer.Ordinal) || GetFileLength(PreallocatedName) < minLength)
+            AllocateSegmentOnDemand(Math.Max(_sizes.MinBytes, minLength));
         _file?.Dispose();
         _file = null;
-        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt(), checked((int)LengthOf(PreallocatedName)));
+        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatchNumber, CreateSalt(), checked((int)GetFileLength(PreallocatedName)));
         var block = new byte[JournalBlock.Size];
         segment.Write(block);
         using (var file = _disk.OpenFile(PreallocatedName))
@@ -75,36 +75,36 @@ internal sealed partial class JournalFiles
             file.Flush();
         }
 
-        var name = NameOf(segment.Number, SegmentExtension);
+        var name = FormatFileName(segment.Number, SegmentExtension);
         _disk.Rename(PreallocatedName, name);
         _disk.FlushDirectory();
         _file = _disk.OpenFile(name);
-        (_segment, _position, _length, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
+        (_segment, _position, _segmentLength, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
     }
 
     /// <summary>Creates the next segment when no preallocated segment is large enough for the batch being written.</summary>
-    private void PrepareOnDemand(long minimum)
+    private void AllocateSegmentOnDemand(long minLength)
     {
-        if (_sizes.ReservedLength(minimum, HasLargeBatches) is { } reserved && _disk.TryReserveFile(PreallocatedName, reserved))
+        if (_sizes.GetReservedLength(minLength, HasLargeBatches) is { } reservedLength && _disk.TryReserveFile(PreallocatedName, reservedLength))
             return;
-        var wanted = Math.Max(NextSegmentBytes ?? 0, minimum);
+        var preferredLength = Math.Max(NextSegmentBytes ?? 0, minLength);
         try
         {
-            PrepareSegment(_disk, wanted);
+            PreallocateSegment(_disk, preferredLength);
         }
-        catch (IOException error) when (wanted > minimum && _disk.IsFull(error))
+        catch (IOException error) when (preferredLength > minLength && _disk.IsDiskFullError(error))
         {
-            PrepareSegment(_disk, minimum); // a smaller segment may last until a checkpoint frees up space
+            PreallocateSegment(_disk, minLength); // a smaller segment may last until a checkpoint frees up space
         }
     }
 
-    private long LengthOf(string name)
+    private long GetFileLength(string name)
     {
         using var file = _disk.OpenFile(name);
         return file.Length;
     }
 
-    private ulong NewSalt()
+    private ulong CreateSalt()
     {
         Span<byte> bytes = stackalloc byte[sizeof(ulong)];
         _random.Fill(bytes);

@@ -12,15 +12,15 @@ internal sealed partial class JournalFiles
     /// <exception cref="JournalDamagedException">
     /// The segment is truncated, because no release would have created it with this length.
     /// </exception>
-    private void CheckUnrecordedLength(List<Segment> segments)
+    private void CheckLegacySegmentLength(List<Segment> segments)
     {
         // Skip segments that have no "newest segment" marker file. A segment restored from a backup has no marker until a node writes to
         // it, and it legitimately ends right after its last batch.
-        if (segments is not [.., { Header.Length: 0 } last] || !NamesOf(MarkerExtension).Any(mark => mark.Number == last.Header.Number))
+        if (segments is not [.., { Header.Length: 0 } lastSegment] || !ListNumberedFiles(MarkerExtension).Any(marker => marker.Number == lastSegment.Header.Number))
             return;
-        var bytes = ReadAll(last);
-        var reader = new SegmentReader(bytes, last.Header);
-        var firstBatch = reader.TryRead(out _, out _) ? reader.Position : 0;
+        var bytes = ReadSegment(lastSegment);
+        var reader = new SegmentReader(bytes, lastSegment.Header);
+        var firstBatchEnd = reader.TryRead(out _, out _) ? reader.Position : 0;
         while (reader.TryRead(out _, out _))
         {
             // Skip to the end of the last batch.
@@ -28,23 +28,23 @@ internal sealed partial class JournalFiles
 
         // If unused blocks follow the last batch, no batch was lost. Only a completely full segment is compared with the previous segment.
         var isFull = reader.Position == bytes.Count;
-        var mayBeSizedForBatch = bytes.Count > _sizes.Smallest && bytes.Count <= MaxReservedPerByte * firstBatch;
-        if (bytes.Count < _sizes.Smallest
-            || (isFull && !mayBeSizedForBatch && segments is [.., var previous, _] && !IsPlausibleLength(LengthOf(previous.Name), bytes.Count)))
-            throw new JournalDamagedException($"{last.Name} is truncated to {bytes.Count} bytes");
+        var mayBeSizedForBatch = bytes.Count > _sizes.MinBytes && bytes.Count <= MaxReservedPerByte * firstBatchEnd;
+        if (bytes.Count < _sizes.MinBytes
+            || (isFull && !mayBeSizedForBatch && segments is [.., var previous, _] && !IsPlausibleLength(GetFileLength(previous.Name), bytes.Count)))
+            throw new JournalDamagedException($"{lastSegment.Name} is truncated to {bytes.Count} bytes");
     }
 
     /// <summary>Whether an earlier release could have created a segment of this length, given the previous segment's length.</summary>
     private bool IsPlausibleLength(long previous, long length)
     {
-        var usual = _sizes.NextLength(previous);
-        if (length == usual)
+        var usualLength = _sizes.GetNextLength(previous);
+        if (length == usualLength)
             return true;
 
         // When the disk is full, a segment is created with the minimum size instead. Accept that size, unless the length of the
         // preallocated next segment shows that this segment originally had the usual size.
-        return length == _sizes.Smallest
-            && (!_disk.List().Contains(PreallocatedName, StringComparer.Ordinal) || LengthOf(PreallocatedName) != _sizes.NextLength(usual)
-                || _sizes.NextLength(usual) == _sizes.NextLength(length));
+        return length == _sizes.MinBytes
+            && (!_disk.ListFiles().Contains(PreallocatedName, StringComparer.Ordinal) || GetFileLength(PreallocatedName) != _sizes.GetNextLength(usualLength)
+                || _sizes.GetNextLength(usualLength) == _sizes.GetNextLength(length));
     }
 }

@@ -14,7 +14,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// batch can therefore be a torn write, and an invalid batch that is followed by a valid one is corruption.</para>
 /// <para>A snapshot is a separate file. A checkpoint publishes it and starts a new segment, whose first batch has all entries after the snapshot, so
 /// that no older file is needed. The log can be replayed from either of the two newest snapshots, so one corrupted snapshot loses no data.</para>
-/// <para>The class is not thread-safe, but <see cref="PrepareSegment"/> and a <see cref="SnapshotWriter"/> may run concurrently with it. After an
+/// <para>The class is not thread-safe, but <see cref="PreallocateSegment"/> and a <see cref="SnapshotWriter"/> may run concurrently with it. After an
 /// exception, the journal must be opened again before the next write: a failed fsync leaves unknown content, and a second fsync may falsely report
 /// success.</para>
 /// </remarks>
@@ -32,13 +32,13 @@ internal sealed partial class JournalFiles : IDisposable
     private IDiskFile? _file;
     private SegmentHeader _segment;
     private long _position;
-    private long _length;
-    private ulong _nextBatch = 1;
+    private long _segmentLength;
+    private ulong _nextBatchNumber = 1;
 
     private JournalFiles(IDisk disk, GroupId group, Incarnation incarnation, RandomSource random, SegmentSizes sizes)
     {
         (_disk, _group, Incarnation, _random, _sizes) = (disk, group, incarnation, random, sizes);
-        NextSegmentBytes = sizes.Smallest;
+        NextSegmentBytes = sizes.MinBytes;
     }
 
     public IDisk Disk => _disk;
@@ -54,25 +54,25 @@ internal sealed partial class JournalFiles : IDisposable
     /// </summary>
     public long? NextSegmentBytes { get; private set; }
 
-    public long Size { get; private set; }
+    public long LogBytesToReplay { get; private set; }
 
     /// <summary>The corrupted snapshots that replay has skipped in favor of older files.</summary>
     public List<string> SkippedSnapshots { get; } = [];
 
     /// <summary>The name of the current segment, and the index of its first unused block.</summary>
-    public (string Name, int Block) End => (NameOf(_segment.Number, SegmentExtension), (int)(_position / JournalBlock.Size));
+    public (string Name, int Block) EndPosition => (FormatFileName(_segment.Number, SegmentExtension), (int)(_position / JournalBlock.Size));
 
-    private long FreeBytes => _file is null ? 0 : _length - _position;
+    private long FreeBytes => _file is null ? 0 : _segmentLength - _position;
 
-    public static bool IsSegment(string name) => NumberOf(name, SegmentExtension) is not null;
+    public static bool IsSegment(string name) => ParseFileNumber(name, SegmentExtension) is not null;
 
-    public static bool IsSnapshot(string name) => NumberOf(name, SnapshotExtension) is not null;
+    public static bool IsSnapshot(string name) => ParseFileNumber(name, SnapshotExtension) is not null;
 
     /// <summary>Appends a suffix to the names of all segments and snapshots, so that replay ignores them.</summary>
     public static void Quarantine(IDisk disk, string suffix = ".damaged")
     {
-        var names = disk.List();
-        foreach (var name in names.Where(static n => (NumberOf(n, SegmentExtension) ?? NumberOf(n, SnapshotExtension)) is not null))
+        var names = disk.ListFiles();
+        foreach (var name in names.Where(static n => (ParseFileNumber(n, SegmentExtension) ?? ParseFileNumber(n, SnapshotExtension)) is not null))
         {
             var newName = name + suffix;
             for (var attempt = 2; names.Contains(newName, StringComparer.Ordinal); attempt++)
@@ -84,18 +84,18 @@ internal sealed partial class JournalFiles : IDisposable
         disk.FlushDirectory();
     }
 
-    public JournalUsage UsageWith(long snapshotBytes) => new(SegmentNumber, FreeBytes, NextSegmentBytes, Size, snapshotBytes);
+    public JournalUsage GetUsage(long snapshotBytes) => new(SegmentNumber, FreeBytes, NextSegmentBytes, LogBytesToReplay, snapshotBytes);
 
     /// <summary>Appends and fsyncs a batch. Starts a new segment if the batch might not fit.</summary>
-    public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
+    public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex commitIndex)
     {
-        var maxSize = BatchHeader.SizeOfBatch(batch.MaxBytes);
-        AddToMean(maxSize);
+        var maxSize = BatchHeader.GetBatchSize(batch.MaxBodyBytes);
+        UpdateAverageBatchSize(maxSize);
         if (maxSize > FreeBytes)
             BeginSegment(maxSize);
         var file = _file!; // BeginSegment has set it
-        var header = new BatchHeader(_segment.Salt, _nextBatch, BatchCount: 1, BodyLength: 0, term, vote, committed);
-        var size = maxSize <= _sizes.MaxSingleWrite
+        var header = new BatchHeader(_segment.Salt, _nextBatchNumber, BatchCount: 1, BodyLength: 0, term, vote, commitIndex);
+        var size = maxSize <= _sizes.MaxSingleWriteBytes
             ? BatchWriter.Write(file, _position, batch, header)
             : BatchWriter.WriteInChunks(file, _position, batch, header, _sizes.ChunkBytes);
         file.Flush();
@@ -112,39 +112,39 @@ internal sealed partial class JournalFiles : IDisposable
     /// </param>
     /// <param name="term">The current term.</param>
     /// <param name="vote">The candidate that the member voted for in that term.</param>
-    /// <param name="committed">An index that is known to be committed.</param>
-    /// <param name="isEntries">Whether the snapshot consists of log entries.</param>
+    /// <param name="commitIndex">An index that is known to be committed.</param>
+    /// <param name="containsLogEntries">Whether the snapshot consists of log entries.</param>
     /// <returns>
     /// The obsolete files, which are older than the previous snapshot, in deletion order. They can be deleted concurrently with later
     /// writes.
     /// </returns>
-    public List<string> Checkpoint(
-        SnapshotWriter snapshot, LogCursor cursor, LogIndex configIndex, JournalBatch suffix, Term term, GroupMember? vote, LogIndex committed,
-        bool isEntries = false)
+    public List<string> WriteCheckpoint(
+        SnapshotWriter snapshot, LogCursor cursor, LogIndex configIndex, JournalBatch suffix, Term term, GroupMember? vote, LogIndex commitIndex,
+        bool containsLogEntries = false)
     {
         // Replay treats a directory with a snapshot but no segment as corrupted. Create a segment first, in case the process crashes after
         // the rename.
         if (_file is null)
             BeginSegment(0);
-        snapshot.WriteHeader(new SnapshotHeader(_group, cursor, _nextBatch, configIndex, isEntries));
+        snapshot.WriteHeader(new SnapshotHeader(_group, cursor, _nextBatchNumber, configIndex, containsLogEntries));
         snapshot.Dispose();
-        _disk.Rename(SnapshotWriter.Name, NameOf(_nextBatch, SnapshotExtension));
+        _disk.Rename(SnapshotWriter.TempFileName, FormatFileName(_nextBatchNumber, SnapshotExtension));
         _disk.FlushDirectory();
 
         // A segment length of 0 makes Write start a new segment.
-        (_length, Size) = (0, 0);
+        (_segmentLength, LogBytesToReplay) = (0, 0);
         try
         {
-            Write(suffix, term, vote, committed);
+            Write(suffix, term, vote, commitIndex);
         }
-        catch (IOException error) when (_length == 0 && _disk.IsFull(error))
+        catch (IOException error) when (_segmentLength == 0 && _disk.IsDiskFullError(error))
         {
             // The new segment could not be created, and replay cannot use the snapshot without it. Delete the snapshot to free disk space.
-            _disk.Delete(NameOf(_nextBatch, SnapshotExtension));
+            _disk.Delete(FormatFileName(_nextBatchNumber, SnapshotExtension));
             throw;
         }
 
-        return [.. FindObsolete()];
+        return [.. FindObsoleteFiles()];
     }
 
     /// <inheritdoc/>
@@ -152,15 +152,15 @@ internal sealed partial class JournalFiles : IDisposable
 
     private void Advance(long size)
     {
-        (_position, Size, _nextBatch) = (_position + size, Size + size, _nextBatch + 1);
-        if (_position > _length / 2 && !HasLargeBatches)
-            NextSegmentBytes ??= _sizes.NextLength(_length);
+        (_position, LogBytesToReplay, _nextBatchNumber) = (_position + size, LogBytesToReplay + size, _nextBatchNumber + 1);
+        if (_position > _segmentLength / 2 && !HasLargeBatches)
+            NextSegmentBytes ??= _sizes.GetNextLength(_segmentLength);
     }
 
-    private static string NameOf(ulong number, string extension) =>
+    private static string FormatFileName(ulong number, string extension) =>
         string.Create(CultureInfo.InvariantCulture, $"{number:x16}{extension}");
 
-    private static ulong? NumberOf(string name, string extension) =>
+    private static ulong? ParseFileNumber(string name, string extension) =>
         name.Length == 16 + extension.Length && name.EndsWith(extension, StringComparison.Ordinal)
         && ulong.TryParse(name.AsSpan(0, 16), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number)
             ? number

@@ -5,7 +5,7 @@ internal sealed class JournalFormatException : IOException
 {
     public JournalFormatException(uint format)
         : base($"A newer version of Mosaik wrote it in format {format}; this version reads format "
-            + $"{JournalBlock.Format}.")
+            + $"{JournalBlock.FormatVersion}.")
     {
     }
 
@@ -14,8 +14,8 @@ internal sealed class JournalFormatException : IOException
     {
     }
 
-    public JournalFormatException(string place)
-        : base($"A newer version of Mosaik wrote data in {place} that this version cannot read.")
+    public JournalFormatException(string location)
+        : base($"A newer version of Mosaik wrote data in {location} that this version cannot read.")
     {
     }
 }

@@ -26,8 +26,8 @@ internal abstract record JournalJob
     /// <param name="HardState">The hard state for the headers of <paramref name="Changes"/> and <paramref name="Suffix"/>.</param>
     /// <param name="Point">The position of the snapshot.</param>
     /// <param name="Suffix">The first batch of the new segment: the entries and metadata that the snapshot does not include.</param>
-    /// <param name="IsEntries">Whether the snapshot consists of log entries, because the state machine cannot take snapshots.</param>
-    public sealed record Checkpoint(JournalBatch Changes, HardState HardState, SnapshotPoint Point, JournalBatch Suffix, bool IsEntries)
+    /// <param name="ContainsLogEntries">Whether the snapshot consists of log entries, because the state machine cannot take snapshots.</param>
+    public sealed record Checkpoint(JournalBatch Changes, HardState HardState, SnapshotPoint Point, JournalBatch Suffix, bool ContainsLogEntries)
         : Batch(Changes, HardState);
 
     /// <summary>Fills the next segment with zeros, so that later fsyncs write no file system metadata.</summary>
@@ -40,7 +40,7 @@ internal abstract record JournalJob
     public abstract record Snapshot : JournalJob;
 
     /// <summary>Appends chunks to the snapshot file, and fsyncs the file after the last chunk.</summary>
-    public sealed record WritePieces(IReadOnlyList<ArraySegment<byte>> Pieces, bool IsLast) : Snapshot;
+    public sealed record WriteChunks(IReadOnlyList<ArraySegment<byte>> Chunks, bool IsLast) : Snapshot;
 
     /// <summary>Deletes an unfinished snapshot.</summary>
     public sealed record Discard : Snapshot;

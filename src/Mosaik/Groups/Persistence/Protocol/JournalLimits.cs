@@ -9,25 +9,25 @@ internal sealed record JournalLimits
     public long SnapshotAfterBytes { get; init; } = 16 << 20;
 
     /// <summary>The maximum size of unwritten entries, in bytes. Above it, the group stops accepting input.</summary>
-    public long BacklogBytes { get; init; } = 32 << 20;
+    public long MaxBacklogBytes { get; init; } = 32 << 20;
 
     /// <summary>The memory limit, in bytes, for the entries that accumulate while a snapshot is being saved.</summary>
-    public long SuffixBytes { get; init; } = long.MaxValue;
+    public long MaxLogBytesDuringSnapshot { get; init; } = long.MaxValue;
 
     /// <summary>The minimum time between two batches if acknowledgements do not wait for the fsync, as in Available mode.</summary>
-    public TimeSpan LazyInterval { get; init; } = TimeSpan.FromMilliseconds(20);
+    public TimeSpan BackgroundFlushInterval { get; init; } = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// The idle time after which an extra batch is written. That batch saves non-urgent state such as the commit index, and proves to
     /// replay that the previous batch was written completely.
     /// </summary>
-    public TimeSpan IdleAfter { get; init; } = TimeSpan.FromSeconds(1);
+    public TimeSpan IdleBatchDelay { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>The number of overlapping batches per second at which the groups of a node start to share fsyncs.</summary>
     public int SharedFlushThreshold { get; init; } = 200;
 
     /// <summary>The length of the node's redo log.</summary>
-    public int RedoLogBytes => (int)JournalBlock.RoundUp(Segments.Largest / 2);
+    public int RedoLogBytes => (int)JournalBlock.RoundUp(Segments.MaxBytes / 2);
 
     /// <summary>The size of the largest batch that uses the redo log. Writing a larger batch twice would cost more than its own fsync.</summary>
     public int MaxSharedBatchBytes => Math.Min(32 << 10, RedoLogBytes / 4);

@@ -5,17 +5,17 @@ namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Executes <see cref="JournalJob"/>s with blocking disk I/O. It owns the <see cref="JournalFiles"/> and the snapshot writer.</summary>
 /// <remarks>The class needs no lock, because jobs that can run concurrently use different files.</remarks>
-internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
+internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
 {
-    private readonly JournalFiles _files = opened.Files;
-    private SnapshotWriter? _snapshot;
-    private List<string> _obsolete = [];
+    private readonly JournalFiles _files = journal.Files;
+    private SnapshotWriter? _snapshotWriter;
+    private List<string> _obsoleteFiles = [];
 
     /// <inheritdoc cref="JournalFiles.Incarnation"/>
     public Incarnation Incarnation => _files.Incarnation;
 
     /// <summary>The journal's disk usage after the last successful batch.</summary>
-    public JournalUsage Usage { get; private set; } = opened.Usage;
+    public JournalUsage Usage { get; private set; } = journal.Usage;
 
     /// <inheritdoc cref="JournalFiles.AppendableBytes"/>
     public long AppendableBytes => _files.AppendableBytes;
@@ -30,24 +30,24 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
                 EndBatch(Usage.SnapshotBytes);
                 break;
             case JournalJob.Checkpoint checkpoint:
-                Checkpoint(checkpoint);
+                WriteCheckpoint(checkpoint);
                 break;
             case JournalJob.Preallocate preallocate:
-                JournalFiles.PrepareSegment(_files.Disk, preallocate.Bytes);
+                JournalFiles.PreallocateSegment(_files.Disk, preallocate.Bytes);
                 break;
-            case JournalJob.WritePieces write:
-                _snapshot ??= new SnapshotWriter(_files.Disk);
-                foreach (var piece in write.Pieces)
-                    _snapshot.Write(piece);
+            case JournalJob.WriteChunks write:
+                _snapshotWriter ??= new SnapshotWriter(_files.Disk);
+                foreach (var chunk in write.Chunks)
+                    _snapshotWriter.Write(chunk);
                 if (write.IsLast)
-                    _snapshot.Complete();
+                    _snapshotWriter.Complete();
                 break;
             case JournalJob.Discard:
                 CloseSnapshot();
-                _files.Disk.Delete(SnapshotWriter.Name);
+                _files.Disk.Delete(SnapshotWriter.TempFileName);
                 break;
             case JournalJob.DeleteObsolete:
-                _obsolete.ForEach(_files.Disk.Delete);
+                _obsoleteFiles.ForEach(_files.Disk.Delete);
                 break;
             default:
                 throw new UnreachableException();
@@ -58,7 +58,7 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
     public void WriteUnflushed(JournalJob.Batch batch, RedoLog redo)
     {
         _files.WriteUnflushed(batch.Changes, batch.HardState, redo);
-        Usage = _files.UsageWith(Usage.SnapshotBytes);
+        Usage = _files.GetUsage(Usage.SnapshotBytes);
     }
 
     /// <inheritdoc cref="JournalFiles.Flush"/>
@@ -73,27 +73,27 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
 
     private void Write(JournalJob.Batch batch) => _files.Write(batch.Changes, batch.HardState.Term, batch.HardState.Vote, batch.HardState.CommitIndex);
 
-    private void Checkpoint(JournalJob.Checkpoint job)
+    private void WriteCheckpoint(JournalJob.Checkpoint job)
     {
-        using var snapshot = _snapshot ?? throw new UnreachableException("A checkpoint follows a finished snapshot.");
-        _snapshot = null;
+        using var snapshot = _snapshotWriter ?? throw new UnreachableException("A checkpoint follows a finished snapshot.");
+        _snapshotWriter = null;
         if (!job.Changes.IsEmpty)
             Write(job);
-        var (state, configIndex) = (job.HardState, job.Point.VoterSet?.Index ?? LogIndex.Zero);
-        _obsolete = _files.Checkpoint(snapshot, job.Point.Cursor, configIndex, job.Suffix, state.Term, state.Vote, state.CommitIndex, job.IsEntries);
+        var (state, configIndex) = (job.HardState, job.Point.Configuration?.Index ?? LogIndex.Zero);
+        _obsoleteFiles = _files.WriteCheckpoint(snapshot, job.Point.Cursor, configIndex, job.Suffix, state.Term, state.Vote, state.CommitIndex, job.ContainsLogEntries);
         EndBatch(snapshot.Length);
     }
 
     private void EndBatch(long snapshotBytes)
     {
         _files.UpdateNewestMarker();
-        Usage = _files.UsageWith(snapshotBytes);
+        Usage = _files.GetUsage(snapshotBytes);
     }
 
     private void CloseSnapshot()
     {
-        var snapshot = _snapshot;
-        _snapshot = null;
+        var snapshot = _snapshotWriter;
+        _snapshotWriter = null;
         snapshot?.Dispose();
     }
 }

@@ -18,7 +18,7 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
     /// <inheritdoc cref="GroupFile.History"/>
     public GroupHistory? History { get; init; }
 
-    public JournalUsage Usage => Files.UsageWith(Restored.Snapshot?.Bytes ?? 0);
+    public JournalUsage Usage => Files.GetUsage(Restored.Snapshot?.TotalBytes ?? 0);
 
     /// <summary>Whether this journal replaces a corrupted or discarded one, in which case this member must not bootstrap the group.</summary>
     public bool IsReplacement { get; init; }
@@ -30,13 +30,13 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
     public bool IsNew { get; init; }
 
     /// <summary>Restores the state machine from the snapshot, if there is one.</summary>
-    public void Load(ISnapshotStore? machine)
+    public void RestoreStateMachine(ISnapshotStore? snapshotStore)
     {
-        if (Restored.Snapshot is not { Header.IsEntries: false } state)
+        if (Restored.Snapshot is not { Header.ContainsLogEntries: false } snapshot)
             return;
-        if (machine is null)
+        if (snapshotStore is null)
             throw new InvalidDataException(
                 "The directory contains a snapshot, but this state machine cannot load snapshots.");
-        machine.Restore(state.MachinePieces, state.Header.Cursor);
+        snapshotStore.Restore(snapshot.StateMachineChunks, snapshot.Header.Cursor);
     }
 }

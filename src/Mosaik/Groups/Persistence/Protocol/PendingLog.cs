@@ -4,37 +4,37 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Buffers log changes until the next batch is written to disk, and tracks how much of the log is durable.</summary>
-/// <param name="last">The index of the last entry on disk when the journal was opened.</param>
+/// <param name="lastIndex">The index of the last entry on disk when the journal was opened.</param>
 /// <param name="hasEntryKinds">The value for <see cref="JournalBatch.HasEntryKinds"/>.</param>
-internal sealed class PendingLog(LogIndex last, bool hasEntryKinds)
+internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
 {
-    private LogIndex _last = last;
-    private JournalBatch _spare = new() { HasEntryKinds = hasEntryKinds };
+    private LogIndex _lastIndex = lastIndex;
+    private JournalBatch _inFlightBatch = new() { HasEntryKinds = hasEntryKinds };
 
     // The index that becomes durable when the in-flight batch completes. Truncating the log lowers this index, because the replacement
     // entries are not in that batch.
-    private LogIndex _inFlight = last;
+    private LogIndex _inFlightIndex = lastIndex;
 
     /// <summary>The changes since the last batch began.</summary>
     public JournalBatch Batch { get; private set; } = new() { HasEntryKinds = hasEntryKinds };
 
     /// <summary>The highest index up to which the log on disk matches the log in memory.</summary>
-    public LogIndex Durable { get; private set; } = last;
+    public LogIndex DurableIndex { get; private set; } = lastIndex;
 
     /// <summary>Whether the log continues from an unsaved snapshot. No log change can be written until that snapshot is saved.</summary>
     public bool NeedsSnapshot { get; private set; }
 
     public void Add(WriteRequest request)
     {
-        var expected = request.TruncateFrom ?? _last.Next;
-        Invariant.Always(request.ReplacesLog || request.FirstIndex == expected, "a write request continues the log of the previous one");
-        _last = new LogIndex(request.FirstIndex.Value + (ulong)request.Entries.Count - 1);
+        var expectedIndex = request.TruncateFrom ?? _lastIndex.Next;
+        Invariant.Always(request.ReplacesLog || request.FirstIndex == expectedIndex, "a write request continues the log of the previous one");
+        _lastIndex = new LogIndex(request.FirstIndex.Value + (ulong)request.Entries.Count - 1);
         if (request.ReplacesLog)
-            Replace();
-        if (request.TruncateFrom is { Previous: var kept })
+            ResetAndRequireSnapshot();
+        if (request.TruncateFrom is { Previous: var lastRetainedIndex })
         {
-            _inFlight = _inFlight < kept ? _inFlight : kept;
-            Durable = Durable < kept ? Durable : kept;
+            _inFlightIndex = _inFlightIndex < lastRetainedIndex ? _inFlightIndex : lastRetainedIndex;
+            DurableIndex = DurableIndex < lastRetainedIndex ? DurableIndex : lastRetainedIndex;
         }
 
         if (!NeedsSnapshot)
@@ -45,44 +45,44 @@ internal sealed class PendingLog(LogIndex last, bool hasEntryKinds)
     /// <param name="isCheckpoint">Whether this write also publishes a snapshot, together with all entries after the snapshot.</param>
     public JournalBatch BeginBatch(bool isCheckpoint)
     {
-        (Batch, _spare) = (_spare, Batch);
+        (Batch, _inFlightBatch) = (_inFlightBatch, Batch);
         NeedsSnapshot &= !isCheckpoint;
         if (!NeedsSnapshot)
-            _inFlight = _last;
-        return _spare;
+            _inFlightIndex = _lastIndex;
+        return _inFlightBatch;
     }
 
     /// <summary>Advances the durable index after the batch in flight was fsynced.</summary>
     public void EndBatch()
     {
-        _spare.Clear();
-        Durable = _inFlight;
+        _inFlightBatch.Clear();
+        DurableIndex = _inFlightIndex;
     }
 
     /// <summary>
-    /// Recovers from a failed batch, which may or may not have reached the disk. Buffers all entries after <see cref="Durable"/> again, or
+    /// Recovers from a failed batch, which may or may not have reached the disk. Buffers all entries after <see cref="DurableIndex"/> again, or
     /// requests a snapshot if those entries have been pruned.
     /// </summary>
-    /// <param name="onDisk">The range of entries in the reopened journal.</param>
+    /// <param name="storedRange">The range of entries in the reopened journal.</param>
     /// <param name="log">The log in memory.</param>
-    public void Resume(LogRange onDisk, ILogStore log)
+    public void Resume(LogRange storedRange, ILogStore log)
     {
-        _spare.Clear();
-        if (NeedsSnapshot || Durable < onDisk.Start || Durable < log.Available.Start)
+        _inFlightBatch.Clear();
+        if (NeedsSnapshot || DurableIndex < storedRange.Start || DurableIndex < log.Available.Start)
         {
-            Replace();
+            ResetAndRequireSnapshot();
             return;
         }
 
         Batch.Clear();
-        Batch.Truncate(Durable.Next);
-        Batch.Append(log, after: Durable, _last);
+        Batch.Truncate(DurableIndex.Next);
+        Batch.Append(log, after: DurableIndex, _lastIndex);
     }
 
-    private void Replace()
+    private void ResetAndRequireSnapshot()
     {
         Batch.Clear();
-        _inFlight = Durable = LogIndex.Zero;
+        _inFlightIndex = DurableIndex = LogIndex.Zero;
         NeedsSnapshot = true;
     }
 }

@@ -5,10 +5,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Rebuilds the log and Raft's hard state (term, vote and other metadata) from the records of a journal at startup.</summary>
-internal sealed class RestoredLog : IJournalReader
+internal sealed class RestoredLog : IJournalReplayTarget
 {
     private readonly ILogStore _log;
-    private (string File, long Offset) _body;
+    private (string File, long Offset) _bodyLocation;
 
     /// <param name="log">Receives the entries. A <see cref="StoredLog"/> receives only their file offsets.</param>
     /// <param name="snapshot">The snapshot that replay starts from, or null.</param>
@@ -16,8 +16,8 @@ internal sealed class RestoredLog : IJournalReader
     {
         _log = log;
         Snapshot = snapshot;
-        log.ResetTo(snapshot is { Header.IsEntries: false } ? snapshot.Header.Cursor : LogCursor.Zero);
-        if (snapshot is { Header.IsEntries: true } && !snapshot.Pieces.Zip(snapshot.Ranges).All(piece => TryRead(piece.First.Span, piece.Second.Name, piece.Second.Offset)))
+        log.ResetTo(snapshot is { Header.ContainsLogEntries: false } ? snapshot.Header.Cursor : LogCursor.Zero);
+        if (snapshot is { Header.ContainsLogEntries: true } && !snapshot.Chunks.Zip(snapshot.ChunkRanges).All(chunk => TryReplay(chunk.First.Span, chunk.Second.FileName, chunk.Second.Offset)))
             throw new JournalFormatException($"the snapshot at entry {snapshot.Header.Cursor.Index}");
     }
 
@@ -30,19 +30,19 @@ internal sealed class RestoredLog : IJournalReader
     public long EntryBytes { get; private set; }
 
     /// <summary>An upper bound for the index of the last configuration entry. Meaningful only in Majority mode.</summary>
-    public LogIndex LastConfigBound { get; private set; }
+    public LogIndex MaxConfigIndex { get; private set; }
 
     /// <summary>Whether nothing was ever written.</summary>
     public bool IsEmpty => Snapshot is null && HardState.Term.IsZero && _log.Last.IsZero;
 
     /// <summary>Applies the term, vote and commit index of a batch header. The last header wins.</summary>
-    public void ApplyHeader(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, CommitIndex = batch.Committed };
+    public void ApplyHeader(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, CommitIndex = batch.CommitIndex };
 
     /// <summary>Replays the body of the batch at the given file offset. Returns false if the record format is unknown.</summary>
-    public bool TryRead(ReadOnlySpan<byte> body, string file, long offset)
+    public bool TryReplay(ReadOnlySpan<byte> body, string file, long offset)
     {
-        _body = (file, offset);
-        return JournalBatch.TryRead(body, this);
+        _bodyLocation = (file, offset);
+        return JournalBatch.TryReplay(body, this);
     }
 
     /// <inheritdoc/>
@@ -50,17 +50,17 @@ internal sealed class RestoredLog : IJournalReader
     {
         if (index != _log.Last.Index.Next)
             throw new JournalDamagedException($"entry {index} follows entry {_log.Last.Index}");
-        if (_log is StoredLog stored)
-            stored.Add(term, encoded, _body.File, _body.Offset + position);
+        if (_log is StoredLog storedLog)
+            storedLog.Add(term, encoded, _bodyLocation.File, _bodyLocation.Offset + position);
         else
             _log.Append(term, bytes.ToArray());
         if (ConfigEntry.IsConfigEntry(bytes))
-            LastConfigBound = index;
+            MaxConfigIndex = index;
         EntryBytes += bytes.Length;
     }
 
     /// <inheritdoc/>
-    public void Truncate(LogIndex at) => _log.Truncate(at);
+    public void Truncate(LogIndex fromIndex) => _log.Truncate(fromIndex);
 
     /// <inheritdoc/>
     public void StartAfterSnapshot(LogCursor cursor)
@@ -76,11 +76,11 @@ internal sealed class RestoredLog : IJournalReader
     }
 
     /// <inheritdoc/>
-    public void Lineage(UniqueId? lineage, bool isMixed) => HardState = HardState with { Lineage = lineage, HasHadLegacyPeer = isMixed };
+    public void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer) => HardState = HardState with { Lineage = lineage, HasHadLegacyPeer = hasHadLegacyPeer };
 
     /// <inheritdoc/>
-    public void KnownPeers(IReadOnlyList<PeerId> peers) => HardState = HardState with { KnownPeers = peers };
+    public void SetKnownPeers(IReadOnlyList<PeerId> peers) => HardState = HardState with { KnownPeers = peers };
 
     /// <inheritdoc/>
-    public void Watermarks(IReadOnlyList<DurableWatermark> marks) => HardState = HardState with { Watermarks = marks };
+    public void SetWatermarks(IReadOnlyList<DurableWatermark> watermarks) => HardState = HardState with { Watermarks = watermarks };
 }

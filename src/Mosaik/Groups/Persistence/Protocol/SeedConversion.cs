@@ -18,7 +18,7 @@ internal static class SeedConversion
     public static (ILogStore Log, RestoredLog Restored) Read(IDisk source, GroupId group, RandomSource random)
     {
         var log = new StoredLog(source);
-        JournalFiles.CheckNewest(source);
+        JournalFiles.VerifyNewestSegmentExists(source);
         using var files = JournalFiles.Open(source, group, Incarnation.None, random, log, out var restored);
         return (log, restored);
     }
@@ -29,20 +29,20 @@ internal static class SeedConversion
     /// complete. If that file is missing, the conversion starts over.
     /// </summary>
     public static void Write(
-        (ILogStore Log, RestoredLog Restored) source, IDisk target, GroupId group, PeerId self, RandomSource random, SegmentSizes sizes)
+        (ILogStore Log, RestoredLog Restored) source, IDisk target, GroupId group, PeerId localId, RandomSource random, SegmentSizes sizes)
     {
         Clear(target);
         var (term, log) = (source.Restored.HardState.Term, new InMemoryLogStore());
         using var files = JournalFiles.Open(target, group, Incarnation.Random(random), random, log, out _, sizes);
         var batch = new JournalBatch();
-        if (source.Restored.Snapshot is { Header.IsEntries: false } state)
+        if (source.Restored.Snapshot is { Header.ContainsLogEntries: false } snapshot)
         {
             using var writer = new SnapshotWriter(target);
-            foreach (var piece in state.Pieces)
-                writer.Write(piece.Span);
+            foreach (var chunk in snapshot.Chunks)
+                writer.Write(chunk.Span);
             writer.Complete();
-            batch.StartAfterSnapshot(state.Header.Cursor);
-            files.Checkpoint(writer, state.Header.Cursor, LogIndex.Zero, batch, term, null, state.Header.Cursor.Index);
+            batch.StartAfterSnapshot(snapshot.Header.Cursor);
+            files.WriteCheckpoint(writer, snapshot.Header.Cursor, LogIndex.Zero, batch, term, null, snapshot.Header.Cursor.Index);
             batch = new JournalBatch();
         }
 
@@ -56,7 +56,7 @@ internal static class SeedConversion
         }
 
         files.Write(batch, term, null, source.Log.Last.Index);
-        GroupFolder.Recover(files, source.Log.Last.Index, term, self);
+        GroupDirectory.Recover(files, source.Log.Last.Index, term, localId);
     }
 
     /// <summary>Deletes all files in the target directory. The directory must not contain data that is still needed.</summary>
@@ -64,7 +64,7 @@ internal static class SeedConversion
     {
         target.Delete(GroupFile.FileName);
         target.FlushDirectory();
-        foreach (var name in target.List())
+        foreach (var name in target.ListFiles())
             target.Delete(name);
         target.FlushDirectory();
     }

@@ -26,7 +26,7 @@ internal readonly record struct SegmentHeader(
         block = block[..JournalBlock.Size];
         block.Clear();
         Magic.CopyTo(block);
-        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], JournalBlock.Format);
+        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], JournalBlock.FormatVersion);
         Group.CopyTo(block[16..]);
         Incarnation.CopyTo(block[48..]);
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], Number);
@@ -53,7 +53,7 @@ internal readonly record struct SegmentHeader(
             || BinaryPrimitives.ReadUInt64LittleEndian(block[ChecksumOffset..]) != XxHash3.HashToUInt64(block[..ChecksumOffset]))
             return false;
         var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
-        if (format != JournalBlock.Format)
+        if (format != JournalBlock.FormatVersion)
             throw new JournalFormatException(format);
         header = new SegmentHeader(
             GroupId.FromRaw(block.Slice(16, UniqueId.Length)),

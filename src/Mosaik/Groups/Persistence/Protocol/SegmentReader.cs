@@ -10,13 +10,13 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
     /// <summary>The offset at which the next batch starts, if there is one.</summary>
     public long Position { get; private set; } = JournalBlock.Size;
 
-    public ulong Expected { get; private set; } = header.FirstBatch;
+    public ulong NextBatchNumber { get; private set; } = header.FirstBatch;
 
     /// <summary>Reads the next batch. Returns false if no valid batch with the expected number follows.</summary>
     public bool TryRead(out BatchHeader batch, out ReadOnlySpan<byte> body)
     {
         body = default;
-        if (Position >= _bytes.Length || !BatchHeader.TryRead(_bytes[(int)Position..], header.Salt, out batch) || batch.Number != Expected)
+        if (Position >= _bytes.Length || !BatchHeader.TryRead(_bytes[(int)Position..], header.Salt, out batch) || batch.Number != NextBatchNumber)
         {
             batch = default;
             return false;
@@ -24,7 +24,7 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
 
         body = _bytes.Slice((int)Position + BatchHeader.Length, batch.BodyLength);
         Position += JournalBlock.RoundUp(BatchHeader.Length + batch.BodyLength);
-        Expected = batch.Next;
+        NextBatchNumber = batch.NextNumber;
         return true;
     }
 
@@ -34,7 +34,7 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
     /// </summary>
     public readonly bool IsTruncated() => header.Length > 0
         ? _bytes.Length < header.Length
-        : _bytes.Length % JournalBlock.Size != 0 || BatchHeader.IsTruncated(_bytes[(int)Position..], header.Salt, Expected);
+        : _bytes.Length % JournalBlock.Size != 0 || BatchHeader.IsTruncated(_bytes[(int)Position..], header.Salt, NextBatchNumber);
 
     /// <summary>
     /// Whether a valid batch exists after the position where reading stopped. If so, the unreadable batch is corrupted and is not a torn
@@ -42,9 +42,9 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
     /// </summary>
     public readonly bool HasLaterBatch()
     {
-        for (var at = Position; at < _bytes.Length; at += JournalBlock.Size)
+        for (var offset = Position; offset < _bytes.Length; offset += JournalBlock.Size)
         {
-            if (BatchHeader.TryRead(_bytes[(int)at..], header.Salt, out var batch) && batch.Number >= Expected)
+            if (BatchHeader.TryRead(_bytes[(int)offset..], header.Salt, out var batch) && batch.Number >= NextBatchNumber)
                 return true;
         }
 

@@ -12,11 +12,11 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="ConfigIndex">
 /// In Majority mode, the log index of the configuration entry stored in the snapshot's first chunk, or 0 if there is none.
 /// </param>
-/// <param name="IsEntries">
+/// <param name="ContainsLogEntries">
 /// Whether the snapshot contains the log entries up to <paramref name="Cursor"/> instead of the state machine's data.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex ConfigIndex, bool IsEntries)
+internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex ConfigIndex, bool ContainsLogEntries)
 {
     private const int ChecksumOffset = JournalBlock.Size - sizeof(ulong);
 
@@ -27,13 +27,13 @@ internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, 
         block = block[..JournalBlock.Size];
         block.Clear();
         Magic.CopyTo(block);
-        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], JournalBlock.Format);
+        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], JournalBlock.FormatVersion);
         Group.CopyTo(block[16..]);
         BinaryPrimitives.WriteUInt64LittleEndian(block[48..], Cursor.Term.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(block[56..], Cursor.Index.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], FirstBatch);
         BinaryPrimitives.WriteUInt64LittleEndian(block[72..], ConfigIndex.Value);
-        block[80] = IsEntries ? (byte)1 : (byte)0;
+        block[80] = ContainsLogEntries ? (byte)1 : (byte)0;
         BinaryPrimitives.WriteUInt64LittleEndian(block[ChecksumOffset..], XxHash3.HashToUInt64(block[..ChecksumOffset]));
     }
 
@@ -46,7 +46,7 @@ internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, 
             || BinaryPrimitives.ReadUInt64LittleEndian(block[ChecksumOffset..]) != XxHash3.HashToUInt64(block[..ChecksumOffset]))
             return false;
         var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
-        if (format != JournalBlock.Format)
+        if (format != JournalBlock.FormatVersion)
             throw new JournalFormatException(format);
         header = new SnapshotHeader(
             GroupId.FromRaw(block.Slice(16, UniqueId.Length)),

@@ -9,15 +9,15 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// creates one disk job at a time. It also collects the suffix: the log entries that follow the snapshot.
 /// </summary>
 /// <param name="point">The position of the snapshot.</param>
-/// <param name="pieces">Supplies the snapshot's chunks.</param>
+/// <param name="reader">Supplies the snapshot's chunks.</param>
 /// <param name="suffix">The log entries that already follow the snapshot.</param>
-internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces, JournalBatch suffix)
+internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader, JournalBatch suffix)
 {
     private const int BytesPerJob = 1 << 20;
-    private const int PiecesPerJob = 1024;
+    private const int MaxChunksPerJob = 1024;
 
     private readonly Stack<byte[]> _rented = new();
-    private ISnapshotReader? _pieces = pieces;
+    private ISnapshotReader? _reader = reader;
     private JournalJob.Snapshot? _lastJob;
     private bool _isJobRunning;
     private bool _isAbandoned;
@@ -34,7 +34,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
     public bool IsObsolete { get; private set; }
 
     /// <summary>Whether all chunks are on the disk, so that a checkpoint can publish the snapshot.</summary>
-    public bool IsComplete => !_isAbandoned && !_isJobRunning && _lastJob is JournalJob.WritePieces { IsLast: true };
+    public bool IsComplete => !_isAbandoned && !_isJobRunning && _lastJob is JournalJob.WriteChunks { IsLast: true };
 
     /// <summary>Whether the snapshot was abandoned and its file has been deleted.</summary>
     public bool IsDiscarded => !_isJobRunning && _lastJob is JournalJob.Discard;
@@ -54,15 +54,15 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
     {
         _isAbandoned = true;
         suffix.Clear();
-        ReleasePieces();
+        DisposeReader();
     }
 
     /// <summary>Returns the next job, or null if a job is still running or no work remains.</summary>
-    public JournalJob? NextJob()
+    public JournalJob? TakeNextJob()
     {
         if (_isJobRunning || IsComplete || IsDiscarded)
             return null;
-        _lastJob = (_isAbandoned ? null : TakePieces()) ?? (JournalJob.Snapshot)new JournalJob.Discard();
+        _lastJob = (_isAbandoned ? null : CreateWriteJob()) ?? (JournalJob.Snapshot)new JournalJob.Discard();
         _isJobRunning = true;
         return _lastJob;
     }
@@ -77,32 +77,32 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
             Fail(error);
     }
 
-    private JournalJob.WritePieces? TakePieces()
+    private JournalJob.WriteChunks? CreateWriteJob()
     {
-        List<ArraySegment<byte>> taken = _lastJob is null && point.VoterSet is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
-        for (var bytes = 0; _pieces is not null && bytes < BytesPerJob && taken.Count < PiecesPerJob;)
+        List<ArraySegment<byte>> chunks = _lastJob is null && point.Configuration is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
+        for (var bytes = 0; _reader is not null && bytes < BytesPerJob && chunks.Count < MaxChunksPerJob;)
         {
-            var found = _pieces.ReadNext(out var piece);
-            if (found == SnapshotReadResult.Failed)
+            var result = _reader.ReadNext(out var chunk);
+            if (result == SnapshotReadResult.Failed)
                 Fail(new InvalidOperationException("The state machine failed to save a snapshot."));
-            else if (found == SnapshotReadResult.End)
-                ReleasePieces();
+            else if (result == SnapshotReadResult.End)
+                DisposeReader();
             else
-                taken.Add(Copy(piece.Span)); // The state machine may reuse the memory for the next piece.
-            bytes += piece.Length;
+                chunks.Add(Copy(chunk.Span)); // The state machine may reuse the memory for the next piece.
+            bytes += chunk.Length;
         }
 
-        return _isAbandoned ? null : new JournalJob.WritePieces(taken, IsLast: _pieces is null);
+        return _isAbandoned ? null : new JournalJob.WriteChunks(chunks, IsLast: _reader is null);
     }
 
-    private ArraySegment<byte> Copy(ReadOnlySpan<byte> piece)
+    private ArraySegment<byte> Copy(ReadOnlySpan<byte> chunk)
     {
-        if (piece.Length > BytesPerJob)
-            return piece.ToArray(); // the pool would keep a huge buffer alive
-        var buffer = ArrayPool<byte>.Shared.Rent(piece.Length);
+        if (chunk.Length > BytesPerJob)
+            return chunk.ToArray(); // the pool would keep a huge buffer alive
+        var buffer = ArrayPool<byte>.Shared.Rent(chunk.Length);
         _rented.Push(buffer);
-        piece.CopyTo(buffer);
-        return new(buffer, 0, piece.Length);
+        chunk.CopyTo(buffer);
+        return new(buffer, 0, chunk.Length);
     }
 
     private void Fail(Exception error)
@@ -111,9 +111,9 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
         Abandon();
     }
 
-    private void ReleasePieces()
+    private void DisposeReader()
     {
-        _pieces?.Dispose();
-        _pieces = null;
+        _reader?.Dispose();
+        _reader = null;
     }
 }

@@ -6,15 +6,15 @@ namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
 /// Writes a snapshot, chunk by chunk, to a temporary file that replay ignores. The snapshot takes effect only when
-/// <see cref="JournalFiles.Checkpoint"/> publishes it.
+/// <see cref="JournalFiles.WriteCheckpoint"/> publishes it.
 /// </summary>
 internal sealed class SnapshotWriter : IDisposable
 {
     /// <summary>The size of each chunk's prefix, which consists of its length and its checksum.</summary>
-    public const int PiecePrefixBytes = sizeof(uint) + sizeof(ulong);
+    public const int ChunkPrefixBytes = sizeof(uint) + sizeof(ulong);
 
     /// <summary>The length value in the prefix that ends the file. That prefix holds the number of chunks in place of a checksum.</summary>
-    public const uint End = uint.MaxValue;
+    public const uint EndMarker = uint.MaxValue;
 
     // Below the threshold of the large object heap, so that saving a small snapshot does not cause a full garbage collection.
     private const int BufferLength = 64 * 1024;
@@ -25,38 +25,38 @@ internal sealed class SnapshotWriter : IDisposable
     private readonly IDiskFile _file;
     private readonly byte[] _buffer = new byte[BufferLength];
     private long _position = JournalBlock.Size;
-    private long _flushedAt;
-    private int _used;
-    private ulong _pieces;
+    private long _flushedPosition;
+    private int _bufferedBytes;
+    private ulong _chunkCount;
 
     public SnapshotWriter(IDisk disk)
     {
         Disk = disk;
-        _file = disk.CreateFile(Name);
+        _file = disk.CreateFile(TempFileName);
     }
 
-    public static string Name => "state.tmp";
+    public static string TempFileName => "state.tmp";
 
     public IDisk Disk { get; }
 
     /// <summary>The size of the file so far, including buffered bytes.</summary>
-    public long Length => _position + _used;
+    public long Length => _position + _bufferedBytes;
 
-    public void Write(ReadOnlySpan<byte> piece)
+    public void Write(ReadOnlySpan<byte> chunk)
     {
-        WriteHead((uint)piece.Length, XxHash3.HashToUInt64(piece));
-        Add(piece);
-        _pieces++;
-        if (_position - _flushedAt < MaxUnflushedBytes)
+        WritePrefix((uint)chunk.Length, XxHash3.HashToUInt64(chunk));
+        Append(chunk);
+        _chunkCount++;
+        if (_position - _flushedPosition < MaxUnflushedBytes)
             return;
         _file.Flush();
-        _flushedAt = _position;
+        _flushedPosition = _position;
     }
 
     /// <summary>Writes the end marker and fsyncs the file. Only the header is missing afterwards.</summary>
     public void Complete()
     {
-        WriteHead(End, _pieces);
+        WritePrefix(EndMarker, _chunkCount);
         WriteBuffer();
         _file.Flush();
     }
@@ -73,17 +73,17 @@ internal sealed class SnapshotWriter : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _file.Dispose();
 
-    private void WriteHead(uint length, ulong checksum)
+    private void WritePrefix(uint length, ulong checksum)
     {
-        Span<byte> head = stackalloc byte[PiecePrefixBytes];
-        BinaryPrimitives.WriteUInt32LittleEndian(head, length);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[sizeof(uint)..], checksum);
-        Add(head);
+        Span<byte> prefix = stackalloc byte[ChunkPrefixBytes];
+        BinaryPrimitives.WriteUInt32LittleEndian(prefix, length);
+        BinaryPrimitives.WriteUInt64LittleEndian(prefix[sizeof(uint)..], checksum);
+        Append(prefix);
     }
 
-    private void Add(ReadOnlySpan<byte> bytes)
+    private void Append(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length > _buffer.Length - _used)
+        if (bytes.Length > _buffer.Length - _bufferedBytes)
             WriteBuffer();
         if (bytes.Length > _buffer.Length)
         {
@@ -92,14 +92,14 @@ internal sealed class SnapshotWriter : IDisposable
             return;
         }
 
-        bytes.CopyTo(_buffer.AsSpan(_used));
-        _used += bytes.Length;
+        bytes.CopyTo(_buffer.AsSpan(_bufferedBytes));
+        _bufferedBytes += bytes.Length;
     }
 
     private void WriteBuffer()
     {
-        _file.Write(_position, _buffer.AsSpan(0, _used));
-        _position += _used;
-        _used = 0;
+        _file.Write(_position, _buffer.AsSpan(0, _bufferedBytes));
+        _position += _bufferedBytes;
+        _bufferedBytes = 0;
     }
 }

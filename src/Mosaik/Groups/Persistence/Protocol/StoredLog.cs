@@ -10,15 +10,15 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// </summary>
 internal sealed class StoredLog(IDisk disk) : ILogStore
 {
-    private const int RunBytes = 64 * 1024, ReadAheadBytes = 1 << 20;
+    private const int TargetRunBytes = 64 * 1024, ReadAheadBytes = 1 << 20;
 
-    private static readonly Comparer<Run> ByIndex = Comparer<Run>.Create(static (one, other) => one.First.CompareTo(other.First));
+    private static readonly Comparer<Run> FirstIndexComparer = Comparer<Run>.Create(static (left, right) => left.FirstIndex.CompareTo(right.FirstIndex));
 
     private List<Run> _runs = [];
     private LogCursor _start;
     private byte[] _buffer = [];
-    private FileRange _buffered;
-    private (Run Run, List<byte[]> Entries) _current;
+    private FileRange _bufferedRange;
+    private (Run Run, List<byte[]> Entries) _cachedRun;
 
     public LogRange Available => new(_start.Index, Last.Index);
 
@@ -31,13 +31,13 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
 
         // Entries are adjacent in the file only if they belong to the same journal record. All entries of a run therefore have the same
         // term, and no truncation lies between them.
-        if (_runs is not [.., { Range: { Length: < RunBytes } last }] || last.End != offset || last.Name != file)
-            _runs.Add(new Run(Last.Index.Value, term, last = new FileRange(file, offset, 0, 0)));
-        _runs[^1] = _runs[^1] with { Range = last with { Length = last.Length + encoded.Length, Checksum = Chain(last.Checksum, encoded) } };
+        if (_runs is not [.., { Range: { Length: < TargetRunBytes } lastRange }] || lastRange.End != offset || lastRange.FileName != file)
+            _runs.Add(new Run(Last.Index.Value, term, lastRange = new FileRange(file, offset, 0, 0)));
+        _runs[^1] = _runs[^1] with { Range = lastRange with { Length = lastRange.Length + encoded.Length, Checksum = UpdateChecksum(lastRange.Checksum, encoded) } };
     }
 
     public Term? TermAt(LogIndex index) =>
-        index == _start.Index ? _start.Term : index.IsZero ? Term.Zero : Contains(index) ? RunOf(index).Term : null;
+        index == _start.Index ? _start.Term : index.IsZero ? Term.Zero : Contains(index) ? FindRun(index).Term : null;
 
     /// <exception cref="IOException">The file has changed, or cannot be read.</exception>
     public bool TryGet(LogIndex index, out LogEntry entry)
@@ -45,24 +45,24 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
         entry = default;
         if (!Contains(index))
             return false;
-        var run = RunOf(index);
-        if (run != _current.Run)
-            _current = (run, Read(run.Range));
-        entry = new LogEntry(run.Term, _current.Entries[(int)(index.Value - run.First)]);
+        var run = FindRun(index);
+        if (run != _cachedRun.Run)
+            _cachedRun = (run, ReadEntries(run.Range));
+        entry = new LogEntry(run.Term, _cachedRun.Entries[(int)(index.Value - run.FirstIndex)]);
         return true;
     }
 
     public void Truncate(LogIndex at)
     {
-        var kept = at.Previous > _start.Index ? at.Previous : _start.Index;
-        if (TermAt(kept) is not { } term)
+        var lastRetainedIndex = at.Previous > _start.Index ? at.Previous : _start.Index;
+        if (TermAt(lastRetainedIndex) is not { } term)
             return;
-        Last = new LogCursor(term, kept);
-        while (_runs.Count > 0 && _runs[^1].First > kept.Value)
+        Last = new LogCursor(term, lastRetainedIndex);
+        while (_runs.Count > 0 && _runs[^1].FirstIndex > lastRetainedIndex.Value)
             _runs.RemoveAt(_runs.Count - 1);
     }
 
-    public void ResetTo(LogCursor cursor) => (_start, Last, _runs, _buffer, _buffered, _current) = (cursor, cursor, [], [], default, default);
+    public void ResetTo(LogCursor cursor) => (_start, Last, _runs, _buffer, _bufferedRange, _cachedRun) = (cursor, cursor, [], [], default, default);
 
     LogIndex ILogStore.Append(Term term, ReadOnlyMemory<byte> entry) => throw new NotSupportedException();
 
@@ -70,39 +70,39 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
 
     void ILogStore.PrunePrefix(LogIndex upTo) => throw new NotSupportedException();
 
-    private static ulong Chain(ulong checksum, ReadOnlySpan<byte> bytes) => XxHash3.HashToUInt64(bytes, unchecked((long)checksum));
+    private static ulong UpdateChecksum(ulong checksum, ReadOnlySpan<byte> bytes) => XxHash3.HashToUInt64(bytes, unchecked((long)checksum));
 
     private bool Contains(LogIndex index) => index > _start.Index && index <= Last.Index;
 
-    private Run RunOf(LogIndex index) => _runs[_runs.BinarySearch(new Run { First = index.Value }, ByIndex) is var at && at >= 0 ? at : ~at - 1];
+    private Run FindRun(LogIndex index) => _runs[_runs.BinarySearch(new Run { FirstIndex = index.Value }, FirstIndexComparer) is var at && at >= 0 ? at : ~at - 1];
 
-    private List<byte[]> Read(FileRange range)
+    private List<byte[]> ReadEntries(FileRange range)
     {
-        if (range.Name != _buffered.Name || range.Offset < _buffered.Offset || range.End > _buffered.End)
+        if (range.FileName != _bufferedRange.FileName || range.Offset < _bufferedRange.Offset || range.End > _bufferedRange.End)
         {
             // Align the read-ahead window, so that both forward and backward scans benefit from it.
-            using var file = disk.OpenFile(range.Name);
+            using var file = disk.OpenFile(range.FileName);
             var start = range.Offset / ReadAheadBytes * ReadAheadBytes;
             var length = (int)(Math.Max(range.End, Math.Min(file.Length, start + ReadAheadBytes)) - start);
             if (_buffer.Length < length)
                 _buffer = GC.AllocateUninitializedArray<byte>(length);
             file.Read(start, _buffer.AsSpan(0, length));
-            _buffered = new FileRange(range.Name, start, length, 0);
+            _bufferedRange = new FileRange(range.FileName, start, length, 0);
         }
 
-        var bytes = _buffer.AsSpan((int)(range.Offset - _buffered.Offset), range.Length);
+        var bytes = _buffer.AsSpan((int)(range.Offset - _bufferedRange.Offset), range.Length);
         var reader = new PostcardReader(bytes);
         var (entries, checksum) = (new List<byte[]>(), 0UL);
         for (var at = 0; !reader.IsAtEnd && reader.TryReadBytes(out var entry); at = reader.Position)
         {
-            checksum = Chain(checksum, bytes[at..reader.Position]);
+            checksum = UpdateChecksum(checksum, bytes[at..reader.Position]);
             entries.Add(entry.ToArray());
         }
 
-        range.Verify(checksum);
+        range.VerifyChecksum(checksum);
         return entries;
     }
 
     /// <summary>Entries that are adjacent in a file. After a truncation, index ranges can overlap; the later run takes precedence.</summary>
-    private readonly record struct Run(ulong First, Term Term, FileRange Range);
+    private readonly record struct Run(ulong FirstIndex, Term Term, FileRange Range);
 }

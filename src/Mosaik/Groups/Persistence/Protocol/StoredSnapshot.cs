@@ -7,33 +7,33 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <summary>A snapshot file whose checksums were verified. Its content stays on the disk.</summary>
 internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader header)
 {
-    private readonly List<FileRange> _ranges = [];
+    private readonly List<FileRange> _chunkRanges = [];
 
     public SnapshotHeader Header => header;
 
-    public IReadOnlyList<FileRange> Ranges => _ranges;
+    public IReadOnlyList<FileRange> ChunkRanges => _chunkRanges;
 
-    public long Bytes => _ranges.Sum(static range => (long)range.Length);
+    public long TotalBytes => _chunkRanges.Sum(static range => (long)range.Length);
 
     /// <summary>Reads the chunks one at a time, each into a new array.</summary>
     /// <exception cref="IOException">The file has changed, or cannot be read.</exception>
-    public IEnumerable<ReadOnlyMemory<byte>> Pieces
+    public IEnumerable<ReadOnlyMemory<byte>> Chunks
     {
         get
         {
             using var file = disk.OpenFile(name);
-            foreach (var range in _ranges)
+            foreach (var range in _chunkRanges)
             {
-                var piece = GC.AllocateUninitializedArray<byte>(range.Length);
-                file.Read(range.Offset, piece);
-                range.Verify(XxHash3.HashToUInt64(piece));
-                yield return piece;
+                var chunk = GC.AllocateUninitializedArray<byte>(range.Length);
+                file.Read(range.Offset, chunk);
+                range.VerifyChecksum(XxHash3.HashToUInt64(chunk));
+                yield return chunk;
             }
         }
     }
 
     /// <summary>The chunks that contain the state machine's data. The leading configuration entry, if any, is skipped.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> MachinePieces => Pieces.Skip(header.ConfigIndex.IsZero ? 0 : 1);
+    public IEnumerable<ReadOnlyMemory<byte>> StateMachineChunks => Chunks.Skip(header.ConfigIndex.IsZero ? 0 : 1);
 
     /// <summary>Verifies a snapshot file. Returns null if any part of it is corrupted.</summary>
     /// <exception cref="JournalFormatException">The file was written by a newer release.</exception>
@@ -42,32 +42,32 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
         using var file = disk.OpenFile(name);
         var block = new byte[JournalBlock.Size];
         file.Read(0, block);
-        return SnapshotHeader.TryRead(block, out var header) && new StoredSnapshot(disk, name, header) is var state && state.TryScan(file) ? state : null;
+        return SnapshotHeader.TryRead(block, out var header) && new StoredSnapshot(disk, name, header) is var snapshot && snapshot.TryIndexChunks(file) ? snapshot : null;
     }
 
-    private bool TryScan(IDiskFile file)
+    private bool TryIndexChunks(IDiskFile file)
     {
         // Hash through a fixed-size buffer, so that a corrupted length field cannot cause a huge allocation.
-        var (end, hash) = (file.Length, new XxHash3());
-        Span<byte> buffer = new byte[Math.Min(end, 64 * 1024)];
-        Span<byte> head = stackalloc byte[SnapshotWriter.PiecePrefixBytes];
-        for (long at = JournalBlock.Size; ;)
+        var (fileLength, hash) = (file.Length, new XxHash3());
+        Span<byte> buffer = new byte[Math.Min(fileLength, 64 * 1024)];
+        Span<byte> prefix = stackalloc byte[SnapshotWriter.ChunkPrefixBytes];
+        for (long offset = JournalBlock.Size; ;)
         {
-            file.Read(at, head);
-            at += head.Length;
-            var length = BinaryPrimitives.ReadUInt32LittleEndian(head);
-            var checksum = BinaryPrimitives.ReadUInt64LittleEndian(head[sizeof(uint)..]);
-            if (length == SnapshotWriter.End)
-                return checksum == (ulong)_ranges.Count;
-            if (length > Math.Min(end - at, int.MaxValue))
+            file.Read(offset, prefix);
+            offset += prefix.Length;
+            var length = BinaryPrimitives.ReadUInt32LittleEndian(prefix);
+            var checksum = BinaryPrimitives.ReadUInt64LittleEndian(prefix[sizeof(uint)..]);
+            if (length == SnapshotWriter.EndMarker)
+                return checksum == (ulong)_chunkRanges.Count;
+            if (length > Math.Min(fileLength - offset, int.MaxValue))
                 return false;
-            _ranges.Add(new FileRange(name, at, (int)length, checksum));
-            for (hash.Reset(); at < _ranges[^1].End;)
+            _chunkRanges.Add(new FileRange(name, offset, (int)length, checksum));
+            for (hash.Reset(); offset < _chunkRanges[^1].End;)
             {
-                var part = buffer[..(int)Math.Min(buffer.Length, _ranges[^1].End - at)];
-                file.Read(at, part);
-                hash.Append(part);
-                at += part.Length;
+                var slice = buffer[..(int)Math.Min(buffer.Length, _chunkRanges[^1].End - offset)];
+                file.Read(offset, slice);
+                hash.Append(slice);
+                offset += slice.Length;
             }
 
             if (hash.GetCurrentHashAsUInt64() != checksum)
@@ -77,13 +77,13 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
 }
 
 /// <summary>The location and checksum of bytes that were verified once and will be read again later.</summary>
-internal readonly record struct FileRange(string Name, long Offset, int Length, ulong Checksum)
+internal readonly record struct FileRange(string FileName, long Offset, int Length, ulong Checksum)
 {
     public long End => Offset + Length;
 
-    public void Verify(ulong checksum)
+    public void VerifyChecksum(ulong checksum)
     {
         if (checksum != Checksum)
-            throw new IOException($"'{Name}' has changed at byte {Offset} while it was being read.");
+            throw new IOException($"'{FileName}' has changed at byte {Offset} while it was being read.");
     }
 }

@@ -7,13 +7,13 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <summary>Reads and writes small, human-readable files of <c>name: value</c> lines. A file is always replaced atomically.</summary>
 internal static class TextFile
 {
-    private const string Format = "format";
+    private const string FormatKey = "format";
     private const int MaxBytes = 64 * 1024;
 
     /// <summary>Returns the text of a file, or null if the file does not exist.</summary>
     public static string? ReadText(IDisk disk, string name)
     {
-        if (!disk.List().Contains(name, StringComparer.Ordinal))
+        if (!disk.ListFiles().Contains(name, StringComparer.Ordinal))
             return null;
         using var file = disk.OpenFile(name);
         var bytes = new byte[Math.Min(file.Length, MaxBytes)];
@@ -37,7 +37,7 @@ internal static class TextFile
     /// <summary>Returns the values of a file, or null if the file does not exist.</summary>
     /// <exception cref="JournalFormatException">The file was written by a newer release.</exception>
     /// <exception cref="IOException">A required line is missing.</exception>
-    public static Dictionary<string, string>? Read(IDisk disk, string name, params ReadOnlySpan<string> required)
+    public static Dictionary<string, string>? Read(IDisk disk, string name, params ReadOnlySpan<string> requiredKeys)
     {
         if (ReadText(disk, name) is not { } text)
             return null;
@@ -48,22 +48,22 @@ internal static class TextFile
                 values[key] = value;
         }
 
-        if (!uint.TryParse(values.GetValueOrDefault(Format), provider: null, out var format))
-            throw InvalidLineError(name, Format);
-        if (format != JournalBlock.Format && !text.StartsWith(RedoFence.Prefix, StringComparison.Ordinal))
+        if (!uint.TryParse(values.GetValueOrDefault(FormatKey), provider: null, out var format))
+            throw CreateInvalidLineError(name, FormatKey);
+        if (format != JournalBlock.FormatVersion && !text.StartsWith(RedoFence.Prefix, StringComparison.Ordinal))
             throw new JournalFormatException(format);
-        foreach (var key in required)
+        foreach (var key in requiredKeys)
         {
             if (!values.ContainsKey(key))
-                throw InvalidLineError(name, key);
+                throw CreateInvalidLineError(name, key);
         }
 
         return values;
     }
 
     public static void Write(IDisk disk, string name, params IEnumerable<(string Name, string Value)> values) => WriteText(
-        disk, name, $"{Format}: {JournalBlock.Format}\n" + string.Concat(values.Select(static v => $"{v.Name}: {v.Value.ReplaceLineEndings(" ")}\n")));
+        disk, name, $"{FormatKey}: {JournalBlock.FormatVersion}\n" + string.Concat(values.Select(static v => $"{v.Name}: {v.Value.ReplaceLineEndings(" ")}\n")));
 
-    public static IOException InvalidLineError(string name, string key) => new($"The file '{name}' is corrupted: the line "
+    public static IOException CreateInvalidLineError(string name, string key) => new($"The file '{name}' is corrupted: the line "
         + $"'{key}' is missing or invalid.");
 }

@@ -87,12 +87,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public HistoryClaim? History { get; init; }
 
     /// <summary>An id that changes whenever the sender restarts, with or without a data directory.</summary>
-    public Incarnation? ProcessId => StartId ?? Incarnation;
+    public Incarnation? ProcessInstanceId => StartId ?? Incarnation;
 
     /// <summary>The flags that the Raft core needs.</summary>
     public BondTraits Traits => (StartId is null ? BondTraits.None : BondTraits.Durable)
         | MapCapability(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | MapCapability(IsNew, BondTraits.New) | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly)
-        | MapCapability(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | MapCapability(PreVote, BondTraits.PreVote) | MapCapability(ReducedVoterSets, BondTraits.Reduction);
+        | MapCapability(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | MapCapability(PreVote, BondTraits.PreVote) | MapCapability(ReducedVoterSets, BondTraits.ReducedVoterSets);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 

@@ -21,8 +21,8 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// </remarks>
 internal sealed class BondTableCore(PeerId localId, RandomSource random)
 {
-    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan MaxDelay = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan MinDialDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxDialDelay = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan InitialBackoff = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan BackoffResetInterval = TimeSpan.FromSeconds(10);
@@ -117,7 +117,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
     /// Records that a dial is about to send its handshake request. Pass false for <paramref name="isSent"/> to clear that state before a
     /// retry. Returns false if the dial is obsolete.
     /// </summary>
-    public bool OnRequestSent(PeerId peer, long dialNumber, bool isSent = true)
+    public bool TrySetRequestSent(PeerId peer, long dialNumber, bool isSent = true)
     {
         if (!IsCurrentDial(peer, dialNumber))
             return false;
@@ -180,14 +180,14 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
     /// <summary>Records a failed dial, and schedules a retry.</summary>
     /// <param name="peer">The peer.</param>
     /// <param name="dialNumber">The dial.</param>
-    /// <param name="isRefused">Whether the rejection will persist until the peer entry changes.</param>
+    /// <param name="isPersistentRejection">Whether the rejection will persist until the peer entry changes.</param>
     /// <param name="now">The current time.</param>
-    public void OnDialFailed(PeerId peer, long dialNumber, bool isRefused, TimeSpan now)
+    public void OnDialFailed(PeerId peer, long dialNumber, bool isPersistentRejection, TimeSpan now)
     {
         if (!IsCurrentDial(peer, dialNumber))
             return;
         var state = _peers[peer];
-        if (isRefused)
+        if (isPersistentRejection)
             state.Backoff = MaxBackoff;
         BackOff(peer, state, now);
         CheckInvariants();
@@ -264,7 +264,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         }
 
         state.Phase = DialPhase.Delayed;
-        state.NextDialAt = now + MinDelay + ((MaxDelay - MinDelay) * random.NextDouble());
+        state.NextDialAt = now + MinDialDelay + ((MaxDialDelay - MinDialDelay) * random.NextDouble());
     }
 
     private void Dial(PeerId peer, PeerState state)

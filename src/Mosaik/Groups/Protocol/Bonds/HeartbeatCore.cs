@@ -43,12 +43,12 @@ internal sealed class HeartbeatCore(ConsensusOptions options, RandomSource rando
     /// <param name="now">The current time.</param>
     /// <param name="lastReceivedAt">When data was last received.</param>
     /// <param name="lastSentAt">When data was last written.</param>
-    /// <param name="isIdle">Whether the send queue is empty.</param>
+    /// <param name="isSendQueueEmpty">Whether the send queue is empty.</param>
     /// <param name="hasRaftTraffic">
     /// Whether the last received message was a Raft message from a peer with the .NET extensions. If so, another message is expected within
     /// one interval.
     /// </param>
-    public Action Tick(TimeSpan now, TimeSpan lastReceivedAt, TimeSpan lastSentAt, bool isIdle, bool hasRaftTraffic = false)
+    public Action Tick(TimeSpan now, TimeSpan lastReceivedAt, TimeSpan lastSentAt, bool isSendQueueEmpty, bool hasRaftTraffic = false)
     {
         if (lastReceivedAt > _lastReceivedAt)
         {
@@ -65,7 +65,7 @@ internal sealed class HeartbeatCore(ConsensusOptions options, RandomSource rando
             return Action.Disconnect;
         if (hasRaftTraffic && now - _lastReceivedAt < _interval && now - lastSentAt < _interval)
             return Action.None;
-        return isIdle ? Action.Ping : Action.None;
+        return isSendQueueEmpty ? Action.Ping : Action.None;
     }
 
     /// <summary>

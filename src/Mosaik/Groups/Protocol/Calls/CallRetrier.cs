@@ -14,7 +14,7 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// overwrite another client's newer value.</para> <para>Calls keep their order. While one call is waiting, all later calls wait too, and an
 /// IfNotExecuted call is not retried once a later call has been executed.</para> <para>The owner submits commands through
 /// <see cref="Submit"/> instead of directly to the Raft core, passes each completion to <see cref="TryComplete"/> or
-/// <see cref="TryRetry"/>, and calls <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>. Calls that
+/// <see cref="TryRetryQuery"/>, and calls <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>. Calls that
 /// this class completes are added to the core's effects.</para>
 /// </remarks>
 /// <param name="core">The Raft core.</param>
@@ -33,7 +33,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private long _lastExecutedNumber;
 
     // The number of calls in flight in the Raft core. All of them were submitted in the same term.
-    private int _submittedCount;
+    private int _inFlightCount;
     private Term _submissionTerm;
     private int _inDoubtCount;
     private bool _hasCallWithoutTimeout;
@@ -57,7 +57,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     private bool HasLeader => _core.IsOnline && !_core.ShouldPauseCalls;
 
-    private bool CanResumeCommands => !_core.IsSealed && _commands.Count > 0 && _submittedCount == 0 && HasLeader && HasAppliedEarlierTerms
+    private bool CanResumeCommands => !_core.IsSealed && _commands.Count > 0 && _inFlightCount == 0 && HasLeader && HasAppliedEarlierTerms
         && (_inDoubtCount == 0 || IsSameLeaderAlive || _core.FindSurvivingEntries(_submissionTerm) is not null);
 
     // Retries wait until all entries from earlier terms are applied, which reveals whether a deduplicated call survived the leader change.
@@ -83,7 +83,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         call.SequenceNumber = ++_lastSequenceNumber;
         if (_core.IsSealed)
             call.Failure = call.Failure with { Reason = OfflineReason.MigrationPending };
-        if (_commands.Count > 0 || (_submittedCount > 0 && _core.Term != _submissionTerm))
+        if (_commands.Count > 0 || (_inFlightCount > 0 && _core.Term != _submissionTerm))
             EnqueueForRetry(_commands, call, _stalledSince ??= now, now);
         else
             Send(call, now, effects);
@@ -97,7 +97,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         if (call.Phase == RetryPhase.Completed)
             return true;
-        _submittedCount--;
+        _inFlightCount--;
         if (completion.Failure is not { } failure)
         {
             (call.Phase, _lastExecutedNumber, _stalledSince) = (RetryPhase.Completed, Math.Max(_lastExecutedNumber, call.SequenceNumber), null);
@@ -117,7 +117,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     }
 
     /// <summary>Queues an unanswered strong query for a retry. Returns false if the query has timed out or was canceled.</summary>
-    public bool TryRetry(RetriedCall query, TimeSpan now)
+    public bool TryRetryQuery(RetriedCall query, TimeSpan now)
     {
         if (now >= query.Deadline || query.IsAbandoned)
             return false;
@@ -144,7 +144,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         _hasCallWithoutTimeout &= _commands.Count > 0;
         if (_commands.Count + _queries.Count == 0)
             NextDeadline = TimeSpan.MaxValue;
-        Invariant.Holds(_submittedCount >= 0 && _inDoubtCount >= 0 && _inDoubtCount <= _commands.Count);
+        Invariant.Holds(_inFlightCount >= 0 && _inDoubtCount >= 0 && _inDoubtCount <= _commands.Count);
     }
 
     // An in-doubt call is kept even if its caller has abandoned it. Completing it with an unknown outcome would prevent retries of earlier
@@ -161,10 +161,10 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         call.Term = _core.Term;
         call.OnSubmitting();
         OnSubmitted(call);
-        _core.Submit(call.Token, call.Payload, SubmitMode.AppendedCall, now, effects);
+        _core.Submit(call.Token, call.Payload, SubmitMode.WaitForCommit, now, effects);
     }
 
-    private void OnSubmitted(RetriedCall call) => (call.Phase, _submittedCount, _submissionTerm) = (RetryPhase.Submitted, _submittedCount + 1, _core.Term);
+    private void OnSubmitted(RetriedCall call) => (call.Phase, _inFlightCount, _submissionTerm) = (RetryPhase.Submitted, _inFlightCount + 1, _core.Term);
 
     private void EnqueueForRetry(List<RetriedCall> queue, RetriedCall call, TimeSpan stalledSince, TimeSpan now)
     {
@@ -181,7 +181,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         var lastExecuted = _lastExecutedNumber;
         foreach (var call in _commands)
         {
-            if (call.Phase == RetryPhase.InDoubt && !ResolveInDoubtCall(call, survivingEntries, effects))
+            if (call.Phase == RetryPhase.InDoubt && !TryRequeueInDoubtCall(call, survivingEntries, effects))
                 lastExecuted = Math.Max(lastExecuted, call.SequenceNumber);
         }
 
@@ -192,7 +192,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             commands += call.Payload.Length;
             foreach (var command in call.Payload)
                 bytes += command.Length;
-            if (_submittedCount > 0 && (commands > limit.Commands || bytes > limit.Bytes))
+            if (_inFlightCount > 0 && (commands > limit.Commands || bytes > limit.Bytes))
                 break;
             if (call.GetRetryBlocker?.Invoke() is { } reason)
                 Complete(call, call.Failure with { Reason = reason }, effects);
@@ -210,7 +210,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     /// Returns true if an in-doubt call is provably not in the log, and marks it as waiting. Otherwise, completes the call or passes it to
     /// the core to await its commit.
     /// </summary>
-    private bool ResolveInDoubtCall(RetriedCall call, EntrySearch? survivingEntries, RaftEffects effects)
+    private bool TryRequeueInDoubtCall(RetriedCall call, EntrySearch? survivingEntries, RaftEffects effects)
     {
         // A call's commands are contiguous in the log. If the last command is present, all are. If the first command is absent, all are.
         if (call.AssignedRange is { } assignedRange && survivingEntries?.ContainsCommand(new LogCursor(call.Term, assignedRange.End), call.Payload[^1]) == true)
@@ -245,13 +245,13 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             call.ExtendDeadline(TimeoutsStartAt);
         var next = now + MaxCheckInterval;
         var isDiverged = _core.State == RaftState.Diverged;
-        foreach (var call in _commands.Where(call => isDiverged || IsExpired(call)))
+        foreach (var call in _commands.Where(call => isDiverged || MustFail(call)))
         {
             _inDoubtCount -= call.Phase == RetryPhase.InDoubt ? 1 : 0;
             Complete(call, isDiverged ? call.Failure with { Reason = OfflineReason.Diverged } : call.Failure, effects);
         }
 
-        foreach (var query in _queries.Where(IsExpired))
+        foreach (var query in _queries.Where(MustFail))
         {
             query.Phase = RetryPhase.Completed;
             effects.QueryCompletions.Add(new QueryCompletion(query.Token, QueryOutcome.Offline, default, default, null));
@@ -263,7 +263,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             next = Min(next, call.Deadline);
         NextDeadline = next > now + MinCheckInterval ? next : now + MinCheckInterval;
 
-        bool IsExpired(RetriedCall call) => now >= call.Deadline || CannotRetry(call);
+        bool MustFail(RetriedCall call) => now >= call.Deadline || CannotRetry(call);
     }
 
     private void Complete(RetriedCall call, CommandFailure? failure, RaftEffects effects)

@@ -12,7 +12,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     private readonly TimeSpan _timeout = settings.Timeout;
     private readonly Func<ReadOnlyMemory<byte>[]>? _rebuild = settings.Rebuild;
     private ReadOnlyMemory<byte>[] _payload = payload;
-    private bool _hasDeadline;
+    private bool _hasStartedWaiting;
 
     public object Token => token;
 
@@ -69,9 +69,9 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     public void StartWaiting(TimeSpan stalledSince)
     {
         var start = calledAt > stalledSince ? calledAt : stalledSince;
-        if (!_hasDeadline && _timeout >= TimeSpan.Zero && _timeout < TimeSpan.MaxValue - start)
+        if (!_hasStartedWaiting && _timeout >= TimeSpan.Zero && _timeout < TimeSpan.MaxValue - start)
             Deadline = start + _timeout;
-        _hasDeadline = true;
+        _hasStartedWaiting = true;
     }
 
     /// <summary>Extends the deadline if necessary, so that the timeout starts no earlier than <paramref name="start"/>.</summary>

@@ -48,7 +48,7 @@ internal sealed record BootstrapCheck
         if (DescribeExistingGroup() is { } refusalReason)
             return new(BootstrapPermit.Refuse, refusalReason);
         var members = PeerGroups.Where(s => s.Id == Group.Id && s.HasFlags(GroupStateFlags.Voter)).ToList();
-        var isSeeded = Group.Seed is not null || members.Exists(static s => s.Seed is not null);
+        var isSeeded = Group.SeedGroup is not null || members.Exists(static s => s.SeedPosition is not null);
         if (Backup is { } backup && !isSeeded)
             return DecideRestore(backup, members);
         if (IsOutsideCluster && !isSeeded)
@@ -57,12 +57,12 @@ internal sealed record BootstrapCheck
         if (ConnectedVoters.Count + 1 < RequiredVoters)
             return new(waitPermit, null);
         var expectedVoters = members.Select(static s => s.Peer).OfType<PeerId>().Union(ConnectedVoters).Union(AwaitedPeers).ToList();
-        var needsAll = isSeeded || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
-        if ((DescribeBusyPeer() ?? (needsAll ? DescribeMissingVoters(expectedVoters, isSeeded) : null)) is { } waitReason)
+        var needsAllVoters = isSeeded || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
+        if ((DescribeBusyPeer() ?? (needsAllVoters ? DescribeMissingVoters(expectedVoters, isSeeded) : null)) is { } waitReason)
             return new(waitPermit, waitReason);
         return isSeeded
             ? new(BootstrapPermit.Refuse, "the replica with the latest data from the time without Replicas is converting it") { ConvertsSeed = HasLatestSeed(members) }
-            : new(needsAll ? BootstrapPermit.Unanimous : BootstrapPermit.Bounded, null);
+            : new(needsAllVoters ? BootstrapPermit.Unanimous : BootstrapPermit.Bounded, null);
     }
 
     private static string FormatPeers(List<PeerId> peers) =>
@@ -90,7 +90,7 @@ internal sealed record BootstrapCheck
         var dataOwner = PeerGroups.Where(s => s.Id == Group.Id && HasGroupData(s)).MaxBy(static s => s.HasFlags(GroupStateFlags.Voter));
         if (dataOwner?.HasFlags(GroupStateFlags.Voter) == false)
             return $"{dataOwner.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
-        return dataOwner is not null || (Group.Id != Definition.Id && Group.Seed is null)
+        return dataOwner is not null || (Group.Id != Definition.Id && Group.SeedGroup is null)
             ? $"it exists on {dataOwner?.Peer?.ToString("N", null) ?? "other nodes"}, and this node waits for a leader that has its data"
             : null;
     }
@@ -119,7 +119,7 @@ internal sealed record BootstrapCheck
             + $"the connection, or set Safety to Majority:{Group.Safety.VoterCount}:{expectedVoters.Count + 1} so that more than half are enough";
 
     private bool HasLatestSeed(List<DiscoveredGroup> members) =>
-        Group.Seed?.Seed is { } localSeed && members.TrueForAll(s => s.Seed is not { } seed || seed < localSeed || (seed == localSeed && s.Peer > LocalId));
+        Group.SeedGroup?.SeedPosition is { } localSeed && members.TrueForAll(s => s.SeedPosition is not { } seed || seed < localSeed || (seed == localSeed && s.Peer > LocalId));
 }
 
 /// <summary>The decision on whether a voter may bootstrap a group.</summary>

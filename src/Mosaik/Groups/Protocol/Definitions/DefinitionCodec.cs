@@ -16,10 +16,10 @@ internal static class DefinitionCodec
     public const int MaxRecords = 512;
 
     /// <summary>The maximum total size of all descriptions. It keeps the peer entry small enough for gossip.</summary>
-    public const int MaxTextBytes = 640;
+    public const int MaxDescriptionBytes = 640;
 
     private const int FamilyBytes = 6;
-    private const int IdBytes = 4;
+    private const int IdPrefixBytes = 4;
     private const int ClusterIdBytes = 16;
     private const byte ConfirmedCluster = 0, UnconfirmedCluster = 1;
     private const int AnnouncedFlagsMask = 63 | (int)GroupStateFlags.Closed;
@@ -36,9 +36,9 @@ internal static class DefinitionCodec
     /// Encodes the cluster ids and as many groups as the limits allow. <paramref name="isConfirmed"/> is false if the node has not found
     /// its configured cluster yet.
     /// </summary>
-    public static byte[] Encode(IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? cluster = null, bool isConfirmed = true)
+    public static byte[] Encode(IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? clusterIds = null, bool isConfirmed = true)
     {
-        cluster ??= [];
+        clusterIds ??= [];
         var marker = isConfirmed ? ConfirmedCluster : UnconfirmedCluster;
         var writer = new PostcardWriter(default);
         var record = new PostcardWriter(default);
@@ -46,16 +46,16 @@ internal static class DefinitionCodec
         {
             // The cluster ids are sent in a record with a reserved family. Earlier releases either skip it or parse it as a group that
             // matches nothing.
-            if (cluster.Count > 0)
-                writer.WriteBytes([marker, .. new byte[FamilyBytes - 1], .. cluster.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
+            if (clusterIds.Count > 0)
+                writer.WriteBytes([marker, .. new byte[FamilyBytes - 1], .. clusterIds.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
             var textBytes = 0;
-            foreach (var (family, group) in records.Take(MaxRecords - Math.Sign(cluster.Count)))
+            foreach (var (family, group) in records.Take(MaxRecords - Math.Sign(clusterIds.Count)))
             {
                 var length = Encoding.UTF8.GetByteCount(group.Description);
-                var hasText = textBytes + length <= MaxTextBytes;
-                textBytes += hasText ? length : 0;
+                var hasDescription = textBytes + length <= MaxDescriptionBytes;
+                textBytes += hasDescription ? length : 0;
                 record.Reset();
-                Write(ref record, family, group, hasText);
+                Write(ref record, family, group, hasDescription);
                 writer.WriteBytes(record.Written);
             }
 
@@ -91,7 +91,7 @@ internal static class DefinitionCodec
     /// <remarks>
     /// If <paramref name="includesUnconfirmed"/> is true, also returns the configured id of a peer that has not found its cluster yet.
     /// </remarks>
-    public static List<Guid> DecodeCluster(ReadOnlySpan<byte> bytes, bool includesUnconfirmed = false)
+    public static List<Guid> DecodeClusterIds(ReadOnlySpan<byte> bytes, bool includesUnconfirmed = false)
     {
         List<Guid> ids = [];
         var reader = new PostcardReader(bytes);
@@ -106,21 +106,21 @@ internal static class DefinitionCodec
     private static ulong GetFamilyKey(ReadOnlySpan<byte> family) =>
         BinaryPrimitives.ReadUInt32LittleEndian(family) | ((ulong)BinaryPrimitives.ReadUInt16LittleEndian(family[sizeof(uint)..]) << 32);
 
-    private static void Write(ref PostcardWriter writer, UniqueId family, DiscoveredGroup group, bool hasText)
+    private static void Write(ref PostcardWriter writer, UniqueId family, DiscoveredGroup group, bool hasDescription)
     {
         var isStrict = group.Safety is null or Safety.StrictProfile;
         writer.WriteRaw(family.AsSpan()[..FamilyBytes]);
-        writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | (group.Seed is null ? 0 : HasSeedFlag) | (isStrict ? IsStrictFlag : 0)));
-        writer.WriteRaw(group.Id.AsSpan()[..(group.HasFlags(GroupStateFlags.Suspended) ? UniqueId.Length : IdBytes)]);
+        writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | (group.SeedPosition is null ? 0 : HasSeedFlag) | (isStrict ? IsStrictFlag : 0)));
+        writer.WriteRaw(group.Id.AsSpan()[..(group.HasFlags(GroupStateFlags.Suspended) ? UniqueId.Length : IdPrefixBytes)]);
         writer.WriteCount(group.Safety?.VoterCount ?? 0);
         writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);
-        if (group.Seed is { } seed)
+        if (group.SeedPosition is { } seed)
         {
             writer.WriteUInt64(seed.Term.Value);
             writer.WriteUInt64(seed.Index.Value);
         }
 
-        writer.WriteString(hasText ? group.Description : "");
+        writer.WriteString(hasDescription ? group.Description : "");
     }
 
     // Bytes after the description are ignored, so that later releases can add fields.
@@ -130,7 +130,7 @@ internal static class DefinitionCodec
         var flags = reader.ReadUInt32();
         var stateFlags = (GroupStateFlags)(flags & AnnouncedFlagsMask);
         var isListed = !stateFlags.HasFlag(GroupStateFlags.Suspended);
-        if (!reader.TryReadRaw(isListed ? IdBytes : UniqueId.Length, out var raw))
+        if (!reader.TryReadRaw(isListed ? IdPrefixBytes : UniqueId.Length, out var raw))
             return null;
         GroupId id;
         if (!isListed)
@@ -139,10 +139,10 @@ internal static class DefinitionCodec
             return null;
         var (voters, members) = (reader.ReadUInt32(MaxVoters), reader.ReadUInt32(MaxVoters));
         LogCursor? seed = (flags & HasSeedFlag) != 0 ? new(new Term(reader.ReadUInt64()), new LogIndex(reader.ReadUInt64())) : null;
-        var description = reader.ReadString(MaxTextBytes);
+        var description = reader.ReadString(MaxDescriptionBytes);
         if (!reader.IsValid() || description.Any(char.IsControl))
             return null;
         var safety = (flags & IsStrictFlag) != 0 ? null : Safety.FromCounts((int)voters, (int)members);
-        return new DiscoveredGroup(id, safety, stateFlags) { Seed = seed, Description = description };
+        return new DiscoveredGroup(id, safety, stateFlags) { SeedPosition = seed, Description = description };
     }
 }

@@ -28,7 +28,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         var conflict = definition.AllowsEmptyStart
             ? null
             : FindConflictOnDisk(id, storedGroups, seed, existsLocally) ?? FindConflictOnPeers(id, safety, peerGroups, existsLocally, hasSeed: seed is not null);
-        return Current = new ResolvedGroup(id, safety) { Conflict = conflict, Seed = seed };
+        return Current = new ResolvedGroup(id, safety) { Conflict = conflict, SeedGroup = seed };
     }
 
     /// <summary>

@@ -18,7 +18,7 @@ internal sealed record DiscoveredGroup(GroupId Id, Safety? Safety, GroupStateFla
     /// The position of the last entry of the holder's seed, or null if it has no seed. A seed is a log from Available mode that can become
     /// this group's initial state.
     /// </summary>
-    public LogCursor? Seed { get; init; }
+    public LogCursor? SeedPosition { get; init; }
 
     public bool HasFlags(GroupStateFlags flags) => (Flags & flags) == flags;
 }

@@ -13,7 +13,7 @@ internal sealed record ResolvedGroup(GroupId Id, Safety Safety)
     public DiscoveredGroup? Conflict { get; init; }
 
     /// <summary>The locally stored Available group whose data can become this group's initial state.</summary>
-    public DiscoveredGroup? Seed { get; init; }
+    public DiscoveredGroup? SeedGroup { get; init; }
 }
 
 /// <summary>How far the local member has progressed in its group.</summary>

@@ -74,7 +74,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
 
     public static GroupHistory CreateBootstrapped(UniqueId id, DateTimeOffset time) => new(id, id, ToTimestamp(time), ToTimestamp(time));
 
-    public static GroupHistory WithRetroactiveId(UniqueId id, DateTimeOffset time) => new(id, id, 0, ToTimestamp(time));
+    public static GroupHistory CreateWithRetroactiveId(UniqueId id, DateTimeOffset time) => new(id, id, 0, ToTimestamp(time));
 
     /// <summary>
     /// Creates the history for a restore or recovery. It keeps the predecessor's creation and first-write times, because it continues the
@@ -150,7 +150,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
 
     public bool HasSkipped(ulong revision) => SkippedRanges.Any(range => range.After < revision && revision < range.Before);
 
-    public GroupHistory WithWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { FirstWriteAt = ToTimestamp(time) } : this;
+    public GroupHistory WithFirstWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { FirstWriteAt = ToTimestamp(time) } : this;
 
     /// <summary>Whether this history replaces <paramref name="other"/>, whose members must then discard their logs.</summary>
     public bool Supersedes(UniqueId other) => SupersededIds.Contains(other) && FencedBy != other;

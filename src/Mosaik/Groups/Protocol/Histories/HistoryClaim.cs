@@ -10,21 +10,21 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// they share a history, meaning that their logs began with the same bootstrap, restore or recovery (docs/protocol/histories.md#claims).
 /// </summary>
 /// <param name="History">The identity of the member's history, or null if it has no id yet.</param>
-/// <param name="CandidateId">
+/// <param name="ProvisionalId">
 /// The id that the history will get if the member's uncommitted bootstrap entry commits. Null if there is no such entry.
 /// </param>
 /// <param name="HasWrites">Whether the history contains, or may contain, application data.</param>
-/// <param name="HasQuorum">
+/// <param name="IsEmptyWithQuorum">
 /// Whether the history has no writes and the member can reach a quorum. It is the tie-break between two histories without writes.
 /// </param>
 /// <param name="LastTerm">The term of the member's last log entry.</param>
 /// <param name="Voters">The member's last committed voter set.</param>
 internal sealed record HistoryClaim(
-    GroupHistory? History, UniqueId? CandidateId, bool HasWrites, bool HasQuorum, Term LastTerm, IReadOnlyList<GroupMember> Voters)
+    GroupHistory? History, UniqueId? ProvisionalId, bool HasWrites, bool IsEmptyWithQuorum, Term LastTerm, IReadOnlyList<GroupMember> Voters)
 {
     private const int MaxVoters = 64;
 
-    public static HistoryClaim Empty { get; } = new(null, null, HasWrites: false, HasQuorum: false, Term.Zero, []);
+    public static HistoryClaim Empty { get; } = new(null, null, HasWrites: false, IsEmptyWithQuorum: false, Term.Zero, []);
 
     /// <summary>
     /// The time since which the history has continuously had a quorum, in Unix milliseconds; 0 if the member knows of no quorum.
@@ -60,10 +60,10 @@ internal sealed record HistoryClaim(
     {
         var writer = new PostcardWriter([]);
         writer.WriteBytes(History?.Encode());
-        writer.WriteBool(CandidateId is not null);
-        writer.WriteRaw(CandidateId?.ToByteArray());
+        writer.WriteBool(ProvisionalId is not null);
+        writer.WriteRaw(ProvisionalId?.ToByteArray());
         writer.WriteBool(HasWrites);
-        writer.WriteBool(HasQuorum);
+        writer.WriteBool(IsEmptyWithQuorum);
         LastTerm.Write(ref writer);
         writer.WriteCount(Math.Min(Voters.Count, MaxVoters));
         foreach (var voter in Voters.Take(MaxVoters))

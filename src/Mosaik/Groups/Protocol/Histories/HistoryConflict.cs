@@ -13,10 +13,10 @@ internal sealed record HistoryConflict(UniqueId OtherHistoryId, PeerId? Peer, bo
 
 /// <summary>The decision that the local member must discard its history and adopt a peer's history.</summary>
 /// <param name="Peer">A member of the winning history, or the local node if it discards its copy to load a backup.</param>
-/// <param name="History">The id of the discarded history, or <see cref="GroupHistory.NoId"/> if it has no id.</param>
+/// <param name="DiscardedHistoryId">The id of the discarded history, or <see cref="GroupHistory.NoId"/> if it has no id.</param>
 /// <param name="HasWrites">Whether the discarded history has writes.</param>
 /// <param name="AwaitsData">
 /// Whether the winning history has writes. If so, this node must wait for that data when it rejoins, instead of bootstrapping an empty
 /// group.
 /// </param>
-internal sealed record HistoryDiscard(PeerId Peer, UniqueId History, bool HasWrites, bool AwaitsData);
+internal sealed record HistoryDiscard(PeerId Peer, UniqueId DiscardedHistoryId, bool HasWrites, bool AwaitsData);

@@ -23,7 +23,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private readonly WriteDetector _writeDetector = new(log, machine);
 
     private GroupHistory? _history = storedHistory;
-    private UniqueId? _candidateId;
+    private UniqueId? _provisionalId;
     private bool _hasWrites, _hasUnsentClaims;
     private long _servingSince;
     private (Term Term, GroupMember Leader)? _followedLeader;
@@ -48,28 +48,28 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// a second one.
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
-        && (_candidateId is not null || (core.Committed.Term == core.Term && core.Voters.All(HasClaim)));
+        && (_provisionalId is not null || (core.Committed.Term == core.Term && core.Voters.All(HasClaim)));
 
-    /// <summary>Whether the driver must call <see cref="RecordTime"/>. This avoids reading the wall clock in every step.</summary>
-    public bool NeedsTime => (_hasWrites && _history is { AwaitsFirstWrite: true }) || (_servingSince == 0 && IsServing);
+    /// <summary>Whether the driver must call <see cref="RecordWallTime"/>. This avoids reading the wall clock in every step.</summary>
+    public bool NeedsWallTime => (_hasWrites && _history is { AwaitsFirstWrite: true }) || (_servingSince == 0 && IsServing);
 
     private bool IsServing => core.Voters.Count > 0 && core.CanReachQuorum;
 
     private bool IsFenced => _history?.FencedBy is not null || (_conflictingLeader is not null && !_isKeptByOperator);
 
     /// <summary>Whether Raft may exchange messages on a bond.</summary>
-    public bool IsOpen(PeerId peer, long bond) => FindPeer(peer, bond) is { IsHidden: false };
+    public bool IsOpen(PeerId peer, long bondNumber) => FindPeer(peer, bondNumber) is { IsHidden: false };
 
     /// <summary>
     /// Registers a new bond and the claim from its handshake, which is null for earlier releases. Returns whether the bond may be passed to
     /// Raft.
     /// </summary>
-    public bool Admit(long bond, GroupMember member, bool isVoter, HistoryClaim? claim, TimeSpan now, RaftEffects effects)
+    public bool Admit(long bondNumber, GroupMember member, bool isVoter, HistoryClaim? claim, TimeSpan now, RaftEffects effects)
     {
-        var peer = _peers[member.PeerId] = new Peer(bond, member, isVoter) { Claim = claim, IsNew = true };
+        var peer = _peers[member.PeerId] = new Peer(bondNumber, member, isVoter) { Claim = claim, IsBeingAdmitted = true };
         _hasUnsentClaims = true;
         Reevaluate(now, effects);
-        peer.IsNew = false;
+        peer.IsBeingAdmitted = false;
         return !peer.IsHidden;
     }
 
@@ -80,9 +80,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     }
 
     /// <summary>Handles a claim message. Other messages are passed to Raft if the sender is not hidden.</summary>
-    public void Receive(PeerId from, long bond, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects)
+    public void Receive(PeerId from, long bondNumber, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects)
     {
-        if (FindPeer(from, bond) is not { } peer)
+        if (FindPeer(from, bondNumber) is not { } peer)
             return;
         if (message.Span is [(byte)RaftMessageKind.History, .. var bytes] && peer.Claim is not null)
         {
@@ -127,25 +127,25 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     }
 
     /// <summary>Records the wall-clock time of the first write, and the time at which the group gained its current quorum.</summary>
-    public void RecordTime(DateTimeOffset time, TimeSpan now, RaftEffects effects)
+    public void RecordWallTime(DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
         if (_hasWrites)
-            _history = _history?.WithWrite(time);
+            _history = _history?.WithFirstWrite(wallTime);
         if (_servingSince == 0 && IsServing)
-            _servingSince = GroupHistory.ToTimestamp(time);
+            _servingSince = GroupHistory.ToTimestamp(wallTime);
         RefreshClaim(now, effects);
     }
 
-    public void AssignId(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
+    public void AssignId(RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
-        _history = _candidateId is { } id ? GroupHistory.CreateBootstrapped(id, time) : GroupHistory.WithRetroactiveId(UniqueId.Random(random), time);
+        _history = _provisionalId is { } id ? GroupHistory.CreateBootstrapped(id, wallTime) : GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime);
         Reevaluate(now, effects);
     }
 
     /// <summary>
     /// Makes this member the only voter of a new history. Returns null on success, or a sentence fragment that explains the refusal.
     /// </summary>
-    public string? Recover(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
+    public string? Recover(RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
         if (IsFenced || PendingDiscard is not null)
             return "its history conflicts with another one, which must be resolved first";
@@ -155,7 +155,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             return "a quorum of its voters is reachable";
         if (core.DurableIndex < log.Last.Index)
             return "its disk has not stored the whole log yet, so try again";
-        _history = GroupHistory.CreateSuccessor(_history, UniqueId.Random(random), RaftCore.GetRecoveryTerm(core.Term), time);
+        _history = GroupHistory.CreateSuccessor(_history, UniqueId.Random(random), RaftCore.GetRecoveryTerm(core.Term), wallTime);
         Reevaluate(now, effects);
         core.Recover(now, effects, () => SkipDiscardedNumbers(now, effects));
         RefreshClaim(now, effects);
@@ -185,7 +185,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// </summary>
     public void SkipDiscardedNumbers(TimeSpan now, RaftEffects effects)
     {
-        if (_history is not { } history || !core.EndsWithRecovery(history.RecoveryTerm) || machine.Renumberable is not { } counters)
+        if (_history is not { } history || !core.EndsWithRecovery(history.RecoveryTerm) || machine.SkippableCounters is not { } counters)
             return;
         var skip = new NumberSkip(log.Last, history.StartedAt);
         _hasWrites = _hasWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: false);
@@ -200,7 +200,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// Applies an operator's decision to keep the local history and discard <paramref name="discardedIds"/>. Returns null on success, or a
     /// sentence fragment that explains the refusal.
     /// </summary>
-    public string? KeepLocalHistory(IReadOnlyCollection<UniqueId> discardedIds, RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
+    public string? KeepLocalHistory(IReadOnlyCollection<UniqueId> discardedIds, RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
         if (!Claim.IsEstablished || PendingDiscard is not null || core.IsUnloaded)
             return "this node has no copy of the data";
@@ -208,7 +208,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         // Also supersede every history that the discarded histories had superseded, in case a node returns with such an old data directory.
         var inheritedIds = _peers.Values.Select(static peer => peer.Claim?.History).OfType<GroupHistory>()
             .Where(history => discardedIds.Contains(history.Id)).SelectMany(static history => history.SupersededIds);
-        var keptHistory = (_history ?? GroupHistory.WithRetroactiveId(UniqueId.Random(random), time)).Supersede(discardedIds);
+        var keptHistory = (_history ?? GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime)).Supersede(discardedIds);
         if (!discardedIds.All(keptHistory.SupersededIds.Contains))
             return "a history cannot replace itself, or more than 64 others";
         (_history, _isKeptByOperator) = (keptHistory.Supersede(inheritedIds), true);
@@ -224,7 +224,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         _hasUnsentClaims = false;
         List<OutgoingFrame> frames = [];
         foreach (var peer in _peers.Values.Where(peer => peer.Claim is not null && !ReferenceEquals(peer.LastSentClaim, Claim)))
-            frames.Add(new OutgoingFrame(peer.Bond, IsBroadcast: false, (peer.LastSentClaim = Claim).ToFrame(), FrameKind.Message));
+            frames.Add(new OutgoingFrame(peer.BondNumber, IsBroadcast: false, (peer.LastSentClaim = Claim).ToFrame(), FrameKind.Message));
         return frames;
     }
 
@@ -249,7 +249,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             _followedLeader = (core.Term, leader);
     }
 
-    private Peer? FindPeer(PeerId id, long bond) => _peers.TryGetValue(id, out var peer) && peer.Bond == bond ? peer : null;
+    private Peer? FindPeer(PeerId id, long bondNumber) => _peers.TryGetValue(id, out var peer) && peer.BondNumber == bondNumber ? peer : null;
 
     // Compare the whole member identity, not just the peer id. A leader that restarts without its log can reconnect in the same term with
     // the same peer id, but is no longer the leader.
@@ -268,7 +268,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             (_history, _hasWrites) = (null, false);
         if (_history is null || !_hasWrites)
         {
-            var leader = FindLeader() is { IsHidden: false, IsNew: false } peer
+            var leader = FindLeader() is { IsHidden: false, IsBeingAdmitted: false } peer
                 && peer.Claim is { } claim && IsConnectable(HistoryRule.Compare(Claim, self, claim, peer.Member)) ? claim.History : null;
 
             // Only a member without committed entries adopts the leader's history here. Other members need a shared voter as proof (see
@@ -279,20 +279,20 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
         var isBootstrapping = _history is null && core.Voters.Count == 0;
         if (_history is null && !Claim.IsEstablished)
-            _candidateId = isBootstrapping || core.Role == RaftRole.Leader ? HashBootstrapEntry() : null;
-        var candidate = isBootstrapping ? _candidateId : null;
-        var hasQuorum = !_hasWrites && IsServing;
+            _provisionalId = isBootstrapping || core.Role == RaftRole.Leader ? HashBootstrapEntry() : null;
+        var provisionalId = isBootstrapping ? _provisionalId : null;
+        var isEmptyWithQuorum = !_hasWrites && IsServing;
         if (ReferenceEquals(_history, Claim.History) && ReferenceEquals(core.Voters, Claim.Voters) && _servingSince == Claim.ServingSince
-            && (candidate, _hasWrites, hasQuorum, log.Last.Term) == (Claim.CandidateId, Claim.HasWrites, Claim.HasQuorum, Claim.LastTerm))
+            && (provisionalId, _hasWrites, isEmptyWithQuorum, log.Last.Term) == (Claim.ProvisionalId, Claim.HasWrites, Claim.IsEmptyWithQuorum, Claim.LastTerm))
             return false;
-        Claim = new HistoryClaim(_history, candidate, _hasWrites, hasQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSince };
+        Claim = new HistoryClaim(_history, provisionalId, _hasWrites, isEmptyWithQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSince };
         return _hasUnsentClaims = true;
     }
 
     // Hashing the bootstrap entry gives every leader the same id. The id is unique, because the entry contains the voters' random
     // incarnation ids. The entry can be committed and compacted within one step. In that case, reuse the hash computed in the previous
     // step.
-    private UniqueId? HashBootstrapEntry() => !log.Available.Start.IsZero ? _candidateId
+    private UniqueId? HashBootstrapEntry() => !log.Available.Start.IsZero ? _provisionalId
         : log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
 
     private static bool IsConnectable(HistoryRelation relation) => relation is HistoryRelation.Compatible or HistoryRelation.Same;
@@ -342,7 +342,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     // Learners alone cannot serve a history. A learner's claim therefore counts only if it explicitly supersedes the local history, and a
     // learner that has no voter of its own history adopts the history of another voter.
     private bool LosesToPeer(Peer peer) => peer.Relation == HistoryRelation.LocalSuperseded
-        || (peer.IsVoter && peer.Relation == HistoryRelation.LocalHasNoWrites)
+        || (peer.IsVoter && peer.Relation == HistoryRelation.LocalLoses)
         || (peer.IsVoter && !core.IsVoter && IsOrphanedLearner(peer));
 
     private bool IsOrphanedLearner(Peer voter) => !IsConnectable(voter.Relation) && voter.Claim is { History.FencedBy: null } claim
@@ -353,7 +353,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         // Raft has missed the messages of a hidden bond, so such a bond is closed and reconnected instead of being made visible again. A
         // peer that sends no claims is disconnected instead of hidden, because it could not tell that it is being ignored.
-        if (isAllowed ? peer.IsHidden : peer is { IsHidden: false, IsNew: false, Claim: null })
+        if (isAllowed ? peer.IsHidden : peer is { IsHidden: false, IsBeingAdmitted: false, Claim: null })
             Close(peer, CloseCode.Cancelled, now, effects);
         else if (!isAllowed)
             Hide(peer, now, effects);
@@ -362,7 +362,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private void Close(Peer peer, CloseCode code, TimeSpan now, RaftEffects effects)
     {
         Hide(peer, now, effects);
-        effects.BondsToClose.Add((peer.Bond, code));
+        effects.BondsToClose.Add((peer.BondNumber, code));
     }
 
     private void Hide(Peer peer, TimeSpan now, RaftEffects effects)
@@ -371,9 +371,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         core.OnBondDown(peer.Member.PeerId, hasDeparted: false, now, effects);
     }
 
-    private sealed class Peer(long bond, GroupMember member, bool isVoter)
+    private sealed class Peer(long bondNumber, GroupMember member, bool isVoter)
     {
-        public long Bond => bond;
+        public long BondNumber => bondNumber;
 
         public GroupMember Member => member;
 
@@ -387,7 +387,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         public HistoryRelation Relation { get; set; }
 
         /// <summary>Whether <see cref="Admit"/> is still running for this bond, so that Raft does not know the bond yet.</summary>
-        public bool IsNew { get; set; }
+        public bool IsBeingAdmitted { get; set; }
 
         public bool IsHidden { get; set; }
     }

@@ -11,7 +11,7 @@ internal static class HistoryRule
     public static HistoryRelation Compare(HistoryClaim local, GroupMember self, HistoryClaim other, GroupMember peer)
     {
         if (!local.IsEstablished)
-            return CanJoin(local, self, other) ? HistoryRelation.Compatible : HistoryRelation.LocalHasNoWrites;
+            return CanJoin(local, self, other) ? HistoryRelation.Compatible : HistoryRelation.LocalLoses;
         if (!other.IsEstablished)
             return CanJoin(other, peer, local) ? HistoryRelation.Compatible : HistoryRelation.LocalWins;
         if (local.Id == other.Id)
@@ -24,32 +24,32 @@ internal static class HistoryRule
         var (wins, loses) = (Supersedes(local, other, sharesVoter), Supersedes(other, local, sharesVoter));
         if (wins || loses)
             return (wins == loses ? isOlder : wins) ? HistoryRelation.LocalWins : HistoryRelation.LocalSuperseded;
-        if (sharesVoter && (PredatesIds(local) || PredatesIds(other)))
+        if (sharesVoter && (HasMissingOrRetroactiveId(local) || HasMissingOrRetroactiveId(other)))
             return HistoryRelation.Same;
 
         // A member that was offline when its upgraded group was assigned an id cannot prove that it shares the history. Allow it to rejoin
         // anyway.
-        if (PredatesIds(local) && PredatesIds(other) && (local.History is null || other.History is null))
+        if (HasMissingOrRetroactiveId(local) && HasMissingOrRetroactiveId(other) && (local.History is null || other.History is null))
             return HistoryRelation.Compatible;
         if (local.HasWrites && other.HasWrites)
             return isOlder ? HistoryRelation.LocalIsOlder : HistoryRelation.LocalIsYounger;
 
         // A history with writes wins. If neither has writes, the history with a quorum wins, so that a node with an old, unused data
         // directory cannot replace a running group. Otherwise the older history wins.
-        var localWins = local.HasWrites != other.HasWrites ? local.HasWrites : local.HasQuorum != other.HasQuorum ? local.HasQuorum : isOlder;
-        return localWins ? HistoryRelation.LocalWins : HistoryRelation.LocalHasNoWrites;
+        var localWins = local.HasWrites != other.HasWrites ? local.HasWrites : local.IsEmptyWithQuorum != other.IsEmptyWithQuorum ? local.IsEmptyWithQuorum : isOlder;
+        return localWins ? HistoryRelation.LocalWins : HistoryRelation.LocalLoses;
     }
 
-    private static bool PredatesIds(HistoryClaim claim) => claim.History is null or { HasRetroactiveId: true };
+    private static bool HasMissingOrRetroactiveId(HistoryClaim claim) => claim.History is null or { HasRetroactiveId: true };
 
     // A provisional id is the hash of a member's uncommitted bootstrap entry, and a group's origin is the hash of its committed bootstrap
     // entry. If they differ, the member can still join in two cases. (1) It has writes, and the group predates history ids (CreatedAt is
     // 0). The origin is then random, so the mismatch proves nothing. (2) It is one of the group's voters, and another voter's concurrent
     // bootstrap entry was committed instead. It cannot win an election, and Raft will overwrite its entry.
     private static bool CanJoin(HistoryClaim joining, GroupMember member, HistoryClaim group) =>
-        joining.CandidateId is not { } candidate || group.History is null || candidate == group.History.Origin
+        joining.ProvisionalId is not { } provisionalId || group.History is null || provisionalId == group.History.Origin
         || (joining.HasWrites && group.History.CreatedAt == 0)
-        || (group.Voters.Contains(member) && (joining.LastTerm < group.LastTerm || PredatesIds(group)));
+        || (group.Voters.Contains(member) && (joining.LastTerm < group.LastTerm || HasMissingOrRetroactiveId(group)));
 
     private static bool Supersedes(HistoryClaim claim, HistoryClaim other, bool sharesVoter)
     {
@@ -92,7 +92,7 @@ internal enum HistoryRelation
     /// The peer's history wins, and the local member must discard its log. That log has no writes, or its bootstrap entry is not known to
     /// be committed.
     /// </summary>
-    LocalHasNoWrites,
+    LocalLoses,
 
     /// <summary>Both histories have writes. The local history is older and keeps serving.</summary>
     LocalIsOlder,

@@ -45,7 +45,7 @@ internal sealed record GroupLayouts(Layout Data)
     /// <summary>
     /// Returns the parts of the local command type that an otherwise compatible member cannot read, or null if it can read everything.
     /// </summary>
-    public LayoutDifference? FindGap(LayoutClaim member) => LayoutDifference.Compute(Data, Converters, member.Data, CommandRole);
+    public LayoutDifference? FindUnreadableParts(LayoutClaim member) => LayoutDifference.Compute(Data, Converters, member.Data, CommandRole);
 
     /// <summary>
     /// Checks that the leader can read this node's queries, and that this node can read the leader's results. Returns a description of the

@@ -43,8 +43,8 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <inheritdoc cref="BondTraits.PreVote"/>
     public bool SupportsPreVote => (traits & BondTraits.PreVote) != BondTraits.None;
 
-    /// <inheritdoc cref="BondTraits.Reduction"/>
-    public bool SupportsReduction => (traits & BondTraits.Reduction) != BondTraits.None;
+    /// <inheritdoc cref="BondTraits.ReducedVoterSets"/>
+    public bool SupportsReducedVoterSets => (traits & BondTraits.ReducedVoterSets) != BondTraits.None;
 
     /// <summary>The peer's last pre-vote request, if this node ignored it because the leader still appeared to be alive.</summary>
     public (PreVote Request, TimeSpan At)? IgnoredPreVote { get; set; }
@@ -144,5 +144,5 @@ internal enum BondTraits
     PreVote = 64,
 
     /// <summary>The peer supports the quorum rules for a temporarily reduced voter set (see <see cref="Voting.ReducedVoterSetRules"/>).</summary>
-    Reduction = 128,
+    ReducedVoterSets = 128,
 }

@@ -16,7 +16,7 @@ internal interface IRaftMachine
     /// The state machine's counters (such as revisions), or null if it exposes none. A restore loses the newest entries, so the counters
     /// must then skip the values that those entries may have used.
     /// </summary>
-    IRenumberable? Renumberable => null;
+    ISkippableCounters? SkippableCounters => null;
 
     bool CanReset => false;
 

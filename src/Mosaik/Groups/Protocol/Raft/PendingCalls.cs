@@ -53,7 +53,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     public ulong AddForwardedQuery(object token, BondView bond, TimeSpan deadline)
     {
         var id = CreateRequestId();
-        _forwardedRequests.Add(id, new ForwardedRequest(token, 0, SubmitMode.AppendedCall, IsQuery: true, bond.Number, ++_lastSequence));
+        _forwardedRequests.Add(id, new ForwardedRequest(token, 0, SubmitMode.WaitForCommit, IsQuery: true, bond.Number, ++_lastSequence));
         _queryDeadlines.Enqueue((id, deadline));
         return id;
     }
@@ -80,7 +80,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         if (assignedRange.Count != (ulong)call.Count)
             return false;
         _forwardedRequests.Remove(id);
-        if (call.Mode == SubmitMode.Feed)
+        if (call.Mode == SubmitMode.WaitForAppend)
             effects.CommandCompletions.Add(new CommandCompletion(call.Token, null, assignedRange));
         else
             AddAppended(call.Token, assignedRange, term);
@@ -227,7 +227,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     {
         foreach ((var id, _) in _commandDeadlines)
         {
-            if (_forwardedRequests.TryGetValue(id, out var call) && call.Bond == bond.Number && _forwardedRequests.Remove(id))
+            if (_forwardedRequests.TryGetValue(id, out var call) && call.BondNumber == bond.Number && _forwardedRequests.Remove(id))
                 effects.CommandCompletions.Add(new CommandCompletion(call.Token, CommandFailure.Redirected, null));
         }
     }
@@ -243,7 +243,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         {
             if (!_forwardedRequests.TryGetValue(next.Id, out var call))
                 continue;
-            if (call.Bond == bond.Number && call.Sequence > sequence)
+            if (call.BondNumber == bond.Number && call.Sequence > sequence)
                 extension.Extend(until);
             return;
         }
@@ -271,15 +271,15 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly record struct AppendedCall(object Token, LogRange AssignedRange, Term Term);
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct ForwardedRequest(object Token, int Count, SubmitMode Mode, bool IsQuery, long Bond, long Sequence);
+    private readonly record struct ForwardedRequest(object Token, int Count, SubmitMode Mode, bool IsQuery, long BondNumber, long Sequence);
 }
 
 /// <summary>What the caller of a command waits for.</summary>
 internal enum SubmitMode
 {
     /// <summary>The command is committed and applied on this node.</summary>
-    AppendedCall,
+    WaitForCommit,
 
     /// <summary>The leader has appended the command.</summary>
-    Feed,
+    WaitForAppend,
 }

@@ -191,7 +191,7 @@ internal sealed partial class RaftCore
         // appended after that entry, so its level applies to them.
         if (!_log.AreSupportedByLevel(CollectionsMarshal.AsSpan(call.Commands), _log.Configs.Level))
             return false;
-        leadership.Submit(null, bond, call.RequestId, CollectionsMarshal.AsSpan(call.Commands), SubmitMode.Feed);
+        leadership.Submit(null, bond, call.RequestId, CollectionsMarshal.AsSpan(call.Commands), SubmitMode.WaitForAppend);
         return true;
     }
 

@@ -49,7 +49,7 @@ internal sealed partial class RaftCore
         _log.Restore(log, commitIndex, voterSet);
         _electionTimer.Start(knowsVoterSet: _log.Configs.Current is not null);
         if (!_term.IsZero)
-            _earlyElection.OnHistoryRestored();
+            _earlyElection.OnStateRestored();
         if (!_term.IsZero && (_settings.IsMajority || hasHadLegacyPeer || knownPeers.Count > 0))
             _earlyElection.Disable();   // other members may have state
         EndInput();
@@ -89,7 +89,7 @@ internal sealed partial class RaftCore
         var removeEntry = recovery with { Change = ConfigChangeKind.Remove, Subject = placeholder };
         if (recovery.VoterSet.TargetSize > 1)
             AppendCommitted([new LogEntry(_term, addEntry.Encode()), new LogEntry(_term, removeEntry.Encode())]);
-        _isExcluded = false;
+        _isIsolatedByConnectionLimit = false;
         BecomeCandidate();
         EndInput();
     }
@@ -107,7 +107,7 @@ internal sealed partial class RaftCore
     {
         foreach (var entry in entries)
             Invariant.Always(_log.TryAppend(entry), "a restored voter set follows the previous one");
-        _log.Replay();
+        _log.ApplyRestoredEntries();
     }
 
     private void IssueWriteRequest()

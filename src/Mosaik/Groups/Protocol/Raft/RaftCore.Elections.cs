@@ -14,7 +14,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// The bootstrap flags, <see cref="BondTraits.New"/> and <see cref="BondTraits.BootstrapsEarly"/>, that this node announces in a handshake.
     /// </summary>
-    public BondTraits Traits => _earlyElection.Traits;
+    public BondTraits BootstrapTraits => _earlyElection.Traits;
 
     /// <summary>Whether this node could skip the bootstrap delay and start an election once all known members are connected.</summary>
     public bool MayStartEarly => _earlyElection.IsPossible && MayCampaign;
@@ -26,7 +26,7 @@ internal sealed partial class RaftCore
 
     private bool MayLead => State == RaftState.Running && _isAuthorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
 
-    private bool MayCampaign => MayLead && _quorum.IsCandidate && !_isExcluded;
+    private bool MayCampaign => MayLead && _quorum.IsWillingToCampaign && !_isIsolatedByConnectionLimit;
 
     private bool HasLeaderContact => _acceptedLeader is { } leader && _bonds.Contains(leader.Member.PeerId)
         && _step.Now < leader.LastContactAt + _settings.ElectionTimeout;
@@ -229,7 +229,7 @@ internal sealed partial class RaftCore
         if (IsDisruptive(bond, request))
             return true;
         if (request.IsSuccessor && _term < request.Term)
-            _carriedCalls.OnTransferAnnounced(_term, LeaderBond, null);
+            _carriedCalls.OnHandoverAnnounced(_term, LeaderBond, null);
         if (request.Term > _term)
             BecomeFollower(request.Term);
         var vote = request.Term < _term ? Vote.Denied : DecideVote(bond.Member, request);

@@ -39,7 +39,7 @@ internal sealed partial class RaftCore
         if (!AppendOrCatchUp(leader, bond, message))
             return false;
         if (message.Tail.Successor is not null)
-            _carriedCalls.OnTransferAnnounced(_term, bond, message.EndIndex);
+            _carriedCalls.OnHandoverAnnounced(_term, bond, message.EndIndex);
         if (message.Tail.Successor == _settings.LocalId)
             CampaignAsSuccessor();
         return true;
@@ -86,10 +86,10 @@ internal sealed partial class RaftCore
         _step.RaiseEvent(new RaftEvent.LeaderElected(bond.Peer, _term));
 
         // A follower may time out and then accept the same leader again in the same term.
-        var isBehind = _lastAcceptedLeader is { } last && last.Term == _term && last.Member == bond.Member
+        var lacksCommittedEntries = _lastAcceptedLeader is { } last && last.Term == _term && last.Member == bond.Member
             ? last.LeaderLacksCommittedEntries
             : !_settings.IsMajority && message.EndIndex < _log.Committed.Index;
-        return _acceptedLeader = _lastAcceptedLeader = new AcceptedLeader(bond.Member, _term) { LeaderLacksCommittedEntries = isBehind };
+        return _acceptedLeader = _lastAcceptedLeader = new AcceptedLeader(bond.Member, _term) { LeaderLacksCommittedEntries = lacksCommittedEntries };
     }
 
     // Whether to reject a leader in order to protect committed entries. That is the case if the leader is on the smaller side of a healed

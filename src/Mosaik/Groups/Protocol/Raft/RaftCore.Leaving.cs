@@ -26,7 +26,7 @@ internal sealed partial class RaftCore
     /// <inheritdoc cref="KnownMembers.Voters"/>
     public IReadOnlyList<VoterRecord> VoterRecords => _knownMembers.Voters;
 
-    private bool AwaitsSuccessor => _carriedCalls.IsAnnounced && !IsInSync;
+    private bool AwaitsSuccessor => _carriedCalls.IsHandoverAnnounced && !IsInSync;
 
     private BondView? LeaderBond => _acceptedLeader is { } leader ? _bonds.Find(leader.Member) : null;
 
@@ -70,7 +70,7 @@ internal sealed partial class RaftCore
         _leadership?.Quiescence.End();
         var hasSuccessor = _leadership?.BeginTransfer() ?? false;
         if (hasSuccessor)
-            _carriedCalls.OnTransferAnnounced(_term, null, null);
+            _carriedCalls.OnHandoverAnnounced(_term, null, null);
         EndInput();
         return hasSuccessor;
     }

@@ -54,7 +54,7 @@ internal sealed partial class RaftCore
 
     private void EndQuiescenceIfDue()
     {
-        if (_acceptedLeader?.QuiescentAsVoter is { } isCounted && (_step.Now >= QuiescenceDeadline || isCounted != _quorum.CountsTowardQuorum))
+        if (_acceptedLeader?.QuiescentAsVoter is { } countedTowardQuorum && (_step.Now >= QuiescenceDeadline || countedTowardQuorum != _quorum.CountsTowardQuorum))
             EndQuiescence();
     }
 

@@ -5,13 +5,13 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Handles transport events: progress of large messages, and connection limits (docs/protocol/groups.md#slow-links, #connection-limit).
 internal sealed partial class RaftCore
 {
-    private bool _isExcluded;
+    private bool _isIsolatedByConnectionLimit;
 
     /// <summary>
     /// Reports that a large message to or from a peer is still being transferred. Extends the timeouts, because heartbeats and responses
     /// are queued behind that message.
     /// </summary>
-    public void OnTransferProgress(PeerId peer, TimeSpan now, RaftEffects effects)
+    public void OnLargeMessageProgress(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
         if (State != RaftState.Terminated && _bonds.Find(peer) is { } bond)
@@ -22,18 +22,18 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Reports whether this node is isolated only because its peers are at their connection limit. Such a node must not become the leader.
     /// </summary>
-    public void SetExcluded(bool isExcluded, TimeSpan now, RaftEffects effects)
+    public void SetIsolatedByConnectionLimit(bool isIsolated, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
-        _isExcluded = isExcluded;
-        if (isExcluded && Role != RaftRole.Follower)
+        _isIsolatedByConnectionLimit = isIsolated;
+        if (isIsolated && Role != RaftRole.Follower)
             BecomeFollower(_term);
         EndInput();
     }
 
     private void ExtendTimeouts(BondView bond)
     {
-        _leadership?.OnTransferProgress(bond, _step.Now + _settings.QueryTimeout);
+        _leadership?.OnLargeMessageProgress(bond, _step.Now + _settings.QueryTimeout);
         if (_acceptedLeader is not { } leader || leader.Member != bond.Member)
             return;
         _preVote = null;
@@ -42,9 +42,9 @@ internal sealed partial class RaftCore
         ExtendRequestDeadlines(bond, 0);
     }
 
-    private void ExtendRequestDeadlines(BondView bond, long sequence)
+    private void ExtendRequestDeadlines(BondView bond, long afterSequenceNumber)
     {
-        _pendingCalls.ExtendCommandDeadlines(bond, sequence, _step.Now + _settings.ForwardTimeout);
-        _pendingCalls.ExtendQueryDeadlines(bond, sequence, _step.Now + _settings.QueryTimeout);
+        _pendingCalls.ExtendCommandDeadlines(bond, afterSequenceNumber, _step.Now + _settings.ForwardTimeout);
+        _pendingCalls.ExtendQueryDeadlines(bond, afterSequenceNumber, _step.Now + _settings.QueryTimeout);
     }
 }

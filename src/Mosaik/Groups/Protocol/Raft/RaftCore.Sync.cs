@@ -42,16 +42,16 @@ internal sealed partial class RaftCore : ICatchUpHost
         if (!_settings.IsMajority || _syncProvider.Tail is not { } tail)
             return 0;
         tail.MemoryLimitBytes = bytes;
-        if (tail.Bytes > bytes)
+        if (tail.FixedTailBytes > bytes)
         {
             tail.Advance(Committed.Index);
             _log.Prune(tail.MaxPrunableIndex);
         }
 
-        return tail.Bytes;
+        return tail.FixedTailBytes;
     }
 
-    void ICatchUpHost.FreeMemoryForSnapshot(LogIndex snapshot, long bytes) => _log.FreeMemoryForSnapshot(snapshot, bytes);
+    void ICatchUpHost.FreeMemoryForSnapshot(LogIndex snapshotIndex, long bytes) => _log.FreeMemoryForSnapshot(snapshotIndex, bytes);
 
     void ISyncHost.Send(PeerId to, SharedFrame frame) => _step.Send(to, frame);
 
@@ -73,14 +73,14 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     bool ISyncHost.TryPropose(ReadOnlyMemory<byte> command)
     {
-        _leadership?.Submit(null, null, null, [command], SubmitMode.Feed);
+        _leadership?.Submit(null, null, null, [command], SubmitMode.WaitForAppend);
         return _leadership is not null;
     }
 
     void ISyncHost.ProposeBeforeCurrentCall(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
         if (_leadership is { } leadership)
-            leadership.Submit(null, null, null, commands, SubmitMode.Feed);
+            leadership.Submit(null, null, null, commands, SubmitMode.WaitForAppend);
         else if (_acceptedLeader is { } leader && _bonds.Find(leader.Member) is { } bond && RaftFrames.GetEncodedSize(commands) <= _settings.MaxForwardBytes)
             _step.Send(bond, RaftFrames.EncodeForwardCommand(commands, null, bond.SupportsExtensions ? _term : null));
     }

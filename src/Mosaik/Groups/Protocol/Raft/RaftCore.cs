@@ -35,7 +35,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <see cref="RaftSettings.IsDurable"/>, hold back all other effects until the term and vote are durable. Entries may follow later,
 /// because the core acknowledges them only after <see cref="OnDurable"/>.</item>
 /// <item><b>Send.</b> Send the frames in order on each bond, and then close the listed bonds. A frame may be lost only together with all
-/// later frames on its bond, unless <see cref="FrameKinds.MayBeSkipped"/> allows it.</item>
+/// later frames on its bond, unless <see cref="FrameKinds.MayBeDropped"/> allows it.</item>
 /// <item><b>Publish.</b> The core has already applied the committed entries. Report rollbacks first, then the status, and then complete
 /// the calls and queries.</item>
 /// <item><b>Continue.</b> Return the effects to their pool, terminate the group if they require it, and call <see cref="Advance"/> no
@@ -154,19 +154,19 @@ internal sealed partial class RaftCore
         IsVoterSetComplete = IsVoterSetComplete,
         IsSettled = IsOnline && _quorum.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
         CanVote = IsVoter,
-        IsVoter = IsEffectiveVoter,
+        IsVoter = IsCommittedVoter,
         Voters = Voters,
         VoterRecords = VoterRecords,
         TargetVoterCount = _settings.GetTargetSize(_log.Configs.Committed),
         Departure = Departure,
-        IsDurable = AreAllVotersDurable,
+        AreAllVotersDurable = AreAllVotersDurable,
         QuorumStatus = _quorum.QuorumStatus,
         HasPeerWithLog = _log.Last.Index.IsZero && _bonds.AnyHasLog,
         VotingMemberCount = VotingMemberCount,
         ActiveLevel = _log.ActiveLevel,
         IsSealed = IsSealed && _log.Configs.FindLastCommitted(Committed.Index.Value)?.Entry.IsSealed == true,
         Committed = Committed,
-        Log = _log.Last,
+        LastLogEntry = _log.Last,
         DivergedAt = DivergedAt,
     };
 
@@ -198,7 +198,7 @@ internal sealed partial class RaftCore
     public IReadOnlyList<GroupMember> CurrentVoters => _log.Configs.Current?.BoxedMembers ?? [];
 
     /// <summary>Whether this node is in the last committed voter set; always true in Available mode.</summary>
-    public bool IsEffectiveVoter => _quorum.IsCommittedVoter;
+    public bool IsCommittedVoter => _quorum.IsCommittedVoter;
 
     /// <summary>
     /// Whether this node is online and, in Majority mode, the committed voter set has its target size and all voters are present.

@@ -52,7 +52,7 @@ internal abstract record RaftEvent
     public sealed record VoterRemoved(GroupMember Member, VoterRemoval? Reason, LogIndex Index, int VoterCount) : RaftEvent;
 
     /// <summary>In Majority mode, a new target size of the voter set was committed.</summary>
-    public sealed record Resized(int Voters, LogIndex Index) : RaftEvent;
+    public sealed record Resized(int TargetSize, LogIndex Index) : RaftEvent;
 
     /// <summary>The entry that raises the feature level was committed.</summary>
     public sealed record LevelActivated(int Level, LogIndex Index) : RaftEvent;

@@ -22,15 +22,15 @@ internal sealed partial class RaftLog
     /// </summary>
     /// <param name="source">The log on the disk, which is released afterwards.</param>
     /// <param name="commitIndex">The persisted commit index.</param>
-    /// <param name="voterSet">In Majority mode, the configuration entry of the restored snapshot, and its index.</param>
-    public void Restore(ILogStore source, LogIndex commitIndex, (LogIndex Index, ConfigEntry Entry)? voterSet)
+    /// <param name="snapshotConfig">In Majority mode, the configuration entry of the restored snapshot, and its index.</param>
+    public void Restore(ILogStore source, LogIndex commitIndex, (LogIndex Index, ConfigEntry Entry)? snapshotConfig)
     {
         const int SliceBytes = 1 << 20;
         PendingWrite = new WriteRequest();
         var (start, end) = (source.Available.Start, source.Last);
         (Committed, _durableIndex) = (new LogCursor(source.TermAt(start).GetValueOrDefault(), start), end.Index);
         _store.ResetTo(Committed);
-        Configs.Reset(voterSet?.Index.Value ?? 0, voterSet?.Entry);
+        Configs.Reset(snapshotConfig?.Index.Value ?? 0, snapshotConfig?.Entry);
 
         // Proceed as if the snapshot had just been installed, and the entries had arrived after it.
         Configs.Commit(start.Value);
@@ -54,7 +54,7 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>Commits and applies the whole log without raising events, because the entries come from a backup.</summary>
-    public void Replay()
+    public void ApplyRestoredEntries()
     {
         ApplyUpTo(Last.Index.Value, isReplay: true);
         Configs.Commit(Last.Index.Value);

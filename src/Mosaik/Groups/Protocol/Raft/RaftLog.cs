@@ -152,14 +152,14 @@ internal sealed partial class RaftLog
 
     /// <summary>Resets the log to start after a snapshot that the state machine has loaded. See <see cref="ICatchUpHost.InstallSnapshot"/>.</summary>
     public void InstallSnapshot(
-        PeerId leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voterSet, LogCursor? lastCommonEntry)
+        PeerId leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? config, LogCursor? lastCommonEntry)
     {
-        if (voterSet?.Entry.Level > _settings.MaxLevel)
-            throw new InvalidDataException($"The snapshot from {leader:N} has feature level {voterSet.Value.Entry.Level}, which this release does not support.");
+        if (config?.Entry.Level > _settings.MaxLevel)
+            throw new InvalidDataException($"The snapshot from {leader:N} has feature level {config.Value.Entry.Level}, which this release does not support.");
 
         // If the snapshot's configuration entry is at or below the local commit index, it must match the local committed voter set. A
         // mismatch means that the snapshot comes from an unrelated log.
-        var isForeign = voterSet is var (index, entry) && index <= Committed.Index && Configs.Committed?.HasSameMembers(entry.VoterSet) == false;
+        var isForeign = config is var (index, entry) && index <= Committed.Index && Configs.Committed?.HasSameMembers(entry.VoterSet) == false;
         if ((isForeign ? LogCursor.Zero : FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry)) is { } lastKeptEntry)
         {
             // A voter must not lose committed entries. Fail before changing the journal: only the in-memory state has been overwritten so
@@ -185,7 +185,7 @@ internal sealed partial class RaftLog
             LowerDurableIndex(previousIndex);
             _store.ResetTo(snapshotCursor);
             PendingWrite?.OnSnapshotInstalled();
-            Configs.Reset(voterSet?.Index.Value ?? 0, voterSet?.Entry);
+            Configs.Reset(config?.Index.Value ?? 0, config?.Entry);
         }
 
         Configs.Commit(snapshotCursor.Index.Value);
@@ -202,7 +202,7 @@ internal sealed partial class RaftLog
     }
 
     private bool TryTrackConfig(ulong index, ReadOnlySpan<byte> entry) => !ConfigEntry.IsConfigEntry(entry)
-        || (ConfigEntry.TryRead(entry, _settings.InitialVoterCount, out var voterSet) && voterSet?.Level <= _settings.MaxLevel && Configs.TryAppend(index, voterSet));
+        || (ConfigEntry.TryRead(entry, _settings.InitialVoterCount, out var config) && config?.Level <= _settings.MaxLevel && Configs.TryAppend(index, config));
 
     /// <summary>The last committed entry that survives the installation of a snapshot; null if no entry is known to be lost.</summary>
     public LogCursor? FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry)

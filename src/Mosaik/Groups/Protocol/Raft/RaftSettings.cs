@@ -104,7 +104,7 @@ internal sealed record RaftSettings
     public int MaxBatchCommands { get; init; } = 4096;
 
     /// <summary>The maximum size of the entries in one message, in bytes. A larger call is split over several messages.</summary>
-    public long MaxEntryBytes { get; init; } = RaftWire.MaxPayload - RaftWire.Overhead;
+    public long MaxEntryBytesPerMessage { get; init; } = RaftWire.MaxPayload - RaftWire.Overhead;
 
     /// <summary>The maximum size of a forwarded call, in bytes. It must fit in one message, so that its commands stay together.</summary>
     public long MaxForwardBytes { get; init; } = RaftWire.MaxPayload - RaftWire.Overhead;

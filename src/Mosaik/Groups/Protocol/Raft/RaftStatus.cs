@@ -59,7 +59,7 @@ internal readonly record struct RaftStatus
     public DeparturePhase Departure { get; init; }
 
     /// <summary>Whether all voters are known to have a disk.</summary>
-    public bool IsDurable { get; init; }
+    public bool AreAllVotersDurable { get; init; }
 
     public QuorumStatus QuorumStatus { get; init; }
 
@@ -102,7 +102,7 @@ internal readonly record struct RaftStatus
     public LogCursor Committed { get; init; }
 
     /// <summary>The last entry of the log.</summary>
-    public LogCursor Log { get; init; }
+    public LogCursor LastLogEntry { get; init; }
 
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
     public LogCursor? DivergedAt { get; init; }

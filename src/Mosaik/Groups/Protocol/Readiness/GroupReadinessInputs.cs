@@ -4,9 +4,9 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Protocol.Readiness;
 
 /// <summary>The inputs of the <see cref="ReadinessRule"/> for one group.</summary>
-/// <param name="Core">The Raft status that the group has published last.</param>
+/// <param name="Status">The Raft status that the group has published last.</param>
 /// <param name="Age">How long the group has been open on this node.</param>
-internal sealed record GroupReadinessInputs(RaftStatus Core, TimeSpan Age)
+internal sealed record GroupReadinessInputs(RaftStatus Status, TimeSpan Age)
 {
     /// <summary>Whether the group needs a quorum, as opposed to <see cref="Safety.Available"/>.</summary>
     public bool RequiresQuorum { get; init; }
@@ -21,7 +21,7 @@ internal sealed record GroupReadinessInputs(RaftStatus Core, TimeSpan Age)
     public Exception? Failure { get; init; }
 
     /// <summary>A sentence fragment that describes the missing voters, or null if enough voters are present.</summary>
-    public string? MissingVoters { get; init; }
+    public string? MissingVotersDescription { get; init; }
 
     /// <summary>Whether a discovered peer announces membership in the group but is not connected to this member.</summary>
     public bool HasUnreachedMembers { get; init; }

@@ -28,27 +28,27 @@ internal static class ReadinessRule
 
     public static ComponentReadiness Evaluate(GroupReadinessInputs group, ReadinessContext node)
     {
-        var core = group.Core;
-        if (core.State == RaftState.Terminated)
+        var status = group.Status;
+        if (status.State == RaftState.Terminated)
             return EvaluateTerminated(group.Failure);
-        if (core.State == RaftState.Diverged)
+        if (status.State == RaftState.Diverged)
             return new(ComponentState.NeedsRestart, "has diverged in a network partition, and its state machine cannot be rebuilt without a restart");
-        if (core.Suspension is { } suspension)
+        if (status.Suspension is { } suspension)
             return ComponentReadiness.NotReady($"is suspended on this node: {suspension.Reason}");
-        if (!core.IsAuthorized)
+        if (!status.IsAuthorized)
             return ComponentReadiness.NotReady("does not admit this node, because the node has no valid ticket");
-        if (core is { AwaitsBackup: true, Leader: null })
-            return ComponentReadiness.NotReady($"has no data: {core.BootstrapBlocker}");
-        if (!core.IsOnline)
+        if (status is { AwaitsBackup: true, Leader: null })
+            return ComponentReadiness.NotReady($"has no data: {status.BootstrapBlocker}");
+        if (!status.IsOnline)
         {
-            var offlineResult = group.MissingVoters is { } missingVoters
-                ? ComponentReadiness.WaitingForPeers($"has no leader: {missingVoters}")
-                : ComponentReadiness.NotReady(core.Leader is null ? "has no leader" : "is catching up");
+            var offlineResult = group.MissingVotersDescription is { } description
+                ? ComponentReadiness.WaitingForPeers($"has no leader: {description}")
+                : ComponentReadiness.NotReady(status.Leader is null ? "has no leader" : "is catching up");
             return EvaluateRollingUpdate(group, node) ?? offlineResult with { AffectsAllReplicas = IsLeaderlessEverywhere(group) };
         }
 
         if (!group.HasSettled)
-            return ComponentReadiness.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(core.VoterRecords)}");
+            return ComponentReadiness.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(status.VoterRecords)}");
         return group.RequiresQuorum || group.WasReady ? ComponentReadiness.Ready : node.EvaluateJoining(group.Age, group.HasUnreachedMembers);
     }
 
@@ -56,8 +56,8 @@ internal static class ReadinessRule
     /// Whether a member that has been serving has evidence that the other members have no leader either. An unresponsive voter proves
     /// nothing, because it may be part of a working quorum on the other side of a partition.
     /// </summary>
-    private static bool IsLeaderlessEverywhere(GroupReadinessInputs group) => group is { RequiresQuorum: true, HasSettled: true, Core.Leader: null }
-        && (group.Core.QuorumStatus.LacksQuorum ? group.AreAllVotersAccountedFor : group.TimeWithoutLeader < GracePeriod);
+    private static bool IsLeaderlessEverywhere(GroupReadinessInputs group) => group is { RequiresQuorum: true, HasSettled: true, Status.Leader: null }
+        && (group.Status.QuorumStatus.LacksQuorum ? group.AreAllVotersAccountedFor : group.TimeWithoutLeader < GracePeriod);
 
     /// <summary>
     /// Returns the readiness of a group that is offline because a rolling update is incomplete, or null if it may be offline for another
@@ -65,7 +65,7 @@ internal static class ReadinessRule
     /// </summary>
     private static ComponentReadiness? EvaluateRollingUpdate(GroupReadinessInputs group, ReadinessContext node)
     {
-        var (core, quorum) = (group.Core, group.Core.QuorumStatus);
+        var (status, quorum) = (group.Status, group.Status.QuorumStatus);
 
         // Having been online briefly does not rule out this case, because a node can follow a leader whose other voters have already closed
         // the group. Only a group whose membership has become stable is excluded.
@@ -74,17 +74,17 @@ internal static class ReadinessRule
 
         var wasAwaiting = group.PreviousResult?.State is ComponentState.AwaitingReplicas or ComponentState.Bootstrapping;
         var wasClosed = group.PreviousResult == Closed || group.PreviousResult == Reopening;
-        var lacksVoters = core.Leader is null && quorum.LacksQuorum;
+        var lacksVoters = status.Leader is null && quorum.LacksQuorum;
 
         // A killed member stays in the discovery catalog for minutes. This node stops waiting for such a member only if it is connected to
         // a quorum.
         var joinDuration = node.GetTimeSpentJoining(group.Age);
-        var hasWaitedForMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && joinDuration >= StallTimeout : joinDuration >= GracePeriod);
+        var hasWaitedForMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasMultiVoterQuorum && joinDuration >= StallTimeout : joinDuration >= GracePeriod);
 
         // Detect a group that the other voters have closed. This happens when the application is rolled back to a version that uses a group
         // which the newer version no longer opens. The voters can be temporarily absent while the rollout restarts them. An election can
         // also fail because the voter set on this node's disk is outdated.
-        var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasQuorum) || (wasClosed && lacksVoters);
+        var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasMultiVoterQuorum) || (wasClosed && lacksVoters);
         if (isClosed && hasWaitedForMembers && (lacksVoters || group.TimeWithoutLeader >= GracePeriod))
             return Closed;
 

@@ -23,20 +23,20 @@ internal sealed class LegacyBatchLimit(long maxResponseBytes)
     /// <summary>Resets the limit for a new catch-up, whose entries may be larger than the previous entries.</summary>
     public void Reset() => _limit = InitialLimit;
 
-    public void OnRequest(PeerId member, ulong count) => _pendingRequests[member] = (int)Math.Min(count, int.MaxValue);
+    public void OnRequest(PeerId peer, ulong count) => _pendingRequests[peer] = (int)Math.Min(count, int.MaxValue);
 
-    public void OnResponse(PeerId member, int count, long bytes)
+    public void OnResponse(PeerId peer, int count, long bytes)
     {
-        _pendingRequests.Remove(member);
+        _pendingRequests.Remove(peer);
         if (count == 0)
             return;
         var entriesThatFit = Math.Clamp(maxResponseBytes * count / Math.Max(bytes, 1), 1, int.MaxValue / 2);
         _limit = (int)Math.Min(entriesThatFit, Math.Max(_limit, count) * 2L);
     }
 
-    public void OnBondDown(PeerId member)
+    public void OnBondDown(PeerId peer)
     {
-        if (_pendingRequests.Remove(member, out var count))
+        if (_pendingRequests.Remove(peer, out var count))
             _ceiling = Math.Max(1, Math.Min(_ceiling, count) / 2);
     }
 

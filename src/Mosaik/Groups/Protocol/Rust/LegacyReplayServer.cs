@@ -43,39 +43,39 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
         ? getServableRange().End.Value : 0;
 
     /// <summary>Handles a peer's request for the range of available entries.</summary>
-    public void Offer(BondView member)
+    public void Offer(BondView peer)
     {
-        if (!_peers.TryGetValue(member.Peer, out var state))
-            _peers.Add(member.Peer, state = new PeerState());
+        if (!_peers.TryGetValue(peer.Peer, out var state))
+            _peers.Add(peer.Peer, state = new PeerState());
         state.PendingRange = null;
         state.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
-        Offer(member.Peer, state, FindResponseEnd(state.NextIndex));
+        Offer(peer.Peer, state, FindResponseEnd(state.NextIndex));
     }
 
-    public void OnFetchRequest(BondView member, LogRange requestedRange)
+    public void OnFetchRequest(BondView peer, LogRange requestedRange)
     {
-        if (!_peers.TryGetValue(member.Peer, out var state))
-            _peers.Add(member.Peer, state = new PeerState());
+        if (!_peers.TryGetValue(peer.Peer, out var state))
+            _peers.Add(peer.Peer, state = new PeerState());
         var maxEnd = requestedRange.Start.Value + (ulong)host.Settings.ReplayBatchSize - 1;
         state.PendingRange = LogRange.FromBounds(requestedRange.Start.Value, Math.Min(requestedRange.End.Value, maxEnd));
         state.ExpiresAt = host.Now + host.Settings.ReplayFetchTimeout;
         state.NextAttemptAt = host.Now + RetryInterval;
-        TryServe(member.Peer, state);
+        TryServe(peer.Peer, state);
     }
 
-    public void RemovePeer(PeerId member) => _peers.Remove(member);
+    public void RemovePeer(PeerId peer) => _peers.Remove(peer);
 
     /// <summary>Serves deferred requests, and offers new entries.</summary>
     public void Advance(TimeSpan now)
     {
         if (now < NextDeadline)
             return;
-        foreach ((var member, var state) in _peers.ToArray())
+        foreach ((var peer, var state) in _peers.ToArray())
         {
             if (now >= state.ExpiresAt)
             {
                 // The peer's request has timed out by now. It asks again if it still lags.
-                _peers.Remove(member);
+                _peers.Remove(peer);
                 continue;
             }
 
@@ -83,15 +83,15 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
                 continue;
             state.NextAttemptAt = now + RetryInterval;
             if (state.PendingRange is not null)
-                TryServe(member, state);
+                TryServe(peer, state);
             else if (LastOfferableIndex > state.LastOfferedIndex)
-                Offer(member, state, LastOfferableIndex);
+                Offer(peer, state, LastOfferableIndex);
             else
                 state.NextAttemptAt = now + OfferTimeout;
         }
     }
 
-    private void TryServe(PeerId member, PeerState state)
+    private void TryServe(PeerId peer, PeerState state)
     {
         var availableRange = getServableRange();
         if (state.PendingRange is not { } requestedRange || requestedRange.Start <= availableRange.Start || requestedRange.End > availableRange.End)
@@ -110,16 +110,16 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
         state.PendingRange = null;
         state.HasRequested = true;
         state.NextIndex = requestedRange.Start.Value + (ulong)entries.Count;
-        host.Send(member, ReplayMessage.EncodeFetchResponse(LogRange.FromBounds(requestedRange.Start.Value, state.NextIndex - 1), entries, host.LineageToSend));
+        host.Send(peer, ReplayMessage.EncodeFetchResponse(LogRange.FromBounds(requestedRange.Start.Value, state.NextIndex - 1), entries, host.LineageToSend));
         if (LastOfferableIndex >= state.NextIndex)
-            Offer(member, state, FindResponseEnd(state.NextIndex));
+            Offer(peer, state, FindResponseEnd(state.NextIndex));
     }
 
-    private void Offer(PeerId member, PeerState state, ulong end)
+    private void Offer(PeerId peer, PeerState state, ulong end)
     {
         state.LastOfferedIndex = end;
         state.NextAttemptAt = host.Now + (state.HasRequested ? ResponseTimeout : OfferTimeout);
-        host.Send(member, ReplayMessage.EncodeAvailabilityResponse(LogRange.FromBounds(getServableRange().Start.Value, end), host.LineageToSend));
+        host.Send(peer, ReplayMessage.EncodeAvailabilityResponse(LogRange.FromBounds(getServableRange().Start.Value, end), host.LineageToSend));
     }
 
     // The last entry that fits into a response that starts at the given index.

@@ -20,9 +20,9 @@ internal interface ICatchUpHost : ISyncHost
     /// <summary>
     /// Discards the state machine's data if the heap cannot hold both that data and an incoming snapshot (docs/protocol/groups.md#memory).
     /// </summary>
-    /// <param name="snapshot">The last entry of the snapshot, which is committed.</param>
+    /// <param name="snapshotIndex">The last entry of the snapshot, which is committed.</param>
     /// <param name="bytes">The memory that the snapshot occupies so far.</param>
-    void FreeMemoryForSnapshot(LogIndex snapshot, long bytes);
+    void FreeMemoryForSnapshot(LogIndex snapshotIndex, long bytes);
 
     /// <summary>Whether entries are valid in this group's safety mode.</summary>
     bool IsWellFormed(EntryBlock entries);

@@ -33,7 +33,7 @@ internal sealed partial class LogReplayCatchUp
     /// against the local log. The overlap is omitted if that entry does not exist, was already compared, or does not fit into the batch.
     /// </summary>
     private ulong GetRequestStart(ulong start) =>
-        _probeIndex == 0 && start > 1 && start != _verifiedRangeStart && Host.Settings.ReplayBatchSize > 1 ? start - 1 : start;
+        _probeIndex == 0 && start > 1 && start != _startWithVerifiedOverlap && Host.Settings.ReplayBatchSize > 1 ? start - 1 : start;
 
     private bool CanRequestFromLeader => Host.Now >= _leaderBackoffUntil && _ranges.CountInFlight(Leader.Peer) < MaxLeaderRequests;
 
@@ -44,7 +44,7 @@ internal sealed partial class LogReplayCatchUp
     private PeerId? ChooseSource(ulong start, ref ulong end)
     {
         var isAnyBusy = false;
-        if (!_usesOnlyLeader && start > _compareEnd && GetRequestStart(start) < start)
+        if (!_usesOnlyLeader && start > _lastIndexToCompare && GetRequestStart(start) < start)
         {
             foreach (var (peer, offer) in _offers)
             {

@@ -62,7 +62,7 @@ internal sealed partial class LogReplayCatchUp
         }
 
         range.Complete(response.Entries, response.Range.End.Value + 1);
-        return ApplyReceivedRanges();
+        return ProcessReceivedRanges();
     }
 
     // The response had space only for the overlapping entry. Compare that entry now, so that the range can be requested again without the
@@ -79,7 +79,7 @@ internal sealed partial class LogReplayCatchUp
         foreach (var entry in entries)
         {
             if (MatchesLocal(range.Start - 1, entry))
-                _verifiedRangeStart = range.Start;
+                _startWithVerifiedOverlap = range.Start;
             else
                 _ = HandleMismatch(range.Source);
         }
@@ -116,7 +116,7 @@ internal sealed partial class LogReplayCatchUp
             {
                 _ranges.Advance(_probeIndex + 1);
                 _probeIndex = 0;
-                return TryFinish();
+                return FinishIfComplete();
             }
         }
 

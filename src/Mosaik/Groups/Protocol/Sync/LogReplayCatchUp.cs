@@ -32,8 +32,8 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     // The index that is being probed, or 0 once the common prefix is known.
     private ulong _probeIndex;
-    private ulong _compareEnd;
-    private ulong _verifiedRangeStart;
+    private ulong _lastIndexToCompare;
+    private ulong _startWithVerifiedOverlap;
     private bool _comparesBytes;
     private bool _usesOnlyLeader;
     private TimeSpan _nextAvailabilityRequestAt;
@@ -109,9 +109,9 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     {
         var last = Host.Log.Last.Index;
         _comparesBytes = NeedsByteComparison;
-        _compareEnd = last.Value;
+        _lastIndexToCompare = last.Value;
         var lowest = Math.Min(Math.Min(Host.Committed.Index.Value, TargetIndex), last.Value);
-        _verifiedRangeStart = 0;
+        _startWithVerifiedOverlap = 0;
         _probeIndex = _comparesBytes || lowest <= 1 ? 0 : lowest;
         _ranges.Restart(1, TargetIndex + 1);
     }
@@ -129,19 +129,19 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     }
 
     /// <summary>Processes the ranges that are next in order. Returns false if the leader has sent an invalid entry.</summary>
-    private bool ApplyReceivedRanges()
+    private bool ProcessReceivedRanges()
     {
         while (!IsDone && _ranges.TryDequeue(out var range))
         {
-            if (!ApplyRange(range, out var isValid))
+            if (!TryProcessRange(range, out var isValid))
                 return isValid;
         }
 
-        return IsDone || TryFinish();
+        return IsDone || FinishIfComplete();
     }
 
     /// <summary>Compares or appends the entries of one range. Returns false if processing must stop.</summary>
-    private bool ApplyRange(RequestedRange<EntryBlock> range, out bool isValid)
+    private bool TryProcessRange(RequestedRange<EntryBlock> range, out bool isValid)
     {
         isValid = true;
         var index = range.End - (ulong)range.Content.Count;
@@ -154,7 +154,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
                 continue;
             }
 
-            if (index > _compareEnd || !MatchesLocal(index, entry))
+            if (index > _lastIndexToCompare || !MatchesLocal(index, entry))
             {
                 if (index <= Host.Log.Last.Index.Value && !TruncateFrom(index))
                     return false;
@@ -177,7 +177,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     private bool TruncateFrom(ulong from)
     {
-        _compareEnd = from - 1;
+        _lastIndexToCompare = from - 1;
         return TryTruncate(from);
     }
 
@@ -216,7 +216,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     }
 
     // Returns false only if the leader has sent an invalid entry.
-    private bool TryFinish()
+    private bool FinishIfComplete()
     {
         if (_probeIndex > 0 || _ranges.NextPosition <= TargetIndex)
             return true;

@@ -36,7 +36,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     private long _heldBytes;
     private long _tailBytes;
 
-    public long Bytes => _tailBytes;
+    public long FixedTailBytes => _tailBytes;
 
     /// <summary>An additional byte limit for the fixed tail, derived from the node's memory limit.</summary>
     public long MemoryLimitBytes { get; set; } = long.MaxValue;

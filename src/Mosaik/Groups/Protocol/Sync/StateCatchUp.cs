@@ -34,11 +34,11 @@ internal sealed class StateCatchUp : CatchUp
     private ulong _nextIndex;
     private ulong _transferId;
     private int _inFlightCount;
-    private int _largestChunkBytes;
+    private int _maxChunkBytes;
     private PeerId _source;
     private StateMessage.Offer? _offer;
     private IStateFetch? _fetch;
-    private bool _isMalformed;
+    private bool _hasInvalidEntry;
 
     // An upper bound for the last entry shared with the leader's log, if the leader has reported a divergence.
     private LogCursor? _lastCommonEntry;
@@ -84,7 +84,7 @@ internal sealed class StateCatchUp : CatchUp
     public override bool Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
         if (!StateMessage.IsSnapshotMessage(message.Span))
-            return ReplayMessage.Read(message, sender.SupportsExtensions) is ReplayMessage.FetchResponse fetchResponse && OnFetchResponse(sender, fetchResponse) && !_isMalformed;
+            return ReplayMessage.Read(message, sender.SupportsExtensions) is ReplayMessage.FetchResponse fetchResponse && OnFetchResponse(sender, fetchResponse) && !_hasInvalidEntry;
         switch (StateMessage.Read(message, Host.Settings.InitialVoterCount))
         {
             case StateMessage.CompareResponse comparison when sender.Peer == Leader.Peer:
@@ -113,7 +113,7 @@ internal sealed class StateCatchUp : CatchUp
                 return false;
         }
 
-        return !_isMalformed;
+        return !_hasInvalidEntry;
     }
 
     private bool BelongsToTransfer(BondView sender, ulong id) =>
@@ -147,7 +147,7 @@ internal sealed class StateCatchUp : CatchUp
                 return;
             }
 
-            (_inFlightCount, _largestChunkBytes, SnapshotBytes) = (0, 0, 0);
+            (_inFlightCount, _maxChunkBytes, SnapshotBytes) = (0, 0, 0);
             RequestChunks();
         }
     }
@@ -183,7 +183,7 @@ internal sealed class StateCatchUp : CatchUp
             SnapshotBytes += (ulong)chunk.Bytes.Length;
             Host.FreeMemoryForSnapshot(_offer!.Cursor.Index, (long)SnapshotBytes.GetValueOrDefault()); // _offer is set in this phase
             _inFlightCount--;
-            _largestChunkBytes = Math.Max(_largestChunkBytes, chunk.Bytes.Length);
+            _maxChunkBytes = Math.Max(_maxChunkBytes, chunk.Bytes.Length);
             RequestChunks();
             return;
         }
@@ -205,7 +205,7 @@ internal sealed class StateCatchUp : CatchUp
 
         // A protocol violation can be reported only from Receive. If a buffered entry was invalid, restart, so that the leader's next
         // response triggers the report.
-        return progress != FetchProgress.Failed && !_isMalformed;
+        return progress != FetchProgress.Failed && !_hasInvalidEntry;
     }
 
     private void LoadSnapshot(Queue<ReadOnlyMemory<byte>> chunks)
@@ -218,7 +218,7 @@ internal sealed class StateCatchUp : CatchUp
         // and is missing if the leader has compacted that part of its log.
         var lastCommonEntry = (_terms.Last == Host.Committed ? offer.Terms?.FindLastCommonEntry(_terms) : null) ?? offer.Terms?.FindLastEntry(Host.Committed.Term) ?? _lastCommonEntry;
         _terms.ResetTo(offer.Terms ?? TermHistory.Create(offer.Cursor));
-        Host.InstallSnapshot(Leader, offer.Cursor, offer.Lineage, offer.VoterSet, lastCommonEntry);
+        Host.InstallSnapshot(Leader, offer.Cursor, offer.Lineage, offer.Configuration, lastCommonEntry);
         _lastCommonEntry = null;
         FetchEntries(offer.Cursor.Index.Value + 1);
     }
@@ -227,7 +227,7 @@ internal sealed class StateCatchUp : CatchUp
     private void RequestChunks()
     {
         (_phase, _deadline) = (Phase.ReceivingSnapshot, Host.Now + ResponseTimeout);
-        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_largestChunkBytes, 1), MinInFlight, MaxInFlight);
+        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_maxChunkBytes, 1), MinInFlight, MaxInFlight);
         for (var i = 0; i < MinInFlight && _inFlightCount < window; i++, _inFlightCount++)
             Host.Send(_source, new StateMessage.ChunkRequest(_transferId).ToFrame());
     }
@@ -292,7 +292,7 @@ internal sealed class StateCatchUp : CatchUp
         }
 
         var verifiedIndex = isCommitted ? Host.Committed.Index : target.Index;
-        _isMalformed = !TryComplete(verifiedIndex, MessageBuffer.Messages);
+        _hasInvalidEntry = !TryComplete(verifiedIndex, MessageBuffer.Messages);
     }
 
     private void SendRequest(Phase phase, PeerId peer, StateMessage request)

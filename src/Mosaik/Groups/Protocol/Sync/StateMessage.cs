@@ -73,7 +73,7 @@ internal abstract record StateMessage
 
     public SharedFrame ToFrame()
     {
-        var config = this is Offer { VoterSet: { } entry } ? entry.Entry.Encode().ToArray() : null;
+        var config = this is Offer { Configuration: { } entry } ? entry.Entry.Encode().ToArray() : null;
         var variableBytes = this is Chunk { Bytes.Length: var length } ? length : this is Offer ? TermHistory.MaxLength : 0;
         var frame = SharedFrame.Rent(checked(MaxFixedFieldBytes + (config?.Length ?? 0) + variableBytes));
         var writer = RaftFrames.BeginMessage(frame, RaftMessageKind.StateSync);
@@ -96,7 +96,7 @@ internal abstract record StateMessage
                 WriteId(ref writer, Kind.Offer, offer.TransferId);
                 offer.Cursor.Write(ref writer);
                 writer.WriteOption(config is not null);
-                if (offer.VoterSet is { } voterSet)
+                if (offer.Configuration is { } voterSet)
                 {
                     voterSet.Index.Write(ref writer);
                     writer.WriteBytes(config);
@@ -145,7 +145,7 @@ internal abstract record StateMessage
             return offer;
         var index = reader.ReadIndex();
         return index <= offer.Cursor.Index && ConfigEntry.TryRead(reader.ReadBytes(), voterCount, out var entry) && entry is not null
-            ? offer with { VoterSet = (index, entry) }
+            ? offer with { Configuration = (index, entry) }
             : null;
     }
 
@@ -160,7 +160,7 @@ internal abstract record StateMessage
 
     /// <summary>Offers a snapshot that ends at a log position, with its voter configuration if the group has one.</summary>
     internal sealed record Offer(
-        ulong TransferId, LogCursor Cursor, (LogIndex Index, ConfigEntry Entry)? VoterSet, UniqueId? Lineage) : StateMessage
+        ulong TransferId, LogCursor Cursor, (LogIndex Index, ConfigEntry Entry)? Configuration, UniqueId? Lineage) : StateMessage
     {
         /// <summary>In Available mode, the last entry of each term that the snapshot covers.</summary>
         public TermHistory? Terms { get; init; }

@@ -148,7 +148,7 @@ internal sealed class TraceCorrelator
         var end = Math.Min(record.Range.End.Value, batch.Range.End.Value);
         if (start > end || record.Term != batch.Term)
             return false;
-        Spans.Add(new ApplySpan(record.Call, batch with { Range = LogRange.FromBounds(start, end) }));
+        Spans.Add(new ApplySpan(record.CallContext, batch with { Range = LogRange.FromBounds(start, end) }));
         return true;
     }
 

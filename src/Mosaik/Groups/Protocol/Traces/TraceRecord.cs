@@ -8,6 +8,6 @@ namespace Mosaik.Groups.Protocol.Traces;
 /// <param name="Group">The group.</param>
 /// <param name="Term">The term of the commands.</param>
 /// <param name="Range">The log indices of the commands.</param>
-/// <param name="Call">The span of the call.</param>
+/// <param name="CallContext">The span of the call.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct TraceRecord(GroupId Group, Term Term, LogRange Range, ActivityContext Call);
+internal readonly record struct TraceRecord(GroupId Group, Term Term, LogRange Range, ActivityContext CallContext);

@@ -28,8 +28,8 @@ internal static class TraceRecordCodec
             writer.WriteUInt64(record.Term.Value);
             writer.WriteUInt64(record.Range.Start.Value);
             writer.WriteUInt64(record.Range.Count);
-            record.Call.TraceId.CopyTo(writer.Take(TraceIdLength));
-            record.Call.SpanId.CopyTo(writer.Take(SpanIdLength));
+            record.CallContext.TraceId.CopyTo(writer.Take(TraceIdLength));
+            record.CallContext.SpanId.CopyTo(writer.Take(SpanIdLength));
         }
 
         return writer.ToArrayAndDispose();

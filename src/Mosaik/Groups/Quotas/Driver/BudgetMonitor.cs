@@ -28,7 +28,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     private readonly GuardedGauge _usedGauge = context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
     private readonly GuardedGauge _limitGauge = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
     private UsageReport? _lastAnnouncedReport;
-    private long _recomputableBytes;
+    private long _discardableBytes;
     private TimeSpan _nextDiskMeasurementAt, _nextGcAt, _nextReclaimAt;
     private volatile bool _isMeasuringDisk, _hasDiskFailed;
 
@@ -81,7 +81,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         try
         {
             var drivers = groups.Drivers;
-            LimitRecomputableData();
+            LimitDiscardableData();
             if (Budget.Probe is { } probe)
             {
                 MeasureHeap(probe, Array.Exists(drivers, static group => group.Quota.IsLoading));
@@ -103,12 +103,12 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         }
     }
 
-    private void LimitRecomputableData()
+    private void LimitDiscardableData()
     {
         var maxBytes = (Budget.Probe?.HeapLimit ?? Budget.MemoryQuota) / 16;
         context.Memory.TailLimit = Math.Min(maxBytes, Budget.SpareBytes / 2);
         var decodedBytes = Budget.LimitDecodedValues?.Invoke(Math.Min(maxBytes, Budget.SpareBytes / 4)) ?? 0;
-        Budget.RecomputableData.Set(ref _recomputableBytes, context.Memory.TailBytes + decodedBytes);
+        Budget.DiscardableData.Set(ref _discardableBytes, context.Memory.TailBytes + decodedBytes);
     }
 
     private void MeasureHeap(IResourceProbe probe, bool isLoading)
@@ -127,16 +127,16 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private void MeasureDisk(IResourceProbe probe)
     {
-        if (context.Data is not { } data || !Budget.MeasuresDisk || _isMeasuringDisk || context.Now < _nextDiskMeasurementAt)
+        if (context.DataDirectory is not { } data || !Budget.MeasuresDisk || _isMeasuringDisk || context.Now < _nextDiskMeasurementAt)
             return;
         (_isMeasuringDisk, _nextDiskMeasurementAt) = (true, context.Now + PollInterval);
         (long Free, long Files) space = default;
-        data.Workers.Start(new DiskJob(() => space = probe.ReadDisk(data.Groups.Path)), job =>
+        data.Workers.Start(new DiskJob(() => space = probe.ReadDisk(data.GroupsDirectory.Path)), job =>
         {
             if (job.Error is null)
                 Budget.OnDiskMeasured(space.Free, space.Files);
             else if (!_hasDiskFailed && !context.Termination.IsCancellationRequested)
-                QuotasLog.DiskNotMeasured(context.Logger, job.Error, data.Groups.Path);
+                QuotasLog.DiskNotMeasured(context.Logger, job.Error, data.GroupsDirectory.Path);
             (_hasDiskFailed, _isMeasuringDisk) = (job.Error is not null, false);
             _signal.Set();
         });
@@ -148,7 +148,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     /// </summary>
     private void ReclaimDisk(GroupDriver[] drivers)
     {
-        if (context.Data is not { } data || context.Now < _nextReclaimAt || !Budget.ShouldReclaimDisk(drivers.Length * data.Limits.Segments.Smallest))
+        if (context.DataDirectory is not { } data || context.Now < _nextReclaimAt || !Budget.ShouldReclaimDisk(drivers.Length * data.Limits.Segments.MinBytes))
             return;
         _nextReclaimAt = context.Now + ReclaimInterval;
         foreach (var group in drivers)
@@ -175,7 +175,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
             return;
         try
         {
-            context.Discovery.ReplaceTicket(new Ticket(Descriptions.QuotaUsage, report.Encode()));
+            context.Discovery.ReplaceTicket(new Ticket(Descriptions.QuotaUsageClass, report.Encode()));
             _lastAnnouncedReport = report;
         }
         catch (MosaikException error)

@@ -33,7 +33,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
     public bool IsSuspended => _suspension is not null;
 
-    private NodeBudget Budget => context.Node.Budget;
+    private NodeBudget Budget => context.NodeContext.Budget;
 
     private bool IsStored => context.Options.IsStored != false;
 
@@ -81,12 +81,12 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
         // Writers ignore a learner's quota, so a learner is also suspended when the group grows beyond that quota. A voter that has
         // unloaded its state to receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
-        var cause = (mustFetch && !_isUnloaded) || _isLearner ? FindShortage(size) : null;
+        var cause = (mustFetch && !_isUnloaded) || _isLearner ? DescribeShortage(size) : null;
         Budget.IncomingState.Set(ref _incomingBytes, mustFetch && cause is null ? size.Memory - _stateBytes : 0);
         return _suspension = cause is null ? null : _suspension ?? new(SuspensionKind.Rejoining, cause) { LacksState = true };
     }
 
-    private string? FindShortage(GroupSize size)
+    private string? DescribeShortage(GroupSize size)
     {
         // Do not suspend a small group, because that would save very little memory.
         var requiredMemory = Budget.State.Bytes - _stateBytes + Budget.IncomingState.Bytes - _incomingBytes + size.Memory;

@@ -18,7 +18,7 @@ internal sealed record MemberUsage(SignedPeerEntry Entry, UsageReport? Report, G
 
     public static MemberUsage FromPeerEntry(SignedPeerEntry entry, GroupId group)
     {
-        var report = entry.Entry.TicketsOf(Descriptions.QuotaUsage).FirstOrDefault() is { } ticket ? UsageReport.Decode(ticket.Data.Span) : null;
+        var report = entry.Entry.TicketsOf(Descriptions.QuotaUsageClass).FirstOrDefault() is { } ticket ? UsageReport.Decode(ticket.Data.Span) : null;
         return new(entry, report, report?.FindGroup(GroupSize.GetKey(group)));
     }
 }

@@ -18,7 +18,7 @@ internal sealed class NodeBudget
         _memoryLimit = MemoryQuota = memory?.GetLimitBytes(probe?.HeapLimit, QuotaRules.MaxHeapPercent)
             ?? (probe is null ? Usage.Unlimited : QuotaRules.GetDefaultMemoryQuota(probe.HeapLimit));
         _diskLimit = _diskSetting.GetLimitBytes(null, 100);
-        (State, History, RecomputableData, Caches, Snapshots, IncomingState, RemovedItems) = (CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter());
+        (State, History, DiscardableData, Caches, Snapshots, IncomingState, RemovedItems) = (CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter());
 
         ByteCounter CreateCounter() => new(() => RequestCheck?.Invoke());
     }
@@ -48,7 +48,7 @@ internal sealed class NodeBudget
     public ByteCounter History { get; }
 
     /// <summary>The size of data that can be discarded safely: cached deserialized values, and logs retained for lagging members.</summary>
-    public ByteCounter RecomputableData { get; }
+    public ByteCounter DiscardableData { get; }
 
     public ByteCounter Caches { get; }
 
@@ -61,33 +61,33 @@ internal sealed class NodeBudget
     /// <summary>The size of removed items that unfinished snapshots still reference.</summary>
     public ByteCounter RemovedItems { get; }
 
-    public Usage Memory => new(RetainedBytes + Math.Min(EvictableBytes, QuotaRules.GetMinSpareBytes(MemoryLimit)), MemoryLimit);
+    public Usage Memory => new(NonEvictableBytes + Math.Min(EvictableBytes, QuotaRules.GetMinSpareBytes(MemoryLimit)), MemoryLimit);
 
     public long FileBytes => Volatile.Read(ref _fileBytes);
 
     public Usage Disk => QuotaRules.EstimateDiskUsage(Volatile.Read(ref _diskLimit), Snapshots.Bytes, Volatile.Read(ref _fileBytes));
 
     /// <summary>All bytes on the heap that the quota covers.</summary>
-    public long TrackedBytes => RetainedBytes + EvictableBytes;
+    public long TrackedBytes => NonEvictableBytes + EvictableBytes;
 
     /// <summary>The maximum size of one work queue. The limit prevents a backlog from using the entire quota.</summary>
     public long MaxQueueBytes => MemoryQuota < Usage.Unlimited ? MemoryQuota / 4 * 3 : long.MaxValue;
 
     /// <summary>The part of the memory quota that remains for caches, retained logs and deserialized values.</summary>
-    public long SpareBytes => Math.Max(MemoryLimit - RetainedBytes - IncomingState.Bytes, QuotaRules.GetMinSpareBytes(MemoryLimit));
+    public long SpareBytes => Math.Max(MemoryLimit - NonEvictableBytes - IncomingState.Bytes, QuotaRules.GetMinSpareBytes(MemoryLimit));
 
     private long MemoryLimit => Volatile.Read(ref _memoryLimit);
 
-    private long RetainedBytes => QuotaRules.GetRetainedBytes(MemoryLimit, State.Bytes, History.Bytes) + QuotaRules.GetChargedRemovedBytes(MemoryLimit, RemovedItems.Bytes);
+    private long NonEvictableBytes => QuotaRules.GetNonEvictableBytes(MemoryLimit, State.Bytes, History.Bytes) + QuotaRules.GetChargedRemovedBytes(MemoryLimit, RemovedItems.Bytes);
 
-    private long EvictableBytes => RecomputableData.Bytes + Caches.Bytes;
+    private long EvictableBytes => DiscardableData.Bytes + Caches.Bytes;
 
     /// <summary>
     /// Returns the size limit for a cache that currently uses <paramref name="bytes"/>. The cache must shrink if the limit is lower than
     /// that.
     /// </summary>
     public long GetCacheLimit(long bytes) =>
-        QuotaRules.GetFairShare(Math.Max(SpareBytes / 4, SpareBytes - RecomputableData.Bytes), Caches.Bytes - bytes, Caches.OwnerCount + (bytes == 0 ? 1 : 0));
+        QuotaRules.GetFairShare(Math.Max(SpareBytes / 4, SpareBytes - DiscardableData.Bytes), Caches.Bytes - bytes, Caches.OwnerCount + (bytes == 0 ? 1 : 0));
 
     /// <summary>Adds to the total size of this node's in-flight writes, and returns the previous total.</summary>
     public long AddInFlight(long bytes) => Interlocked.Add(ref _inFlightBytes, bytes) - bytes;

@@ -32,7 +32,7 @@ internal static class QuotaRules
     /// Returns the number of bytes that the node cannot discard. History (tombstones and logs kept for merging) is counted only up to one
     /// eighth of the limit. Removing items does not free history, so without this cap an emptied collection might still reject writes.
     /// </summary>
-    public static long GetRetainedBytes(long limit, long stateBytes, long historyBytes) => stateBytes + Math.Min(historyBytes, limit / 8);
+    public static long GetNonEvictableBytes(long limit, long stateBytes, long historyBytes) => stateBytes + Math.Min(historyBytes, limit / 8);
 
     /// <summary>
     /// Returns how many of the removed bytes that snapshots still reference count against the limit. One eighth of the limit is exempt, so

@@ -21,7 +21,7 @@ internal interface IOutboxStore
     string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues);
 
     /// <summary>Maps the address of each queue that has rows to the creation time of its oldest row.</summary>
-    ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken);
+    ValueTask<Dictionary<string, long>> GetOldestRowTimesAsync(CancellationToken cancellationToken);
 
     /// <summary>Reads the oldest rows and the cursor (the last acknowledged batch). Null if there are no rows or the cursor has moved.</summary>
     ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken);

@@ -23,7 +23,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     /// <summary>Returns a queue's name followed by an id prefix. The id prevents delivery to a queue with another format or secret.</summary>
     public static string FormatAddress(JobDriver queue, UniqueId id) => $"{queue.Name}@{Convert.ToHexStringLower(id.AsSpan()[..8])}";
 
-    public static UInt128 CreateId(GroupsContext context)
+    public static UInt128 CreateRandomId(GroupsContext context)
     {
         Span<byte> bytes = stackalloc byte[16];
         context.Random.Fill(bytes);
@@ -62,7 +62,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     {
         try
         {
-            var oldestRowTimes = await store.ListAsync(stopToken).ConfigureAwait(false);
+            var oldestRowTimes = await store.GetOldestRowTimesAsync(stopToken).ConfigureAwait(false);
             lock (_lock)
                 _core.OnPolled(oldestRowTimes, _context.Now, _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
         }
@@ -91,7 +91,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         }
 
         lock (_lock)
-            _core.OnDrained(address, blocker);
+            _core.OnAttemptFinished(address, blocker);
         _signal.Set();
     }
 

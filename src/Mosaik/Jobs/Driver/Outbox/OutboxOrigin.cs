@@ -20,7 +20,7 @@ internal static class OutboxOrigin
     /// <summary>If this node has opened the table that committed the job, waits until the local replica of that table is up to date.</summary>
     public static async ValueTask CatchUpAsync(ServiceRegistry services, byte[] body, CancellationToken cancellationToken)
     {
-        var tableId = JobBody.HasCustomHeaders(body) ? new JobBody(body).ReadHeaders().GetValueOrDefault(TableHeader) : null;
+        var tableId = JobBody.HasCustomHeaders(body) ? new JobBody(body).ReadCustomHeaders().GetValueOrDefault(TableHeader) : null;
         if (tableId is null)
             return;
         foreach (var instance in services.GetInstances<ServiceInstance>())

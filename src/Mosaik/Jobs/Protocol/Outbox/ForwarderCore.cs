@@ -59,7 +59,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     }
 
     /// <summary>Records the end of an attempt. <paramref name="blocker"/> is null if no rows were left.</summary>
-    public void OnDrained(string queue, string? blocker)
+    public void OnAttemptFinished(string queue, string? blocker)
     {
         var destination = _queues[queue];
         (destination.IsRunning, destination.Blocker) = (false, blocker);

@@ -13,7 +13,7 @@ namespace Mosaik.Jobs.Protocol.Schedules;
 internal static class LevelOneSchedules
 {
     private const char Separator = '\u001f';
-    private const int SuffixLength = 16, PrefixLength = 17;
+    private const int WallTimeSuffixLength = 16, DeclarationPrefixLength = 17;
 
     public static ulong Hash(string text) => XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(text));
 
@@ -22,7 +22,7 @@ internal static class LevelOneSchedules
     /// <summary>Returns a schedule's occurrence record (its last run) and declaration records (its definitions).</summary>
     public static ScheduleOccurrence[] FindRecords(IEnumerable<ScheduleOccurrence> records, string name)
     {
-        var prefix = GetPrefix(name);
+        var prefix = GetDeclarationPrefix(name);
         return [.. records.Where(record => record.Name == name || record.Name.StartsWith(prefix, StringComparison.Ordinal))];
     }
 
@@ -40,7 +40,7 @@ internal static class LevelOneSchedules
             return null;
         var text = string.Join(Separator, value.Name, value.Rule.Cron, value.Rule.TimeZoneId, FormattableString.Invariant(
             $"{value.ApplicationHash} {value.DeclarerHash} {change.ExpectedVersion.LastOccurrenceAt} {value.ProcessedUntil} {value.LastRunAt} {value.RetiredAt}"));
-        var name = GetPrefix(value.Name) + (change.ExpectedVersion.DeclarationNumber + 1).ToString(CultureInfo.InvariantCulture);
+        var name = GetDeclarationPrefix(value.Name) + (change.ExpectedVersion.DeclarationNumber + 1).ToString(CultureInfo.InvariantCulture);
         return text.Length <= JobLimits.MaxTextLength ? new(Verb.AddSchedule, name, 0, text) : null;
     }
 
@@ -54,7 +54,7 @@ internal static class LevelOneSchedules
     {
         var (definition, lastOccurrenceAt) = (FormatDefinition(rule), change.ExpectedVersion.LastOccurrenceAt);
         if (change.RunAt <= lastOccurrenceAt || queueTime - wallTime > QuorumClock.ToleranceMs)
-            definition = JobText.Truncate(definition, JobLimits.MaxTextLength - SuffixLength) + Separator + wallTime.ToString(CultureInfo.InvariantCulture);
+            definition = JobText.Truncate(definition, JobLimits.MaxTextLength - WallTimeSuffixLength) + Separator + wallTime.ToString(CultureInfo.InvariantCulture);
         return new(change.Name, definition, Math.Max(change.RunAt, lastOccurrenceAt + 1));
     }
 
@@ -80,11 +80,11 @@ internal static class LevelOneSchedules
     }
 
     // The separator is invisible, so no application can give a schedule a name with this prefix.
-    private static string GetPrefix(string name) => Separator + Hash(name).ToString("x16", CultureInfo.InvariantCulture);
+    private static string GetDeclarationPrefix(string name) => Separator + Hash(name).ToString("x16", CultureInfo.InvariantCulture);
 
-    private static bool IsOccurrenceRecord(ScheduleOccurrence record) => record.Name is not ([Separator, ..] and { Length: > PrefixLength });
+    private static bool IsOccurrenceRecord(ScheduleOccurrence record) => record.Name is not ([Separator, ..] and { Length: > DeclarationPrefixLength });
 
-    private static int GetDeclarationNumber(ScheduleOccurrence record) => IsOccurrenceRecord(record) ? 0 : (int)Math.Min(ParseNumber(record.Name[PrefixLength..]), int.MaxValue - 1);
+    private static int GetDeclarationNumber(ScheduleOccurrence record) => IsOccurrenceRecord(record) ? 0 : (int)Math.Min(ParseNumber(record.Name[DeclarationPrefixLength..]), int.MaxValue - 1);
 
     private static long ParseTime(string text) => (long)Math.Min(ParseNumber(text), CronSchedule.Never);
 

@@ -27,7 +27,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
     // If the last occurrence stays more than MaxClockRewindMs in the future for RestartDelay, the schedule restarts from the corrected
     // time. After a smaller or briefer backward clock jump, the schedule waits instead, so that no occurrence runs twice.
-    private const long MaxWaitMs = 50_000;
+    private const long MaxClockRewindMs = 50_000;
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(20);
 
     private static readonly TimeSpan TakeoverDelay = TimeSpan.FromSeconds(5), RetryDelay = TimeSpan.FromSeconds(10), MaxRolloutDuration = TimeSpan.FromHours(1);
@@ -70,7 +70,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     {
         var (schedulesByName, changes) = (schedules.ByName, new List<ScheduleChange>());
         (NextDueAt, OverdueCount, OverriddenCount) = (CronSchedule.Never, 0, 0);
-        _unreconciledNames ??= [.. _declarations.Keys, .. schedulesByName.Values.Where(IsOwned).Select(static schedule => schedule.Name)];
+        _unreconciledNames ??= [.. _declarations.Keys, .. schedulesByName.Values.Where(IsOwnedByLocalApplication).Select(static schedule => schedule.Name)];
         foreach (var name in _timersByName.Keys.Where(name => !schedulesByName.ContainsKey(name) && !_declarations.ContainsKey(name)))
             _timersByName.Remove(name);
         foreach (var declaration in _declarations.Values.Where(declaration => !schedulesByName.ContainsKey(declaration.Name) && CanPropose(declaration.Name, input)))
@@ -107,7 +107,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     private static ScheduleChange? PlanDeletion(StoredSchedule schedule, ScheduleInput input) =>
         schedule.Version.Token != 0 && input.WallTime - schedule.RetiredAt > RetiredRetentionMs ? new(schedule.Name, schedule.Version, null) : null;
 
-    private bool IsOwned(StoredSchedule schedule) => schedule is { Job: null, RetiredAt: 0 } && schedule.ApplicationHash == _applicationHash;
+    private bool IsOwnedByLocalApplication(StoredSchedule schedule) => schedule is { Job: null, RetiredAt: 0 } && schedule.ApplicationHash == _applicationHash;
 
     private bool CanPropose(string name, ScheduleInput input) =>
         _inFlightNames.Count < MaxInFlight && !_inFlightNames.Contains(name) && input.Now >= (_timersByName.GetValueOrDefault(name)?.RetryAt ?? TimeSpan.Zero);
@@ -137,7 +137,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     private ScheduleChange? Reconcile(StoredSchedule schedule, ScheduleInput input)
     {
         var (declaration, isStarting) = (FindDeclaration(schedule.Name), _unreconciledNames?.Contains(schedule.Name) == true);
-        if (declaration is null ? !IsOwned(schedule) : declaration.Matches(schedule) && (IsOwned(schedule) || !isStarting))
+        if (declaration is null ? !IsOwnedByLocalApplication(schedule) : declaration.Matches(schedule) && (IsOwnedByLocalApplication(schedule) || !isStarting))
         {
             MarkReconciled(schedule.Name);
             return null;
@@ -226,9 +226,9 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     {
         // Cancel the pending restart if another occurrence has been recorded, or if the wall clock has jumped again.
         var timers = _timersByName.GetValueOrDefault(schedule.Name);
-        if (timers?.PendingRestart is { } pendingRestart && (pendingRestart.After != schedule.ProcessedUntil || Math.Abs(input.GetWallTime(pendingRestart.At) - pendingRestart.Wall) > MaxWaitMs / 10))
+        if (timers?.PendingRestart is { } pendingRestart && (pendingRestart.After != schedule.ProcessedUntil || Math.Abs(input.GetWallTime(pendingRestart.At) - pendingRestart.Wall) > MaxClockRewindMs / 10))
             timers.PendingRestart = null;
-        if (schedule.ProcessedUntil - input.WallTime > MaxWaitMs)
+        if (schedule.ProcessedUntil - input.WallTime > MaxClockRewindMs)
             GetOrAddTimers(schedule.Name).PendingRestart ??= (schedule.ProcessedUntil, input.WallTime, input.Now);
         return timers?.PendingRestart is { } restart && input.Now - restart.At >= RestartDelay ? restart.Wall : null;
     }

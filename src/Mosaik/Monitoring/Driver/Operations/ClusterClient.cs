@@ -48,22 +48,22 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     /// </summary>
     public async Task<string?> KeepHistoryAsync(ConflictPlan conflict, ConflictSide keptSide, CancellationToken cancellationToken)
     {
-        var refusal = "no member of that history is running";
+        var rejectionReason = "no member of that history is running";
         foreach (var member in keptSide.Members)
         {
             var result = await SendAsync(member.Node, ClusterOperation.Keep, member, conflict.GetHistoriesToDiscard(keptSide), static _ => false, cancellationToken).ConfigureAwait(false);
-            refusal = refusal is null ? null : result;
+            rejectionReason = rejectionReason is null ? null : result;
         }
 
-        return refusal;
+        return rejectionReason;
     }
 
     /// <summary>Reads a member's copy of a collection. <c>Content</c> is null if the member rejected the request.</summary>
     public async Task<(ClusterReply.ExportHeader? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(MemberReport member, CancellationToken cancellationToken)
     {
         var (content, items) = (default(ClusterReply.ExportHeader), new List<ExportedItem>());
-        var refusal = await SendAsync(member.Node, ClusterOperation.Export, member, [], Accept, cancellationToken).ConfigureAwait(false);
-        return (refusal is null ? content : null, items, refusal);
+        var rejectionReason = await SendAsync(member.Node, ClusterOperation.Export, member, [], Accept, cancellationToken).ConfigureAwait(false);
+        return (rejectionReason is null ? content : null, items, rejectionReason);
 
         bool Accept(ClusterReply reply)
         {
@@ -80,8 +80,8 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public async Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken)
     {
         ClusterReply.RestorePlan? plan = null;
-        var refusal = await SendAsync(leader.Node, ClusterOperation.PlanRestore, leader, [], Accept, cancellationToken, time).ConfigureAwait(false);
-        return (refusal is null ? plan : null, refusal);
+        var rejectionReason = await SendAsync(leader.Node, ClusterOperation.PlanRestore, leader, [], Accept, cancellationToken, time).ConfigureAwait(false);
+        return (rejectionReason is null ? plan : null, rejectionReason);
 
         bool Accept(ClusterReply reply) => plan is null && (reply is ClusterReply.Progress || (plan = reply as ClusterReply.RestorePlan) is not null);
     }
@@ -111,7 +111,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         var proof = member is not null && getGroupKey(member) is { } key ? BondProof.Compute(key, BondSecrets.Export(link, member.Group), node.Id) : default;
         var request = new ClusterRequest(node.NetworkId, operation, member?.Group ?? default, member?.HistoryId ?? default, proof, historiesToDiscard)
         {
-            Time = Math.Max(0, time.ToUnixTimeMilliseconds()),
+            RestoreTime = Math.Max(0, time.ToUnixTimeMilliseconds()),
         };
         await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);
         while (true)

@@ -41,8 +41,8 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
             return;
         }
 
-        var (replies, refusal) = await HandleAsync(link, request).ConfigureAwait(false);
-        foreach (var reply in replies.Append(new ClusterReply.End(refusal)))
+        var (replies, rejectionReason) = await HandleAsync(link, request).ConfigureAwait(false);
+        foreach (var reply in replies.Append(new ClusterReply.End(rejectionReason)))
         {
             using var deadline = new Deadline(groups.Context.TimeProvider, ReplyTimeout, "Answering an operator", link.RemoteId, null, termination);
             await link.SendRawAsync(reply.Encode(), deadline).ConfigureAwait(false);
@@ -64,17 +64,17 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
             return "the group admits only nodes with a ticket";
         if (group.Context.Key is { IsSecret: true } key && !BondProof.Verify(request.Proof, key, BondSecrets.Export(link, request.Group), link.RemoteId))
             return "the collection secret or group key is missing or wrong";
-        return (group.Status.Current.Core.History?.Id ?? GroupHistory.NoId) == request.ExpectedHistory ? null : "its history has changed in the meantime";
+        return (group.Status.Current.Core.History?.Id ?? GroupHistory.NoId) == request.ExpectedHistoryId ? null : "its history has changed in the meantime";
     }
 
     private static IEnumerable<ClusterReply> Export(GroupContext group, ExportedState state)
     {
-        yield return new ClusterReply.ExportHeader(GroupFile.DescriptionOf(group.Label), group.Layouts?.Record.Text ?? "", state.Count);
+        yield return new ClusterReply.ExportHeader(GroupFile.RemoveCollectionId(group.Label), group.Layouts?.Record.Text ?? "", state.Count);
         var (batch, bytes) = (new List<ExportedItem>(), 0);
         foreach (var item in state.Items)
         {
             var size = item.Parts.Sum(static part => part.Length);
-            if (batch.Count == ClusterReply.MaxItems || (batch.Count > 0 && bytes + size > MaxBatchBytes))
+            if (batch.Count == ClusterReply.MaxItemsPerBatch || (batch.Count > 0 && bytes + size > MaxBatchBytes))
             {
                 yield return new ClusterReply.Batch(batch);
                 (batch, bytes) = ([], 0);
@@ -101,8 +101,8 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
 
         if (groups.Find(request.Group) is not { Context.RequiresQuorum: true } group)
             return ([], "the group is not open on this node");
-        if (FindRejectionReason(link, request, group) is { } refusal)
-            return ([], refusal);
+        if (FindRejectionReason(link, request, group) is { } rejectionReason)
+            return ([], rejectionReason);
         LogRequested(groups.Context.Logger, group.GroupId, link.RemoteId, request.Operation);
         return request.Operation switch
         {
@@ -110,7 +110,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
             ClusterOperation.Keep => ([], await group.KeepHistoryAsync(request.HistoriesToDiscard).ConfigureAwait(false)),
             ClusterOperation.PlanRestore or ClusterOperation.Restore => await RestoreRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false),
             ClusterOperation.GetUndoTime => ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, null)], null),
-            ClusterOperation.Export when !group.Status.Current.Committed.IsZero && (group.Options.Service as ServiceInstance)?.Export() is { } state =>
+            ClusterOperation.Export when !group.Status.Current.Committed.IsZero && (group.Options.OwningService as ServiceInstance)?.Export() is { } state =>
                 (Export(group.Context, state), null),
             ClusterOperation.Export => ([], "this node has no copy of such a collection or work queue"),
             _ => ([], "this node's version does not support the operation"),

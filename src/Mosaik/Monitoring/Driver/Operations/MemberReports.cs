@@ -19,7 +19,7 @@ internal static class MemberReports
             | GetFlagIf(status.Leader is not null, MemberReportFlags.HasLeader)
             | GetFlagIf(status.IsLeader, MemberReportFlags.IsLeader)
             | GetFlagIf(status.CanVote, MemberReportFlags.CanVote)
-            | GetFlagIf(group.DiskStatistics is not null, MemberReportFlags.IsStored)
+            | GetFlagIf(group.DiskTotals is not null, MemberReportFlags.IsStored)
             | GetFlagIf(status.Conflict is { IsFenced: true }, MemberReportFlags.IsFenced)
             | GetFlagIf(status.Suspension is not null || status.State != RaftState.Running, MemberReportFlags.IsSuspended)
             | GetFlagIf(group.Options.Tickets.Count > 0, MemberReportFlags.NeedsTicket);
@@ -29,9 +29,9 @@ internal static class MemberReports
             Store = group.Options.KeyName,
             KeyFingerprint = context.Key.IsSecret ? MemberReport.ComputeFingerprint(context.Key) : default(UniqueId?),
             History = status.History,
-            ConflictingHistory = status.Conflict?.OtherHistoryId,
+            ConflictingHistoryId = status.Conflict?.OtherHistoryId,
             Incarnation = context.Incarnation,
-            LastLogPosition = status.Log,
+            LastLogPosition = status.LastLogEntry,
             CommitIndex = status.Committed.Index,
             QuorumShortfall = Math.Max(0, status.QuorumStatus.QuorumSize - status.QuorumStatus.PresentCount),
             DisconnectedVoters = [.. status.Voters.Where(IsDisconnected)],

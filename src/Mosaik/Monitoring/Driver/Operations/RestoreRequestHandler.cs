@@ -42,9 +42,9 @@ internal static class RestoreRequestHandler
     {
         try
         {
-            var plan = await rollback.PlanAsync(group.Status.Current.Core, DateTimeOffset.FromUnixTimeMilliseconds(request.Time), cancellation).ConfigureAwait(false);
+            var plan = await rollback.PlanAsync(group.Status.Current.Core, DateTimeOffset.FromUnixTimeMilliseconds(request.RestoreTime), cancellation).ConfigureAwait(false);
             if (request.Operation == ClusterOperation.Restore)
-                return ([], plan.Point is null ? plan.ExclusionReason : await group.RollBackAsync(rollback, plan.Point, request.ExpectedHistory, cancellation).ConfigureAwait(false));
+                return ([], plan.Point is null ? plan.ExclusionReason : await group.RollBackAsync(rollback, plan.Point, request.ExpectedHistoryId, cancellation).ConfigureAwait(false));
             if (plan.Point is not null)
                 await rollback.VerifyAsync(plan.Point, cancellation).ConfigureAwait(false);
             return ([new ClusterReply.RestorePlan(plan.Point?.Snapshot is null ? 0 : plan.Point.Time, plan.ExclusionReason)], null);

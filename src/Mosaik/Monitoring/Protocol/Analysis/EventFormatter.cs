@@ -28,7 +28,7 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
     public EventView Format(IReadOnlyList<EventView> similarEvents)
     {
         var item = similarEvents[0];
-        var (data, reporters) = (item.Data, Phrases.FormatList(similarEvents.SelectMany(static similarEvent => similarEvent.Reporters).Select(overview.GetNodeName)));
+        var (data, reporterNames) = (item.Data, Phrases.FormatList(similarEvents.SelectMany(static similarEvent => similarEvent.Reporters).Select(overview.GetNodeName)));
         var (peer, subject) = (data.Peer is { } id ? overview.GetNodeName(id) : "a node", data.Subject is null ? "" : Phrases.FormatList(similarEvents.Select(similarEvent => GetSubjectName(overview, similarEvent.Data))));
         var isReportedLocally = item.Reporters.Contains(localId);
         var (level, text, cause) = data.Kind switch
@@ -36,26 +36,26 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
             NodeEventKind.Joined => (Level.Healthy, $"{peer} joined", ""),
             NodeEventKind.Left => (Level.Healthy, $"{peer} left", "It shut down gracefully."),
             NodeEventKind.Forgotten => (Level.Healthy, $"{peer} was removed from the catalog", "Its peer entry expired."),
-            NodeEventKind.Silent => (Level.Degraded, $"{peer} stopped answering{(isReportedLocally ? "" : $" {reporters}")}", Phrases.ToSentence(Phrases.DescribeOutage((OutageReason)(byte)data.Number))),
-            NodeEventKind.Back => (Level.Healthy, $"{peer} answers {(isReportedLocally ? "" : $"{reporters} ")}again", ""),
-            NodeEventKind.Relayed => (Level.Healthy, $"{peer} is reached through a relay", $"The path from {reporters} goes through {data.Text}, because no direct path has been found."),
-            NodeEventKind.Direct => (Level.Healthy, $"{peer} is reached directly", $"The path from {reporters} now goes to {data.Text} instead of through a relay."),
+            NodeEventKind.Silent => (Level.Degraded, $"{peer} stopped answering{(isReportedLocally ? "" : $" {reporterNames}")}", Phrases.ToSentence(Phrases.DescribeOutage((OutageReason)(byte)data.Number))),
+            NodeEventKind.Back => (Level.Healthy, $"{peer} answers {(isReportedLocally ? "" : $"{reporterNames} ")}again", ""),
+            NodeEventKind.Relayed => (Level.Healthy, $"{peer} is reached through a relay", $"The path from {reporterNames} goes through {data.Text}, because no direct path has been found."),
+            NodeEventKind.Direct => (Level.Healthy, $"{peer} is reached directly", $"The path from {reporterNames} now goes to {data.Text} instead of through a relay."),
             NodeEventKind.NewLeader => (Level.Healthy, $"{peer} became the leader of {subject}", ExplainElection(item)),
-            NodeEventKind.NoQuorum => (Level.Degraded, $"{reporters} lost the quorum of {subject}", $"The group has {data.Text}."),
+            NodeEventKind.NoQuorum => (Level.Degraded, $"{reporterNames} lost the quorum of {subject}", $"The group has {data.Text}."),
             NodeEventKind.TakenBack when overview.Groups.Any(group => (UniqueId)group.Id == data.Subject && group.Store is not null) =>
-                (Level.Healthy, $"a partition of {subject} healed", $"The history of {peer} continues, and the writes of {reporters} are merged into it."),
+                (Level.Healthy, $"a partition of {subject} healed", $"The history of {peer} continues, and the writes of {reporterNames} are merged into it."),
             NodeEventKind.TakenBack => (
                 Level.Degraded, $"{Phrases.FormatCount(data.Number, "write")} to {subject} {Phrases.Pluralize(data.Number, "was", "were")} rolled back",
-                $"After a partition, the log of {reporters} conflicted with that of the leader {peer}."),
+                $"After a partition, the log of {reporterNames} conflicted with that of the leader {peer}."),
             NodeEventKind.VoterRemoved => (Level.Healthy, $"{peer} is no longer a voter of {subject}", "It handed over its vote, left, or restarted without its state."),
             NodeEventKind.GroupEnded => (Level.Unhealthy, $"{subject} stopped on {peer}", Phrases.ToSentence(Phrases.DescribeGroupFailure(data.Number, peer).Reason)),
-            NodeEventKind.TooSlow => (Level.Degraded, $"{peer} missed messages of {subject}", $"It is too far behind {reporters}."),
-            NodeEventKind.Undecodable => (Level.Degraded, $"{reporters} cannot deserialize messages of {subject}", $"The messages from {peer} do not match the consumer's type."),
-            NodeEventKind.ClocksDiffer => (Level.Degraded, $"{peer} and {reporters} reject each other because of clock skew", $"The clock of {peer} is {data.Text} that of {reporters}."),
+            NodeEventKind.TooSlow => (Level.Degraded, $"{peer} missed messages of {subject}", $"It is too far behind {reporterNames}."),
+            NodeEventKind.Undecodable => (Level.Degraded, $"{reporterNames} cannot deserialize messages of {subject}", $"The messages from {peer} do not match the consumer's type."),
+            NodeEventKind.ClocksDiffer => (Level.Degraded, $"{peer} and {reporterNames} reject each other because of clock skew", $"The clock of {peer} is {data.Text} that of {reporterNames}."),
             NodeEventKind.ClockIgnored => (Level.Degraded, $"the clock of {peer} is skewed", $"It is {data.Text} the time of the voters."),
             NodeEventKind.TimeAhead => (Level.Degraded, $"the agreed time of {subject} is in the future", $"It cannot be set back, because {data.Text}."),
             NodeEventKind.ClockCorrected => (Level.Healthy, $"{(data.Subject is null ? $"the clock of {peer}" : $"the agreed time of {subject}")} is correct again", ""),
-            NodeEventKind.OtherNetwork => (Level.Degraded, $"{peer} uses a different network name", $"It is a configured peer of {reporters}."),
+            NodeEventKind.OtherNetwork => (Level.Degraded, $"{peer} uses a different network name", $"It is a configured peer of {reporterNames}."),
             NodeEventKind.IdentityShared => (Level.Degraded, $"two processes use the identity of {peer}", $"The other process is at {data.Text}."),
             _ => (Level.Healthy, $"only one process uses the identity of {peer} again", ""),
         };

@@ -26,10 +26,10 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindKeyMismatches()
     {
-        var refusals = _overview.Faults.Where(fault => fault.Data.IsKeyFault && !(IsInbound(fault) && IsUp(fault.Data.Peer.GetValueOrDefault()))).ToList();
-        var unknownClientFaults = refusals.FindAll(fault => IsInbound(fault) && !HasKnownName(fault) && refusals.TrueForAll(other => IsInbound(other) || other.Data.Target != fault.Data.Target));
+        var keyFaults = _overview.Faults.Where(fault => fault.Data.IsKeyFault && !(IsInbound(fault) && IsUp(fault.Data.Peer.GetValueOrDefault()))).ToList();
+        var unknownClientFaults = keyFaults.FindAll(fault => IsInbound(fault) && !HasKnownName(fault) && keyFaults.TrueForAll(other => IsInbound(other) || other.Data.Target != fault.Data.Target));
         var persistentFaults = unknownClientFaults.FindAll(static fault => fault.Data.LastSeenAt - fault.Data.FirstSeenAt >= PersistentClientThreshold);
-        var memberFaults = refusals.Except(unknownClientFaults).Concat(FindGroupsMissingVoters(CountTargets(persistentFaults)).Count > 0 ? persistentFaults : []).ToList();
+        var memberFaults = keyFaults.Except(unknownClientFaults).Concat(FindGroupsMissingVoters(CountTargets(persistentFaults)).Count > 0 ? persistentFaults : []).ToList();
         if (memberFaults.Count > 0)
             ReportKeyMismatch(memberFaults);
         if (persistentFaults.Except(memberFaults).ToList() is { Count: > 0 } clientFaults)
@@ -46,13 +46,13 @@ internal sealed partial class HealthAnalyzer
         static bool IsInbound(FaultView fault) => fault.Data.Kind == ContactFaultKind.CallerRefused;
     }
 
-    private void ReportKeyMismatch(List<FaultView> refusals)
+    private void ReportKeyMismatch(List<FaultView> keyFaults)
     {
-        var (targetNames, count, reporters) = (FormatTargets(refusals), CountTargets(refusals), refusals.Select(static fault => fault.Node).Distinct().ToList());
-        var knownPeers = refusals.Select(static fault => fault.Data.Peer).OfType<PeerId>().Where(_nodes.ContainsKey).Distinct().ToList();
-        _explainedNodes.UnionWith(_overview.Nodes.Where(node => refusals.Exists(fault => fault.Data.Peer == node.Id || fault.Data.Target == node.Address)).Select(static node => node.Id));
-        var peerHasNoKey = refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.PeerHasNoKey) && !refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.DifferentKey);
-        var nodesWithoutKey = refusals.Where(static fault => fault.Data.Kind == ContactFaultKind.KeyRequired).Select(static fault => fault.Node).Distinct().ToList();
+        var (targetNames, count, reporters) = (FormatTargets(keyFaults), CountTargets(keyFaults), keyFaults.Select(static fault => fault.Node).Distinct().ToList());
+        var knownPeers = keyFaults.Select(static fault => fault.Data.Peer).OfType<PeerId>().Where(_nodes.ContainsKey).Distinct().ToList();
+        _explainedNodes.UnionWith(_overview.Nodes.Where(node => keyFaults.Exists(fault => fault.Data.Peer == node.Id || fault.Data.Target == node.Address)).Select(static node => node.Id));
+        var peerHasNoKey = keyFaults.Exists(static fault => fault.Data.Kind == ContactFaultKind.PeerHasNoKey) && !keyFaults.Exists(static fault => fault.Data.Kind == ContactFaultKind.DifferentKey);
+        var nodesWithoutKey = keyFaults.Where(static fault => fault.Data.Kind == ContactFaultKind.KeyRequired).Select(static fault => fault.Node).Distinct().ToList();
 
         // If only one node is visible, there is no way to determine which side has the wrong key.
         var isAlone = RunningNodes.ToList() is [var onlyNode] && reporters.Contains(onlyNode);
@@ -69,10 +69,10 @@ internal sealed partial class HealthAnalyzer
             new Problem(
                 Level.Degraded,
                 summary,
-                $"Connections between {FormatNames(reporters)} and the {Phrases.Pluralize(count, "node", "nodes")} at {Phrases.FormatList(refusals.Select(static fault => fault.Data.Target))} fail the key check.",
+                $"Connections between {FormatNames(reporters)} and the {Phrases.Pluralize(count, "node", "nodes")} at {Phrases.FormatList(keyFaults.Select(static fault => fault.Data.Target))} fail the key check.",
                 "Nodes with different network keys cannot work together.",
                 fix)
-            { Since = refusals.Min(static fault => fault.Since), Nodes = isAlone ? [.. RunningNodes] : [.. _explainedNodes.Order()] },
+            { Since = keyFaults.Min(static fault => fault.Since), Nodes = isAlone ? [.. RunningNodes] : [.. _explainedNodes.Order()] },
             FindGroupsMissingVoters(isAlone ? int.MaxValue : count));
     }
 
@@ -90,15 +90,15 @@ internal sealed partial class HealthAnalyzer
             select (Node: node, Address: item.Data.Text, Since: item.At, IsLater: (bool?)null);
         foreach (var (node, address, since, isLater) in fromFaults.Concat(fromEvents).DistinctBy(static entry => entry.Node).ToList())
         {
-            var (name, later) = (_overview.GetNodeName(node), isLater switch { true => _overview.GetNodeName(node), false => $"the process at {address}", null => "the process that started later" });
+            var (name, laterProcessName) = (_overview.GetNodeName(node), isLater switch { true => _overview.GetNodeName(node), false => $"the process at {address}", null => "the process that started later" });
             _explainedNodes.UnionWith(_overview.Nodes.Where(other => other.Address == address).Select(static other => other.Id));
             AddRootCause(
                 new Problem(
                     Level.Degraded,
                     $"{name} and the process at {address} have the same identity.",
                     "Both use the same identity key. Either a data directory was copied (a cloned volume), or both have the same Mosaik:Secret.",
-                    $"The network excludes {later} from all groups.",
-                    $"Stop {later}, then start it with an empty data directory or its own Mosaik:Secret. It fetches the data from the other nodes.")
+                    $"The network excludes {laterProcessName} from all groups.",
+                    $"Stop {laterProcessName}, then start it with an empty data directory or its own Mosaik:Secret. It fetches the data from the other nodes.")
                 { Since = since, Nodes = [node] },
                 [.. FindGroupsMissingVoters(1).Union(isLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [])]);
         }
@@ -215,7 +215,7 @@ internal sealed partial class HealthAnalyzer
             .DistinctBy(static item => (item.Data.Peer, item.Data.Subject)))
         {
             if (item.Data.Peer is not { } peer || !HasRunSince(peer, item)
-                || GetRecentEvents(NodeEventKind.ClockCorrected, _overview.At - item.At).Any(later => later.Data.Peer == peer && later.Data.Subject == item.Data.Subject))
+                || GetRecentEvents(NodeEventKind.ClockCorrected, _overview.At - item.At).Any(laterProcessName => laterProcessName.Data.Peer == peer && laterProcessName.Data.Subject == item.Data.Subject))
                 continue;
             var problem = item.Data.Kind == NodeEventKind.ClockIgnored
                 ? new Problem(

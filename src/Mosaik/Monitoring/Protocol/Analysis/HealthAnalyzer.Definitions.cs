@@ -43,7 +43,7 @@ internal sealed partial class HealthAnalyzer
             where suspension.Data.Cause == SuspensionCause.DefinitionConflict
             group suspension by suspension.Data.Id into grouping
             let first = grouping.First()
-            select new Definition(first.Name, first.Data.Type, first.Data.Store, first.Data.ConfiguredVoters, [.. grouping.Select(static suspension => suspension.Node)])
+            select new Definition(first.Name, first.Data.Type, first.Data.Store, first.Data.ConfiguredVoterCount, [.. grouping.Select(static suspension => suspension.Node)])
             {
                 Reason = first.Data.Reason,
             };
@@ -58,18 +58,18 @@ internal sealed partial class HealthAnalyzer
     {
         var runningDefinitions = definitions.FindAll(static definition => definition.Group is not null);
         var baseline = runningDefinitions.MaxBy(static definition => (definition.Group?.Voters.Count > 0, definition.Group?.CommitIndex > 0, definition.Nodes.Count, definition.Group?.CommitIndex));
-        var isDeliberate = runningDefinitions.SelectMany(static definition => definition.Nodes).CountBy(static node => node).Any(static node => node.Value > 1);
+        var hasNodeWithSeveralDefinitions = runningDefinitions.SelectMany(static definition => definition.Nodes).CountBy(static node => node).Any(static node => node.Value > 1);
         foreach (var outlier in definitions.Where(definition => !ReferenceEquals(definition, baseline)))
         {
             var difference = baseline is null ? Difference.Unknown
                 : outlier.Type != baseline.Type ? Difference.Type
-                : outlier.Voters != baseline.Voters ? Difference.Voters
+                : outlier.VoterCount != baseline.VoterCount ? Difference.VoterCount
                 : Difference.Unknown;
 
             // Some differences are intentional: state machines with different Signature values, and collections with different secrets, are
             // meant to form separate groups.
             var mayBeSeparate = difference == Difference.Unknown && (outlier.Store is null || outlier.Group?.OriginalName.Length == 0 || baseline?.Group?.OriginalName.Length == 0);
-            if (outlier.Group is null || !(isDeliberate || mayBeSeparate))
+            if (outlier.Group is null || !(hasNodeWithSeveralDefinitions || mayBeSeparate))
                 yield return new Conflict(outlier, baseline, difference);
         }
     }
@@ -85,10 +85,10 @@ internal sealed partial class HealthAnalyzer
                 $"{nodes} {hasVerb} opened {names} with a different type.",
                 $"{outlier.Name} is {outlier.Type} on {nodes}, and {other.Type} on {peers}.",
                 $"Deploy a version that opens {outlier.Name} as {other.Type} to {nodes}. To change the type, open a collection with a new name and migrate the data."),
-            (Difference.Voters, { } other) => (
+            (Difference.VoterCount, { } other) => (
                 $"{nodes} {hasVerb} opened {names} with a different Replicas setting.",
-                $"{nodes} {hasVerb} {DescribeSafety(outlier.Voters)}; {peers} {peersHaveVerb} {DescribeSafety(other.Voters)}.",
-                $"{(other.Voters == 0 ? "Remove Mosaik:Replicas" : $"Set Mosaik:Replicas={other.Voters}")} on {nodes}, then restart {pronoun}. {SafetyOptionHint}"),
+                $"{nodes} {hasVerb} {DescribeSafety(outlier.VoterCount)}; {peers} {peersHaveVerb} {DescribeSafety(other.VoterCount)}.",
+                $"{(other.VoterCount == 0 ? "Remove Mosaik:Replicas" : $"Set Mosaik:Replicas={other.VoterCount}")} on {nodes}, then restart {pronoun}. {SafetyOptionHint}"),
             _ when outlier.Reason is { } reason => (
                 $"{nodes} {hasVerb} opened {names} with a conflicting definition.",
                 $"{_overview.GetNodeName(outlier.Nodes[0])} reports: {reason}.",
@@ -119,9 +119,9 @@ internal sealed partial class HealthAnalyzer
     {
         var mismatches =
             from @group in _overview.Groups
-            let voters = @group.Members.Where(static member => member is { ConfiguredVoters: > 0, Status.Role: Groups.GroupRole.Voter }).ToList()
-            where @group.Voters.Count > 0 && voters.DistinctBy(static member => member.ConfiguredVoters).Skip(1).Any()
-            let counts = voters.GroupBy(static member => member.ConfiguredVoters.GetValueOrDefault(), static member => member.Node).OrderBy(static count => count.Key).ToList()
+            let voters = @group.Members.Where(static member => member is { ConfiguredVoterCount: > 0, Status.Role: Groups.GroupRole.Voter }).ToList()
+            where @group.Voters.Count > 0 && voters.DistinctBy(static member => member.ConfiguredVoterCount).Skip(1).Any()
+            let counts = voters.GroupBy(static member => member.ConfiguredVoterCount.GetValueOrDefault(), static member => member.Node).OrderBy(static count => count.Key).ToList()
             let outlier = counts.Where(count => count.Key != @group.TargetVoterCount).SelectMany(static count => count).Order().ToList()
             group (Group: @group, Outliers: outlier) by (Settings: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {FormatNames(count)}")), VoterCount: @group.TargetVoterCount);
         foreach (var grouping in mismatches.ToList())
@@ -191,9 +191,9 @@ internal sealed partial class HealthAnalyzer
     /// <param name="Name">The name, or the id of a collection that keeps its name secret.</param>
     /// <param name="Type">The type of the state machine, or the kind of collection with its types.</param>
     /// <param name="Store">The id derived from the collection's name, or null if the group is not a collection.</param>
-    /// <param name="Voters">The voter count; 0 for <c>Safety.Available</c>.</param>
+    /// <param name="VoterCount">The voter count; 0 for <c>Safety.Available</c>.</param>
     /// <param name="Nodes">The nodes that use this definition.</param>
-    private sealed record Definition(string Name, string Type, StoreId? Store, int Voters, List<PeerId> Nodes)
+    private sealed record Definition(string Name, string Type, StoreId? Store, int VoterCount, List<PeerId> Nodes)
     {
         /// <summary>The running group, or null if the group is suspended.</summary>
         public GroupView? Group { get; init; }
@@ -214,6 +214,6 @@ internal sealed partial class HealthAnalyzer
     {
         Unknown,
         Type,
-        Voters,
+        VoterCount,
     }
 }

@@ -25,12 +25,12 @@ internal sealed partial class HealthAnalyzer
         var voterCount = IsVoterSetBelowQuorum(first) ? first.TargetVoterCount : first.Voters.Count;
         var missingCount = voterCount - first.PresentVoterCount;
         var detail = HasLostQuorumToRestarts(first)
-            ? $"{first.VotersWithoutState} of {voterCount} voters {Phrases.Pluralize(first.VotersWithoutState, "has restarted without its", "have restarted without their")} state."
+            ? $"{first.LostStateVoterCount} of {voterCount} voters {Phrases.Pluralize(first.LostStateVoterCount, "has restarted without its", "have restarted without their")} state."
             : $"{missingCount} of {voterCount} voters {Phrases.Pluralize(missingCount, "is", "are")} unavailable.";
         return FormatGroupSentence(groupsWithoutQuorum, $"has lost its quorum: {detail}", $"have lost their quorum: {detail}");
     }
 
-    private static bool HasLostQuorumToRestarts(GroupView group) => group.VotersWithoutState > 0 && group.Voters.Count - group.VotersWithoutState < group.Quorum;
+    private static bool HasLostQuorumToRestarts(GroupView group) => group.LostStateVoterCount > 0 && group.Voters.Count - group.LostStateVoterCount < group.Quorum;
 
     /// <summary>
     /// Whether the voter set has shrunk below the quorum size. This happens when voters without disks shut down gracefully and are removed.
@@ -68,23 +68,23 @@ internal sealed partial class HealthAnalyzer
     {
         if (groupsWithoutQuorum.TrueForAll(IsVoterSetBelowQuorum))
             return $"Start {Phrases.FormatCount(groupsWithoutQuorum.Max(static group => group.Quorum - group.PresentVoterCount), "more replica")}; writes then resume automatically. Keep the remaining replicas running.";
-        var (isStored, names) = (groupsWithoutQuorum.TrueForAll(CanRecoverByRestart), unresponsiveNodes.Count > 0 ? FormatNames(unresponsiveNodes) : "the missing voters");
+        var (canRecoverByRestart, names) = (groupsWithoutQuorum.TrueForAll(CanRecoverByRestart), unresponsiveNodes.Count > 0 ? FormatNames(unresponsiveNodes) : "the missing voters");
         var nodesWithData = GetNodesWithData(groupsWithoutQuorum).ToList();
         var recoverySteps = nodesWithData.Count > 0
             ? $"keep {FormatNames(nodesWithData)} running, and run 'mosaik cluster recover'. Writes that only the missing voters had are then lost."
             : "no running member has the data, so restore a backup, or restart all members to start empty.";
         var lostDiskAdvice = $"If their disks are lost, {recoverySteps}";
         if (groupsWithoutQuorum.Exists(HasLostQuorumToRestarts))
-            return isStored ? $"Restart these voters with their original data directories. {lostDiskAdvice}" : $"The group cannot recover automatically: {recoverySteps}";
+            return canRecoverByRestart ? $"Restart these voters with their original data directories. {lostDiskAdvice}" : $"The group cannot recover automatically: {recoverySteps}";
         if (unresponsiveNodes.Count == 0 || HaveExited(unresponsiveNodes))
         {
-            return isStored
+            return canRecoverByRestart
                 ? $"Restart {names} with their data directories; writes then resume automatically. {lostDiskAdvice}"
                 : $"The state of {names} was held in memory only, so a restart does not restore the quorum: {recoverySteps}";
         }
 
         return $"{FormatUnresponsiveFix(unresponsiveNodes)} Writes resume when a quorum is back. "
-            + (isStored ? "A restarted voter needs its data directory." : $"A restarted voter has lost its state; in that case, {recoverySteps}");
+            + (canRecoverByRestart ? "A restarted voter needs its data directory." : $"A restarted voter has lost its state; in that case, {recoverySteps}");
     }
 
     /// <summary>Finds members that were suspended by a transient fault and are automatically trying to rejoin.</summary>
@@ -180,7 +180,7 @@ internal sealed partial class HealthAnalyzer
 
         return (
             departedVoters.Count > 0 ? departureText
-                : runningVoters.Count > 0 || groups.Exists(static group => group.VotersWithoutState > 0) ? "A voter has restarted without its state, and does not count until the leader has replaced it."
+                : runningVoters.Count > 0 || groups.Exists(static group => group.LostStateVoterCount > 0) ? "A voter has restarted without its state, and does not count until the leader has replaced it."
                 : groups.Exists(static group => group.Voters.Count < group.TargetVoterCount) ? "The group has fewer voters than Mosaik:Replicas asks for."
                 : "All voters are running, but not all of them are connected to each other.",
             null);

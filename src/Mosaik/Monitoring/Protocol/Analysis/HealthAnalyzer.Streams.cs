@@ -56,16 +56,16 @@ internal sealed partial class HealthAnalyzer
     {
         foreach (var item in GetRecentEvents(NodeEventKind.Undecodable, OngoingEventAge).DistinctBy(static item => item.Data.Subject))
         {
-            var readers = item.Reporters.Where(node => HasRunSince(node, item)).ToList();
-            if (readers.Count == 0 || item.Data is not { Peer: { } producer, Subject: { } stream } || !HasRunSince(producer, item))
+            var consumers = item.Reporters.Where(node => HasRunSince(node, item)).ToList();
+            if (consumers.Count == 0 || item.Data is not { Peer: { } producer, Subject: { } stream } || !HasRunSince(producer, item))
                 continue;
             _problems.Add(new Problem(
                 Level.Unhealthy,
-                $"{FormatNames(readers)} cannot deserialize messages of {EventFormatter.GetSubjectName(_overview, item.Data)}.",
+                $"{FormatNames(consumers)} cannot deserialize messages of {EventFormatter.GetSubjectName(_overview, item.Data)}.",
                 $"The messages from {_overview.GetNodeName(producer)} do not match the consumer's type.",
                 "The consumer drops these messages.",
                 "Use the same version of the type in the producer and the consumers. The consumer's log shows the mismatch (events 3013, 3016).")
-            { Since = item.At, Nodes = readers, Subjects = [(stream, Level.Unhealthy)] });
+            { Since = item.At, Nodes = consumers, Subjects = [(stream, Level.Unhealthy)] });
         }
     }
 

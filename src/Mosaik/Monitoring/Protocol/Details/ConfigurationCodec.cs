@@ -31,8 +31,8 @@ internal static class ConfigurationCodec
 
         foreach (var group in BeginList(ref writer, configuration.Groups, StatusCodec.MaxListLength))
         {
-            writer.WriteUInt32((uint)group.ConfiguredVoters);
-            writer.WriteUInt32((uint)group.TargetVoters);
+            writer.WriteUInt32((uint)group.ConfiguredVoterCount);
+            writer.WriteUInt32((uint)group.TargetVoterCount);
             writer.WriteUInt32(group.AllowBootstrap ? 1u : 0); // readers test only the lowest bit
         }
 
@@ -44,14 +44,14 @@ internal static class ConfigurationCodec
             WriteText(ref writer, group.Name);
             WriteText(ref writer, group.Type);
             WriteOptionalId(ref writer, group.Store is { } store ? store.AsSpan() : []);
-            writer.WriteUInt32((uint)group.ConfiguredVoters);
+            writer.WriteUInt32((uint)group.ConfiguredVoterCount);
         }
     }
 
     public static NodeConfiguration Read(ref PostcardReader reader) => new()
     {
         Zone = reader.ReadText(),
-        SeedCount = reader.ReadSmallNumber(),
+        SeedCount = reader.ReadClampedUInt16(),
         Faults = reader.ReadList(MaxListLength, static (ref r) => new ContactFault((ContactFaultKind)r.ReadNumber(byte.MaxValue), r.ReadText(MaxTargetLength))
         {
             Peer = r.ReadNumber() == 0 ? null : r.ReadPeerUnchecked(),
@@ -60,7 +60,7 @@ internal static class ConfigurationCodec
             LastSeenAt = r.ReadDuration(),
         }),
         Groups = reader.ReadList(
-            StatusCodec.MaxListLength, static (ref r) => new GroupConfiguration(r.ReadSmallNumber(), r.ReadSmallNumber(), r.ReadNumber() % 2 == 1)),
+            StatusCodec.MaxListLength, static (ref r) => new GroupConfiguration(r.ReadClampedUInt16(), r.ReadClampedUInt16(), r.ReadNumber() % 2 == 1)),
         SuspendedGroups = reader.ReadList(MaxListLength, ReadSuspendedGroup),
     };
 
@@ -70,7 +70,7 @@ internal static class ConfigurationCodec
             Name = reader.ReadText(),
             Type = reader.ReadText(),
             Store = reader.ReadNumber() == 0 ? default(StoreId?) : (StoreId)reader.ReadId(),
-            ConfiguredVoters = reader.ReadSmallNumber(),
+            ConfiguredVoterCount = reader.ReadClampedUInt16(),
         };
 
     private static void WriteOptionalId(ref PostcardWriter writer, scoped ReadOnlySpan<byte> id)

@@ -39,7 +39,7 @@ internal static class DetailFields
     /// <summary>Reads a number and clamps it, because a later release may send larger values.</summary>
     public static long ReadNumber(this ref PostcardReader reader, long max = long.MaxValue) => (long)Math.Min(reader.ReadUInt64(), (ulong)max);
 
-    public static int ReadSmallNumber(this ref PostcardReader reader) => (int)reader.ReadNumber(ushort.MaxValue);
+    public static int ReadClampedUInt16(this ref PostcardReader reader) => (int)reader.ReadNumber(ushort.MaxValue);
 
     public static TimeSpan ReadDuration(this ref PostcardReader reader) => TimeSpan.FromMicroseconds(reader.ReadNumber(MaxMicroseconds));
 

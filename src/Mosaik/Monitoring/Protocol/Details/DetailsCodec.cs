@@ -109,16 +109,16 @@ internal static class DetailsCodec
     {
         WriteText(ref writer, group.Name);
         writer.WriteUInt32((uint)group.Quorum);
-        writer.WriteUInt32((uint)group.PresentVoters);
-        writer.WriteUInt32((uint)group.VotersWithoutState);
-        WriteDuration(ref writer, group.LeaderAge);
+        writer.WriteUInt32((uint)group.PresentVoterCount);
+        writer.WriteUInt32((uint)group.LostStateVoterCount);
+        WriteDuration(ref writer, group.TimeSinceLeaderChange);
         writer.WriteUInt64((ulong)group.TimedWriteCount);
         WriteDuration(ref writer, group.TotalWriteLatency);
         writer.WriteUInt64((ulong)group.LogBytes);
     }
 
     private static GroupDetails ReadGroup(ref PostcardReader reader) => new(
-        reader.ReadText(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadSmallNumber(), reader.ReadDuration(), reader.ReadNumber(), reader.ReadDuration(), reader.ReadNumber());
+        reader.ReadText(), reader.ReadClampedUInt16(), reader.ReadClampedUInt16(), reader.ReadClampedUInt16(), reader.ReadDuration(), reader.ReadNumber(), reader.ReadDuration(), reader.ReadNumber());
 
     private static void Write(ref PostcardWriter writer, PeerProbeResult probe)
     {

@@ -25,10 +25,10 @@ internal sealed record NodeConfiguration
 }
 
 /// <summary>One member's configuration of a group. Both voter counts are 0 for <c>Safety.Available</c>.</summary>
-/// <param name="ConfiguredVoters">The voter count in this member's configuration.</param>
-/// <param name="TargetVoters">The voter count that the group currently aims to maintain.</param>
+/// <param name="ConfiguredVoterCount">The voter count in this member's configuration.</param>
+/// <param name="TargetVoterCount">The voter count that the group currently aims to maintain.</param>
 /// <param name="AllowBootstrap">Whether this member may take part in bootstrapping the group.</param>
-internal sealed record GroupConfiguration(int ConfiguredVoters, int TargetVoters, bool AllowBootstrap);
+internal sealed record GroupConfiguration(int ConfiguredVoterCount, int TargetVoterCount, bool AllowBootstrap);
 
 /// <summary>A group that a node has opened but does not currently participate in.</summary>
 /// <param name="Id">The id that is derived from the node's own definition of the group.</param>
@@ -46,7 +46,7 @@ internal sealed record SuspendedGroup(GroupId Id, SuspensionCause Cause, string 
     public StoreId? Store { get; init; }
 
     /// <summary>The voter count that the node is configured with; 0 for <c>Safety.Available</c>.</summary>
-    public int ConfiguredVoters { get; init; }
+    public int ConfiguredVoterCount { get; init; }
 }
 
 /// <summary>The reason why a group is suspended. Later Mosaik versions may send values that are not defined here.</summary>

@@ -69,14 +69,14 @@ internal sealed record ConsumerDetails(PeerId Peer, long QueuedCount, long Misse
 /// <summary>The details of one member of a group.</summary>
 /// <param name="Name">The group's name, or empty if it is unknown or secret.</param>
 /// <param name="Quorum">The quorum size, or 0 if the group needs no quorum.</param>
-/// <param name="PresentVoters">The number of voters that this member is connected to, including itself.</param>
-/// <param name="VotersWithoutState">The number of voters that have restarted without their state.</param>
-/// <param name="LeaderAge">The time since this member last saw the leader change or disappear.</param>
+/// <param name="PresentVoterCount">The number of voters that this member is connected to, including itself.</param>
+/// <param name="LostStateVoterCount">The number of voters that have restarted without their state.</param>
+/// <param name="TimeSinceLeaderChange">The time since this member last saw the leader change or disappear.</param>
 /// <param name="TimedWriteCount">The number of this node's writes whose latency was measured.</param>
 /// <param name="TotalWriteLatency">The total latency of those writes.</param>
 /// <param name="LogBytes">The size of the log in memory.</param>
 internal sealed record GroupDetails(
-    string Name, int Quorum, int PresentVoters, int VotersWithoutState, TimeSpan LeaderAge, long TimedWriteCount, TimeSpan TotalWriteLatency, long LogBytes);
+    string Name, int Quorum, int PresentVoterCount, int LostStateVoterCount, TimeSpan TimeSinceLeaderChange, long TimedWriteCount, TimeSpan TotalWriteLatency, long LogBytes);
 
 /// <summary>The result of a node's attempts to reach a peer.</summary>
 /// <param name="Peer">The peer.</param>

@@ -12,10 +12,10 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 /// <summary>One message in a node's response to a <see cref="ClusterRequest"/> (docs/protocol/cluster.md#replies).</summary>
 internal abstract record ClusterReply
 {
-    public const int MaxItems = 4096;
+    public const int MaxItemsPerBatch = 4096;
 
-    private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxParts = 3;
-    private const long MaxTime = 253_402_300_799_999; // the end of the year 9999
+    private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxPartsPerItem = 3;
+    private const long MaxUnixMilliseconds = 253_402_300_799_999; // the end of the year 9999
 
     /// <summary>Reads a reply, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
     public static ClusterReply? Decode(ReadOnlySpan<byte> bytes)
@@ -23,12 +23,12 @@ internal abstract record ClusterReply
         var reader = new PostcardReader(bytes);
         ClusterReply? reply = reader.ReadByte() switch
         {
-            0 => new End(reader.ReadText(MaxTextLength) is [_, ..] refusal ? refusal : null),
+            0 => new End(reader.ReadText(MaxTextLength) is [_, ..] rejectionReason ? rejectionReason : null),
             1 => new Member(ReadReport(ref reader)),
             2 => new ExportHeader(reader.ReadText(MaxTextLength), reader.ReadString(2 * GroupLayouts.MaxBytes), (int)reader.ReadUInt32(int.MaxValue)),
-            3 => new Batch(reader.ReadList(MaxItems, static (ref r) =>
-                new ExportedItem(r.ReadList(MaxParts, static (ref part) => part.ReadBytes().ToArray()), r.ReadNumber(MaxTime)))),
-            4 => new RestorePlan(reader.ReadNumber(MaxTime), reader.ReadText(MaxTextLength) is [_, ..] exclusion ? exclusion : null),
+            3 => new Batch(reader.ReadList(MaxItemsPerBatch, static (ref r) =>
+                new ExportedItem(r.ReadList(MaxPartsPerItem, static (ref part) => part.ReadBytes().ToArray()), r.ReadNumber(MaxUnixMilliseconds)))),
+            4 => new RestorePlan(reader.ReadNumber(MaxUnixMilliseconds), reader.ReadText(MaxTextLength) is [_, ..] exclusion ? exclusion : null),
             5 => new Progress(),
             _ => null,
         };
@@ -51,11 +51,11 @@ internal abstract record ClusterReply
             Name = reader.ReadText(MaxNameLength),
             Store = (StoreId)reader.ReadId(),
             KeyFingerprint = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
-            ConflictingHistory = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
+            ConflictingHistoryId = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             History = ReadHistory(ref reader),
             LastLogPosition = new LogCursor(new Term((ulong)reader.ReadNumber()), new LogIndex((ulong)reader.ReadNumber())),
             CommitIndex = new LogIndex((ulong)reader.ReadNumber()),
-            QuorumShortfall = reader.ReadSmallNumber(),
+            QuorumShortfall = reader.ReadClampedUInt16(),
             DisconnectedVoters = reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length),
         };
 
@@ -87,7 +87,7 @@ internal abstract record ClusterReply
             writer.WriteUInt32((uint)Report.Flags);
             WriteText(ref writer, Report.Name, MaxNameLength);
             writer.WriteRaw(Report.Store.ToByteArray());
-            foreach (var id in (UniqueId?[])[Report.KeyFingerprint, Report.ConflictingHistory])
+            foreach (var id in (UniqueId?[])[Report.KeyFingerprint, Report.ConflictingHistoryId])
             {
                 writer.WriteBool(id is not null);
                 writer.WriteRaw(id?.ToByteArray());
@@ -142,9 +142,9 @@ internal abstract record ClusterReply
         protected override void Write(ref PostcardWriter writer)
         {
             writer.WriteByte(3);
-            foreach (var item in BeginList(ref writer, Items, MaxItems))
+            foreach (var item in BeginList(ref writer, Items, MaxItemsPerBatch))
             {
-                foreach (var part in BeginList(ref writer, item.Parts, MaxParts))
+                foreach (var part in BeginList(ref writer, item.Parts, MaxPartsPerItem))
                     writer.WriteBytes(part);
                 writer.WriteUInt64((ulong)item.ExpiresAt);
             }

@@ -12,20 +12,20 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 /// <param name="Network">The target network.</param>
 /// <param name="Operation">The operation to perform.</param>
 /// <param name="Group">The target group. Not used by <see cref="ClusterOperation.ListGroups"/>.</param>
-/// <param name="ExpectedHistory">
+/// <param name="ExpectedHistoryId">
 /// The history id that the client expects the group to have. The node rejects the request if the id differs, so a delayed or repeated
 /// request cannot modify a newer history.
 /// </param>
 /// <param name="Proof">Proves that the client knows the group key. Checked only if the group has a secret key.</param>
 /// <param name="HistoriesToDiscard">For <see cref="ClusterOperation.Keep"/>, the ids of the conflicting histories to discard.</param>
-internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operation, GroupId Group, UniqueId ExpectedHistory, UniqueId Proof, IReadOnlyList<UniqueId> HistoriesToDiscard)
+internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operation, GroupId Group, UniqueId ExpectedHistoryId, UniqueId Proof, IReadOnlyList<UniqueId> HistoriesToDiscard)
 {
     public const int MaxBytes = 4096;
 
     /// <summary>The time to restore, in Unix milliseconds. Only the two restore operations have this field.</summary>
-    public long Time { get; init; }
+    public long RestoreTime { get; init; }
 
-    private bool HasTime => Operation is ClusterOperation.PlanRestore or ClusterOperation.Restore;
+    private bool HasRestoreTime => Operation is ClusterOperation.PlanRestore or ClusterOperation.Restore;
 
     /// <summary>Reads a request, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
     public static ClusterRequest? Decode(ReadOnlySpan<byte> bytes)
@@ -34,8 +34,8 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
         var request = new ClusterRequest(
             (NetworkId)reader.ReadId(), (ClusterOperation)reader.ReadByte(), (GroupId)reader.ReadId(), reader.ReadId(), reader.ReadId(),
             reader.ReadList(GroupHistory.MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length));
-        if (request.HasTime)
-            request = request with { Time = (long)reader.ReadUInt64(AgreedClock.MaxTimestamp) };
+        if (request.HasRestoreTime)
+            request = request with { RestoreTime = (long)reader.ReadUInt64(AgreedClock.MaxTimestamp) };
         return reader.IsValid() ? request : null;
     }
 
@@ -44,12 +44,12 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
         var writer = new PostcardWriter([]);
         writer.WriteRaw(Network.ToByteArray());
         writer.WriteByte((byte)Operation);
-        writer.WriteRaw([.. Group.ToByteArray(), .. ExpectedHistory.ToByteArray(), .. Proof.ToByteArray()]);
+        writer.WriteRaw([.. Group.ToByteArray(), .. ExpectedHistoryId.ToByteArray(), .. Proof.ToByteArray()]);
         writer.WriteCount(HistoriesToDiscard.Count);
         foreach (var history in HistoriesToDiscard)
             writer.WriteRaw(history.ToByteArray());
-        if (HasTime)
-            writer.WriteUInt64((ulong)Time);
+        if (HasRestoreTime)
+            writer.WriteUInt64((ulong)RestoreTime);
         return writer.ToArrayAndDispose();
     }
 }

@@ -14,7 +14,7 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
     public static ConflictPlan? FromReports(IReadOnlyList<MemberReport> members)
     {
         var membersWithData = MemberReport.GetMembersWithData(members);
-        if (!membersWithData.Exists(static member => member.ConflictingHistory is not null))
+        if (!membersWithData.Exists(static member => member.ConflictingHistoryId is not null))
             return null;
 
         // Histories created by older releases have no id. Two such histories can be distinguished only by whether their members are fenced.
@@ -25,7 +25,7 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
         {
             // A member still reports a conflict after all members of the other history have left. Add such a history as a side without
             // members: first if it has fenced this member, and last otherwise.
-            if (member.ConflictingHistory is { } conflictingId && !sides.Exists(side => side.Id == conflictingId && !side.Members.Contains(member)) && !membersWithData.Exists(other => other.Supersedes(conflictingId)))
+            if (member.ConflictingHistoryId is { } conflictingId && !sides.Exists(side => side.Id == conflictingId && !side.Members.Contains(member)) && !membersWithData.Exists(other => other.Supersedes(conflictingId)))
                 sides.Insert(member.HasFlag(MemberReportFlags.IsFenced) ? 0 : sides.Count, new ConflictSide(conflictingId, []));
         }
 
@@ -39,7 +39,7 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
     public UniqueId[] GetHistoriesToDiscard(ConflictSide keptSide) =>
     [
         .. Sides.Where(side => side != keptSide).Select(static side => side.Id)
-            .Union(keptSide.Members.Select(static member => member.ConflictingHistory).OfType<UniqueId>()).Order().Take(GroupHistory.MaxSuperseded),
+            .Union(keptSide.Members.Select(static member => member.ConflictingHistoryId).OfType<UniqueId>()).Order().Take(GroupHistory.MaxSuperseded),
     ];
 }
 

@@ -20,7 +20,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     public GroupHistory? History { get; init; }
 
     /// <summary>The id of another history that conflicts with this member's history, or null if there is no conflict.</summary>
-    public UniqueId? ConflictingHistory { get; init; }
+    public UniqueId? ConflictingHistoryId { get; init; }
 
     /// <summary>Identifies the member's state. It changes when the node restarts without that state.</summary>
     public Incarnation Incarnation { get; init; }

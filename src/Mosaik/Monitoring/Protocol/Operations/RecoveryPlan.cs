@@ -22,7 +22,7 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
         var membersWithData = MemberReport.GetMembersWithData(members);
         var voters = membersWithData.FindAll(static member => member.HasFlag(MemberReportFlags.CanVote));
         var histories = voters.Where(static member => member.History is { HasRetroactiveId: false }).DistinctBy(static member => member.HistoryId);
-        if (voters.Exists(static member => member.ConflictingHistory is not null) || histories.Skip(1).Any())
+        if (voters.Exists(static member => member.ConflictingHistoryId is not null) || histories.Skip(1).Any())
             return new(RecoveryVerdict.Conflict);
         if (members.Any(member => member.HasFlag(MemberReportFlags.HasLeader) && (membersWithData.Contains(member) || !member.HasFlag(MemberReportFlags.HasData))))
             return new(RecoveryVerdict.HasQuorum);

@@ -58,7 +58,7 @@ internal sealed class EventAggregator(PeerId localId)
     }
 
     /// <summary>Combines events that differ only in their group or stream.</summary>
-    public List<EventView> Merge(NetworkOverview overview)
+    public List<EventView> CombineAcrossSubjects(NetworkOverview overview)
     {
         var eventGroups = new List<List<EventView>>();
         foreach (var item in overview.Events.Reverse())

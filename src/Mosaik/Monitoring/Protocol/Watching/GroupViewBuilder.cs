@@ -77,14 +77,14 @@ internal sealed class GroupViewBuilder
     /// </summary>
     private static int CountReachableVoters(Member member, IReadOnlyList<PeerId> voters, BuildContext context) => Math.Min(
         voters.Count(voter => context.RunningNodes.Contains(voter) && !context.BrokenPaths.IsBrokenBetween(member.Node.Id, voter)),
-        member.Details?.PresentVoters ?? int.MaxValue);
+        member.Details?.PresentVoterCount ?? int.MaxValue);
 
     /// <summary>
     /// Whether a member is waiting for more replicas in order to bootstrap the group. Older Mosaik versions do not report whether
     /// bootstrapping is allowed. For those versions, a <c>MissingVoters</c> text that starts with a digit indicates that it is allowed.
     /// </summary>
     private static bool AwaitsBootstrap(Member member) =>
-        member is { Status: { Leader: null, LogEnd.Value: 0, Persistence: null or { Voters.Count: 0 } }, Details: { } details } && details.PresentVoters < details.Quorum
+        member is { Status: { Leader: null, LogEnd.Value: 0, Persistence: null or { Voters.Count: 0 } }, Details: { } details } && details.PresentVoterCount < details.Quorum
         && (member.Configuration?.AllowBootstrap ?? member.Status.MissingVoters is [>= '0' and <= '9', ..]);
 
     private GroupView BuildView(GroupId id, List<ObservedNode> nodes, BuildContext context)
@@ -108,20 +108,20 @@ internal sealed class GroupViewBuilder
             Members = [.. nodes.Select(node => BuildView(id, node, leader?.Node, context))],
             Leader = leader?.Node.Id ?? (mostUpToDateMember?.Status.Leader is { } reportedLeader && context.RunningNodes.Contains(reportedLeader) ? reportedLeader : null),
             LeaderlessSince = reportingMembers.Count > 0 && reportingMembers.TrueForAll(static m => m is { Status.Leader: null, Details: not null })
-                ? context.Builder.ToWallClock(reportingMembers.Max(static m => m.At - (m.Details?.LeaderAge ?? default)))
+                ? context.Builder.ToWallClock(reportingMembers.Max(static m => m.ReceivedAt - (m.Details?.TimeSinceLeaderChange ?? default)))
                 : null,
             Voters = voters,
-            TargetVoterCount = representative?.Configuration?.TargetVoters is > 0 and var target ? Math.Max(target, presentCount) : voters.Count > 0 ? voters.Count : representative?.Details?.Quorum ?? 0,
-            BootstrapProgress = reportingMembers.Count == nodes.Count && reportingMembers.TrueForAll(AwaitsBootstrap) && reportingMembers.MaxBy(static m => m.Details?.PresentVoters)?.Details is { } bestConnectedMember
-                ? (bestConnectedMember.PresentVoters, bestConnectedMember.Quorum)
+            TargetVoterCount = representative?.Configuration?.TargetVoterCount is > 0 and var target ? Math.Max(target, presentCount) : voters.Count > 0 ? voters.Count : representative?.Details?.Quorum ?? 0,
+            BootstrapProgress = reportingMembers.Count == nodes.Count && reportingMembers.TrueForAll(AwaitsBootstrap) && reportingMembers.MaxBy(static m => m.Details?.PresentVoterCount)?.Details is { } bestConnectedMember
+                ? (bestConnectedMember.PresentVoterCount, bestConnectedMember.Quorum)
                 : null,
             PresentVoterCount = presentCount,
             Quorum = voters.Count == 0 ? 0 : mostUpToDateMember?.Details?.Quorum is > 0 and var quorum ? quorum : (voters.Count / 2) + 1,
-            VotersWithoutState = mostUpToDateMember?.Details?.VotersWithoutState ?? 0,
+            LostStateVoterCount = mostUpToDateMember?.Details?.LostStateVoterCount ?? 0,
 
             // Prefer the longest log: a member that restarted without its state does not know the voters.
             MissingVotersText = leader is not null ? null
-                : reportingMembers.OrderByDescending(static m => m.Status.LogEnd).Select(static m => m.MissingVoters).FirstOrDefault(static m => m is not null),
+                : reportingMembers.OrderByDescending(static m => m.Status.LogEnd).Select(static m => m.MissingVotersText).FirstOrDefault(static m => m is not null),
             AbsentVoters = GetAbsentVoters(id, voters, reportingMembers, nodes),
             IsStored = lastStatuses.Exists(static g => g.Role == GroupRole.Voter) && lastStatuses.TrueForAll(static g => g.Role != GroupRole.Voter || g.Persistence?.Disk is not null),
             CommitIndex = mostUpToDateMember?.Status.Committed.Value,
@@ -143,7 +143,7 @@ internal sealed class GroupViewBuilder
         var view = new MemberView(node.Id, role)
         {
             Status = report,
-            ConfiguredVoters = node.CurrentSample.FindConfiguration(id)?.ConfiguredVoters,
+            ConfiguredVoterCount = node.CurrentSample.FindConfiguration(id)?.ConfiguredVoterCount,
             Lag = leader is null ? null : GetLag(node.Samples, leader.Samples, id),
         };
         if (view.Lag is not > 0)
@@ -153,11 +153,11 @@ internal sealed class GroupViewBuilder
         return view with { StuckSince = stuckSince };
     }
 
-    private sealed record Member(ObservedNode Node, GroupFigures Status, GroupDetails? Details, TimeSpan At)
+    private sealed record Member(ObservedNode Node, GroupFigures Status, GroupDetails? Details, TimeSpan ReceivedAt)
     {
         public GroupConfiguration? Configuration => Node.CurrentSample?.FindConfiguration(Status.Id);
 
-        public string? MissingVoters => Node.CurrentSample?.Status.Details?.LongReasons.FirstOrDefault(item => item.Group == Status.Id).Reason ?? Status.MissingVoters;
+        public string? MissingVotersText => Node.CurrentSample?.Status.Details?.LongReasons.FirstOrDefault(item => item.Group == Status.Id).Reason ?? Status.MissingVoters;
     }
 
     private sealed record BuildContext(

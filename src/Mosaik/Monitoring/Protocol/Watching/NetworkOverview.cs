@@ -246,7 +246,7 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>The number of voters that a write needs, or 0 if <see cref="Voters"/> is empty.</summary>
     public int Quorum { get; init; }
 
-    public int VotersWithoutState { get; init; }
+    public int LostStateVoterCount { get; init; }
 
     /// <summary>A member's explanation of the missing quorum. Null if there is a quorum or no member reports this.</summary>
     public string? MissingVotersText { get; init; }
@@ -284,7 +284,7 @@ internal sealed record MemberView(PeerId Node, string Role)
     public GroupFigures? Status { get; init; }
 
     /// <summary>The voter count in the member's configuration, or null if it is not reported.</summary>
-    public int? ConfiguredVoters { get; init; }
+    public int? ConfiguredVoterCount { get; init; }
 
     /// <summary>The number of committed entries by which the member trails the leader, or null if unknown.</summary>
     public ulong? Lag { get; init; }

@@ -68,12 +68,12 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             ? node with { View = node.View with { State = NodeState.UnreachableFromWatcher } }
             : node);
         nodes.RemoveAll(node => node.View.State == NodeState.Unresponsive && HasLeft(node, events));
-        var successors = nodes.FindAll(static node => node.View.State is NodeState.Up or NodeState.UpWithoutStatus);
+        var replacementCandidates = nodes.FindAll(static node => node.View.State is NodeState.Up or NodeState.UpWithoutStatus);
         foreach (var crashedNode in nodes.FindAll(static node => node.View.State == NodeState.Unresponsive))
         {
-            if (successors.Find(node => Replaces(node, crashedNode, names)) is not { } successor)
+            if (replacementCandidates.Find(node => Replaces(node, crashedNode, names)) is not { } replacement)
                 continue;
-            successors.Remove(successor);
+            replacementCandidates.Remove(replacement);
             nodes.Remove(crashedNode);
         }
 

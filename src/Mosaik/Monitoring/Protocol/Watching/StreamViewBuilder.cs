@@ -34,10 +34,10 @@ internal static class StreamViewBuilder
             Producers = [.. nodes.Where(node => node.Entry.Streams.Contains(id)).Select(static node => node.Id)],
             Consumers = [.. readRate.Keys.Union(lags.Select(static lag => lag.Key)).Order().Select(peer => BuildView(peer, readRate.GetValueOrDefault(peer), [.. lags[peer]], builder))],
             SubscriptionCount = NodeViewBuilder.SaturatingSum((producers.Count > 0 ? producers : consumers).Select(static participant => (long)participant.Status.Connected)),
-            Rate = readRate.Values.Append(Sum(producers.Select(static participant => participant.GetRate(static status => status.Datums) / Math.Max(1, participant.Status.Connected)))).Max(),
-            SendRate = Sum(producers.Select(static participant => participant.GetRate(static status => status.Datums))),
-            ReadRate = Sum(readRate.Values),
-            BytesPerSecond = Sum(producers.Select(static participant => participant.GetRate(static status => status.Bytes))),
+            Rate = readRate.Values.Append(SumKnownRates(producers.Select(static participant => participant.GetRate(static status => status.Datums) / Math.Max(1, participant.Status.Connected)))).Max(),
+            SendRate = SumKnownRates(producers.Select(static participant => participant.GetRate(static status => status.Datums))),
+            ReadRate = SumKnownRates(readRate.Values),
+            BytesPerSecond = SumKnownRates(producers.Select(static participant => participant.GetRate(static status => status.Bytes))),
             MissedCount = NodeViewBuilder.SaturatingSum(producers.Select(static participant => participant.Status.Missed)),
         };
     }
@@ -55,7 +55,7 @@ internal static class StreamViewBuilder
     private static List<StreamParticipant> GetParticipants(StreamId id, List<ObservedNode> nodes, bool isProducer) =>
         [.. nodes.Select(node => node.CurrentSample is { } sample && sample.FindStream(id, isProducer) is { } report ? new StreamParticipant(node, sample, report) : null).OfType<StreamParticipant>()];
 
-    private static double? Sum(IEnumerable<double?> rates) => rates.Aggregate(default(double?), static (sum, rate) => rate is null ? sum : (sum ?? 0) + rate);
+    private static double? SumKnownRates(IEnumerable<double?> rates) => rates.Aggregate(default(double?), static (sum, rate) => rate is null ? sum : (sum ?? 0) + rate);
 
     private sealed record StreamParticipant(ObservedNode Node, StatusSample Sample, StreamFigures Status)
     {

@@ -33,7 +33,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     private readonly EventAggregator _events = new(localId);
     private readonly GroupViewBuilder _groupViewBuilder = new();
     private NetworkOverview? _lastOverview;
-    private DateTimeOffset _epoch;
+    private DateTimeOffset _wallTimeAtStart;
     private TimeSpan _lastNodeAddedAt;
     private int _lastNodeNumber;
 
@@ -67,9 +67,9 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     /// </param>
     public NetworkOverview BuildOverview(IReadOnlyList<PeerObservation> observations, TimeSpan now, DateTimeOffset wallTime, IReadOnlyList<RemoteCatalog>? catalogs = null)
     {
-        if (_lastOverview is null || (wallTime - now - _epoch).Duration() > MaxClockDrift)
-            _epoch = wallTime - now;
-        var builder = new NodeViewBuilder(_epoch, now, _userSuppliedNames);
+        if (_lastOverview is null || (wallTime - now - _wallTimeAtStart).Duration() > MaxClockDrift)
+            _wallTimeAtStart = wallTime - now;
+        var builder = new NodeViewBuilder(_wallTimeAtStart, now, _userSuppliedNames);
         UpdateNodes(observations, builder, now);
         foreach (var (_, voter) in _nodes.Values.OrderBy(static node => node.Id).SelectMany(static node => node.CurrentSample?.Status.Details?.AbsentVoters ?? []))
             AddReportedName(voter.Member.PeerId, voter.Name ?? "");
@@ -79,7 +79,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             names[node.Id] = node.View.Name;
         var paths = builder.BuildPaths(nodes);
         var reports = nodes.Where(node => node.Id != localId).Select(static node => node.CurrentSample).Append(GetOrAddSamples(localId).Newest).OfType<StatusSample>();
-        var overview = new NetworkOverview(network, _epoch + now)
+        var overview = new NetworkOverview(network, _wallTimeAtStart + now)
         {
             WatcherName = localName,
             Nodes = [.. nodes.Select(static node => node.View)],
@@ -94,9 +94,9 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             UserSuppliedNames = _userSuppliedNames,
             IsSettled = nodes.Count > 0 && now - _lastNodeAddedAt >= SettleTime && nodes.TrueForAll(IsSettled),
         };
-        var events = _events.Read(overview, _epoch);
+        var events = _events.Read(overview, _wallTimeAtStart);
         overview = overview with { Events = events.FindAll(static item => !item.IsTransient), TransientEvents = events.FindAll(static item => item.IsTransient) };
-        overview = overview with { MergedEvents = _events.Merge(overview), Health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_lastOverview?.Health) };
+        overview = overview with { MergedEvents = _events.CombineAcrossSubjects(overview), Health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_lastOverview?.Health) };
         var lastProblemAt = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
         var healthySince = overview.Health.Level > Level.Healthy ? overview.At : _lastOverview?.HealthySince;
         _lastOverview = overview with { HealthySince = healthySince is null || lastProblemAt > healthySince ? lastProblemAt : healthySince };

@@ -26,7 +26,7 @@ internal sealed class PortGuessSchedule(PeerId localId)
 
     private readonly Dictionary<PeerId, Entry> _peers = [];
     private PeerId? _outboundPeer;
-    private bool _isAccepting;
+    private bool _hasInboundAttempt;
     private TimeSpan _cooldownUntil;
 
     /// <summary>Returns the direct path last found to a peer, or null.</summary>
@@ -38,7 +38,7 @@ internal sealed class PortGuessSchedule(PeerId localId)
     /// </returns>
     public byte? TryStartOutbound(TimeSpan now, PeerId peer)
     {
-        if (_outboundPeer is not null || _isAccepting || now < _cooldownUntil || now < _peers.GetValueOrDefault(peer)?.NextAttemptAt)
+        if (_outboundPeer is not null || _hasInboundAttempt || now < _cooldownUntil || now < _peers.GetValueOrDefault(peer)?.NextAttemptAt)
             return null;
         _outboundPeer = peer;
         return GetOrAddEntry(peer).MissCount;
@@ -50,9 +50,9 @@ internal sealed class PortGuessSchedule(PeerId localId)
     /// </summary>
     public bool TryAccept(TimeSpan now, PeerId peer)
     {
-        if (_isAccepting || now < _cooldownUntil || (_outboundPeer is { } outboundPeer && (outboundPeer != peer || localId < peer)))
+        if (_hasInboundAttempt || now < _cooldownUntil || (_outboundPeer is { } outboundPeer && (outboundPeer != peer || localId < peer)))
             return false;
-        return _isAccepting = true;
+        return _hasInboundAttempt = true;
     }
 
     public void OnPathFound(PeerId peer, IPEndPoint path) => GetOrAddEntry(peer).Path = path;
@@ -63,7 +63,7 @@ internal sealed class PortGuessSchedule(PeerId localId)
         if (isDialler)
             _outboundPeer = null;
         else
-            _isAccepting = false;
+            _hasInboundAttempt = false;
         _cooldownUntil = (now > _cooldownUntil ? now : _cooldownUntil) + (sentDatagrams * CooldownPerDatagram);
         var entry = GetOrAddEntry(peer);
         entry.Delay = outcome switch

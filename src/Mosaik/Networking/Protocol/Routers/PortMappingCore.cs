@@ -58,7 +58,7 @@ internal sealed class PortMappingCore
     public IPEndPoint? MappedAddress { get; private set; }
 
     /// <summary>The result of the last attempt: the name of the successful protocol, or each protocol's error.</summary>
-    public string Outcome { get; private set; } = "";
+    public string OutcomeDescription { get; private set; } = "";
 
     /// <summary>The time at which the next attempt or renewal is due.</summary>
     public TimeSpan NextAttemptAt { get; private set; }
@@ -146,7 +146,7 @@ internal sealed class PortMappingCore
         _grantingProtocol = ActiveProtocol;
         if (external.Address.Equals(Target.ObservedAddress))
         {
-            (_phase, MappedAddress, Outcome, _retryDelay) = (Phase.Idle, external, _grantingProtocol.Name, TimeSpan.Zero);
+            (_phase, MappedAddress, OutcomeDescription, _retryDelay) = (Phase.Idle, external, _grantingProtocol.Name, TimeSpan.Zero);
             NextAttemptAt = now + ((lifetime < RequestedLifetime ? lifetime : RequestedLifetime) / 2);
             return;
         }
@@ -175,6 +175,6 @@ internal sealed class PortMappingCore
     private void Fail(TimeSpan now, string reason)
     {
         _retryDelay = _retryDelay == TimeSpan.Zero ? InitialDelay : 2 * _retryDelay < MaxDelay ? 2 * _retryDelay : MaxDelay;
-        (_phase, MappedAddress, Outcome, NextAttemptAt) = (Phase.Idle, null, reason, now + _retryDelay);
+        (_phase, MappedAddress, OutcomeDescription, NextAttemptAt) = (Phase.Idle, null, reason, now + _retryDelay);
     }
 }

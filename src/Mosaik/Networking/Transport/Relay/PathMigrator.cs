@@ -37,7 +37,7 @@ internal sealed class PathMigrator(
     /// The base time allowed for hole punching through two NATs before <see cref="StillRelayed"/> is called. Three round-trip times are
     /// added, and the total is capped at three times the base time.
     /// </summary>
-    private static readonly TimeSpan HolePunchTimeout = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan BaseHolePunchTimeout = TimeSpan.FromMilliseconds(200);
 
     private readonly MigrationSchedule _schedule = new();
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
@@ -98,7 +98,7 @@ internal sealed class PathMigrator(
             _schedule.Restart(now);
         var (direct, relayed) = getPaths();
         var currentPath = connection.RemoteEndPoint;
-        var holePunchTimeLeft = _pathStartedAt + HolePunchTimeout + Min(3 * connection.SmoothedRtt, 2 * HolePunchTimeout) - now;
+        var holePunchTimeLeft = _pathStartedAt + BaseHolePunchTimeout + Min(3 * connection.SmoothedRtt, 2 * BaseHolePunchTimeout) - now;
         if (!isUnresponsive && currentPath is RelayEndPoint remote && holePunchTimeLeft <= TimeSpan.Zero)
             StillRelayed?.Invoke(remote);
         // If the current path is unresponsive, try relays first (other than the current one), because they are the most likely to work.

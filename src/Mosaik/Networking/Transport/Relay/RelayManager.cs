@@ -65,7 +65,7 @@ internal sealed class RelayManager : IAsyncDisposable
     public string? HomeUrl => Volatile.Read(ref _homeUrl);
 
     /// <summary>Called on any thread when <see cref="HomeUrl"/> changes. Must not block or throw.</summary>
-    public Action? HomeChanged { get; set; }
+    public Action? HomeRelayChanged { get; set; }
 
     /// <summary>Called on any thread when a relay connection is established. Must not block or throw.</summary>
     public Action? Connected { get; set; }
@@ -256,7 +256,7 @@ internal sealed class RelayManager : IAsyncDisposable
         if (newHomeUrl == oldHomeUrl)
             return;
         RelayLog.HomeRelayChanged(_logger, newHomeUrl ?? "none");
-        HomeChanged?.Invoke();
+        HomeRelayChanged?.Invoke();
     }
 
     private void RequestProbe()

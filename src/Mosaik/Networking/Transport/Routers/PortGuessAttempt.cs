@@ -32,7 +32,7 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
     /// The first byte of a probe: Opening creates a NAT mapping, Guess tries a port, and Found confirms a hit. The values do not collide
     /// with QUIC or STUN.
     /// </summary>
-    private enum PunchProbe : byte
+    private enum ProbeKind : byte
     {
         Opening = 0x3c,
         Guess = 0x3d,
@@ -53,9 +53,9 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
     /// <param name="cancellationToken">Cancels the attempt.</param>
     public async Task OpenPortsAndWaitAsync(QuicConnection connection, QuicStream stream, IPEndPoint peer, Action<IPEndPoint> onPathFound, CancellationToken cancellationToken)
     {
-        Volatile.Write(ref _expectedProbe, new ExpectedProbe(peer.Address, CreateProbe(connection, PunchProbe.Guess), IsOnMainPort: false));
-        var confirmation = CreateProbe(connection, PunchProbe.Found);
-        var sockets = OpenPorts(peer, CreateProbe(connection, PunchProbe.Opening));
+        Volatile.Write(ref _expectedProbe, new ExpectedProbe(peer.Address, CreateProbe(connection, ProbeKind.Guess), IsOnMainPort: false));
+        var confirmation = CreateProbe(connection, ProbeKind.Found);
+        var sockets = OpenPorts(peer, CreateProbe(connection, ProbeKind.Opening));
         try
         {
             await stream.WriteAsync(new byte[1], cancellationToken).ConfigureAwait(false);
@@ -67,9 +67,9 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
             sockets.ForEach(static port => port.Dispose());
         }
 
-        if (Volatile.Read(ref _hit) is not { Port: { } hitPort, Sender: var sender })
+        if (Volatile.Read(ref _hit) is not { OpenedEndPoint: { } hitEndPoint, Sender: var sender })
             return;
-        endpoint.OpenSideSocket(hitPort, sender);
+        endpoint.OpenSideSocket(hitEndPoint, sender);
         onPathFound(sender);
         for (var i = 0; i < MaxConfirmations && connection.CloseInfo is null; i++)
         {
@@ -86,8 +86,8 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
     /// <param name="cancellationToken">Cancels the attempt.</param>
     public async Task SendGuessesAsync(QuicConnection connection, QuicStream stream, PortGuessOffer peer, Action<IPEndPoint> onPathFound, CancellationToken cancellationToken)
     {
-        Volatile.Write(ref _expectedProbe, new ExpectedProbe(peer.Observation.Address.Address, CreateProbe(connection, PunchProbe.Found), IsOnMainPort: true));
-        var (guess, clock) = (CreateProbe(connection, PunchProbe.Guess), options.TimeProvider);
+        Volatile.Write(ref _expectedProbe, new ExpectedProbe(peer.Observation.Address.Address, CreateProbe(connection, ProbeKind.Found), IsOnMainPort: true));
+        var (guess, clock) = (CreateProbe(connection, ProbeKind.Guess), options.TimeProvider);
         if (await stream.ReadAsync(new byte[1], cancellationToken).ConfigureAwait(false) == 0)
             return;
         var startedAt = clock.GetTimestamp();
@@ -107,7 +107,7 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
     /// Derives a probe's bytes from the TLS exporter. Only the two peers can compute them, and observing one kind of probe does not reveal
     /// the other kinds.
     /// </summary>
-    private static byte[] CreateProbe(QuicConnection connection, PunchProbe kind)
+    private static byte[] CreateProbe(QuicConnection connection, ProbeKind kind)
     {
         var probe = new byte[ProbeLength];
         probe[0] = (byte)kind;
@@ -151,7 +151,7 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
 
     private sealed record ExpectedProbe(IPAddress Sender, byte[] Payload, bool IsOnMainPort);
 
-    private sealed record Hit(IPEndPoint Sender, IPEndPoint? Port);
+    private sealed record Hit(IPEndPoint Sender, IPEndPoint? OpenedEndPoint);
 
     private sealed class Listener(PortGuessAttempt attempt, IPEndPoint port) : IDatagramReceiver
     {

@@ -81,9 +81,9 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     {
         await ExchangeAsync(core, stopToken).ConfigureAwait(false);
         if (core.MappedAddress is null)
-            RouterLog.PortMappingFailed(logger, core.Target.Router, core.Outcome);
+            RouterLog.PortMappingFailed(logger, core.Target.Router, core.OutcomeDescription);
         else if (!core.MappedAddress.Equals(MappedAddress))
-            RouterLog.PortMapped(logger, core.Target.Router, core.MappedAddress, core.Outcome);
+            RouterLog.PortMapped(logger, core.Target.Router, core.MappedAddress, core.OutcomeDescription);
     }
 
     private async Task ReleaseAsync(PortMappingCore core, CancellationToken abortToken)

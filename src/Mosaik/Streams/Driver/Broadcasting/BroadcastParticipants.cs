@@ -11,7 +11,7 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 internal sealed class BroadcastParticipants(StreamContext context, StreamId stream, PeerRules rules)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, Entry> _entries = [];
+    private readonly Dictionary<PeerId, Participant> _participants = [];
 
     /// <summary>The end of the join period, during which the node may not have discovered the other participants yet.</summary>
     public TimeSpan JoinDeadline { get; } = context.Now + InitialSyncTracker.ResponseTimeout;
@@ -32,14 +32,14 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
         var advertisingPeers = GetAdvertisingPeers().ToHashSet();
         lock (_lock)
         {
-            foreach (var (id, entry) in _entries)
+            foreach (var (id, participant) in _participants)
             {
-                if (entry.ConnectionCount == 0 && !advertisingPeers.Contains(id))
-                    _entries.Remove(id);
+                if (participant.ConnectionCount == 0 && !advertisingPeers.Contains(id))
+                    _participants.Remove(id);
             }
 
-            var peerEntry = GetOrAddEntry(peer);
-            (peerEntry.ConnectDeadline, peerEntry.HasConnected, peerEntry.HasLeft) = (context.Now + InitialSyncTracker.ResponseTimeout, peerEntry.ConnectionCount > 0, false);
+            var advertiser = GetOrAddParticipant(peer);
+            (advertiser.ConnectDeadline, advertiser.HasConnected, advertiser.HasLeft) = (context.Now + InitialSyncTracker.ResponseTimeout, advertiser.ConnectionCount > 0, false);
         }
     }
 
@@ -47,8 +47,8 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     {
         lock (_lock)
         {
-            var entry = GetOrAddEntry(peer);
-            (entry.ConnectionCount, entry.HasConnected, entry.HasLeft) = (entry.ConnectionCount + 1, true, false);
+            var participant = GetOrAddParticipant(peer);
+            (participant.ConnectionCount, participant.HasConnected, participant.HasLeft) = (participant.ConnectionCount + 1, true, false);
         }
     }
 
@@ -56,44 +56,44 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     {
         lock (_lock)
         {
-            var entry = GetOrAddEntry(peer);
-            (entry.ConnectionCount, entry.HasLeft) = (entry.ConnectionCount - 1, hasLeft);
+            var participant = GetOrAddParticipant(peer);
+            (participant.ConnectionCount, participant.HasLeft) = (participant.ConnectionCount - 1, hasLeft);
         }
     }
 
     /// <summary>Returns the peers that have only recently advertised the broadcast and are still expected to connect.</summary>
-    public List<PeerId> GetExpectedPeers() => FindDisconnected(entry => !entry.HasConnected && context.Now < entry.ConnectDeadline);
+    public List<PeerId> GetExpectedPeers() => FindDisconnected(participant => !participant.HasConnected && context.Now < participant.ConnectDeadline);
 
     /// <summary>Returns the peers that advertise the broadcast and have never connected.</summary>
-    public List<PeerId> GetNeverConnectedPeers() => FindDisconnected(static entry => !entry.HasConnected);
+    public List<PeerId> GetNeverConnectedPeers() => FindDisconnected(static participant => !participant.HasConnected);
 
     /// <summary>
     /// Returns the peers that advertise the broadcast but are disconnected without having left gracefully. They have crashed or are
     /// partitioned.
     /// </summary>
-    public List<PeerId> GetUnreachablePeers() => FindDisconnected(entry => !entry.HasLeft && (entry.HasConnected || context.Now >= entry.ConnectDeadline));
+    public List<PeerId> GetUnreachablePeers() => FindDisconnected(participant => !participant.HasLeft && (participant.HasConnected || context.Now >= participant.ConnectDeadline));
 
     private IEnumerable<PeerId> GetAdvertisingPeers() => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id);
 
-    private List<PeerId> FindDisconnected(Func<Entry, bool> predicate)
+    private List<PeerId> FindDisconnected(Func<Participant, bool> predicate)
     {
         List<PeerId> disconnectedPeers = [.. GetAdvertisingPeers()];
         lock (_lock)
-            disconnectedPeers.RemoveAll(peer => peer == context.LocalId || GetOrAddEntry(peer) is not { ConnectionCount: 0 } entry || !predicate(entry));
+            disconnectedPeers.RemoveAll(peer => peer == context.LocalId || GetOrAddParticipant(peer) is not { ConnectionCount: 0 } participant || !predicate(participant));
 
         // The rules are user code, so they run outside the lock.
         disconnectedPeers.RemoveAll(id => context.FindPeer(id) is not { } peer || !rules.Evaluate(peer.Entry, peer.Rtt).IsAllowed);
         return disconnectedPeers;
     }
 
-    private Entry GetOrAddEntry(PeerId peer)
+    private Participant GetOrAddParticipant(PeerId peer)
     {
-        if (!_entries.TryGetValue(peer, out var entry))
-            _entries.Add(peer, entry = new Entry { ConnectDeadline = context.Now + InitialSyncTracker.ResponseTimeout });
-        return entry;
+        if (!_participants.TryGetValue(peer, out var participant))
+            _participants.Add(peer, participant = new Participant { ConnectDeadline = context.Now + InitialSyncTracker.ResponseTimeout });
+        return participant;
     }
 
-    private sealed class Entry
+    private sealed class Participant
     {
         public TimeSpan ConnectDeadline { get; set; }
 

@@ -91,7 +91,7 @@ internal sealed class BroadcastRouter
     /// the topic.
     /// </summary>
     public List<(PeerId Peer, bool IsLikely)> GetSubscribers(Topic topic) =>
-        SelectRecipients([topic], sendingLink => (sendingLink.Link.RemoteId, sendingLink.Route.WasSubscribed([topic])));
+        SelectRecipients([topic], sendingLink => (sendingLink.Link.RemoteId, sendingLink.Route.IsLikelySubscribed([topic])));
 
     public SendingLink AddSendingLink(Link link, Backlog backlog, bool isAddressable)
     {

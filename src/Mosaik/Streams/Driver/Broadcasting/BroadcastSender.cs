@@ -150,7 +150,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         return message;
     }
 
-    private byte[] Close(bool isComplete)
+    private byte[] CreateDepartureFrame(bool isComplete)
     {
         lock (_lock)
             return _core.CreateDepartureFrame(isComplete);
@@ -168,7 +168,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
 
         public void OnMessage(ReadOnlySpan<byte> message) => sender._router.OnMessage(sendingLink, message);
 
-        public byte[] CreateFinalMessage(bool hasDiscardedMessages) => sender.Close(isComplete: sendingLink.IsAddressable && !hasDiscardedMessages);
+        public byte[] CreateFinalMessage(bool hasDiscardedMessages) => sender.CreateDepartureFrame(isComplete: sendingLink.IsAddressable && !hasDiscardedMessages);
 
         public void OnClosed(CloseCode? remoteCode)
         {

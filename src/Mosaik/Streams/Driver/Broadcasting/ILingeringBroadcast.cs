@@ -17,5 +17,5 @@ internal interface ILingeringBroadcast
     void StopLingering();
 
     /// <summary>Closes the broadcast's producer, so that the broadcast name can be used again.</summary>
-    void Release();
+    void CloseProducer();
 }

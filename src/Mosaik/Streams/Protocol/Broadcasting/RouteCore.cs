@@ -19,13 +19,13 @@ internal sealed class RouteCore
     public bool HasMessage => _isAckPending || _isRequestPending;
 
     /// <summary>Whether a message for these topics must be sent on the connection.</summary>
-    public bool MustSend(ReadOnlySpan<Topic> topics, TimeSpan now) => now >= _leaseExpiresAt || WasSubscribed(topics);
+    public bool MustSend(ReadOnlySpan<Topic> topics, TimeSpan now) => now >= _leaseExpiresAt || IsLikelySubscribed(topics);
 
     /// <summary>
     /// Whether the last known subscriptions include any of the topics. Also true if the listener's subscriptions have not been received
     /// yet.
     /// </summary>
-    public bool WasSubscribed(ReadOnlySpan<Topic> topics)
+    public bool IsLikelySubscribed(ReadOnlySpan<Topic> topics)
     {
         foreach (var topic in topics)
         {

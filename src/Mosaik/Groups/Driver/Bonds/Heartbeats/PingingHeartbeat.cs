@@ -71,8 +71,8 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
             if (_isStopped)
                 return;
             var now = _context.Now;
-            var lastReceivedAt = _context.Node.ToElapsedTime(Math.Max(_bond.LastReadAt, _createdAt));
-            var lastSentAt = _context.Node.ToElapsedTime(Volatile.Read(ref _lastWriteAt));
+            var lastReceivedAt = _context.NodeContext.ToElapsedTime(Math.Max(_bond.LastReadAt, _createdAt));
+            var lastSentAt = _context.NodeContext.ToElapsedTime(Volatile.Read(ref _lastWriteAt));
             while (_core.NextTickAt <= now && action != HeartbeatCore.Action.Disconnect)
                 action = _core.Tick(now, lastReceivedAt, lastSentAt, _bond.IsSendQueueEmpty, _bond.HasRaftTraffic);
             var delay = TimeSpan.FromMilliseconds(Math.Ceiling((_core.NextTickAt - now).TotalMilliseconds));
@@ -83,7 +83,7 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
             _bond.Send(BondMessage.PingFrame, FrameKind.Message);
         if (action != HeartbeatCore.Action.Disconnect)
             return;
-        _context.Node.RecordEvent(new NodeEvent(NodeEventKind.Silent, _bond.PeerId));
+        _context.NodeContext.RecordEvent(new NodeEvent(NodeEventKind.Silent, _bond.PeerId));
         _bond.Close(CloseCode.Timeout);
     }
 }

@@ -8,17 +8,17 @@ namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 /// One heartbeat for all bonds (per-group connections to a peer) that have the same underlying connection and heartbeat interval. The
 /// protocol calls it a "pulse" (docs/protocol/groups.md#pulses). Thread-safe.
 /// </summary>
-internal sealed class SharedHeartbeat(GroupsContext node, SharedConnection connection, ConsensusOptions timing)
+internal sealed class SharedHeartbeat(GroupsContext context, SharedConnection connection, ConsensusOptions timing)
 {
     private readonly Lock _lock = new();
     private readonly HashSet<SharedHeartbeatMonitor> _monitors = [];
-    private SharedHeartbeatMonitor[]? _snapshot;
-    private long _lastReceivedAt = node.Now.Ticks;
-    private long _acknowledgedAt = node.Now.Ticks;
+    private SharedHeartbeatMonitor[]? _monitorSnapshot;
+    private long _lastReceivedAt = context.Now.Ticks;
+    private long _acknowledgedAt = context.Now.Ticks;
 
     public SharedConnection Connection => connection;
 
-    public SharedClockSample Clock { get; } = new();
+    public SharedClockSample PeerClock { get; } = new();
 
     public TimeSpan Interval => timing.HeartbeatInterval;
 
@@ -32,7 +32,7 @@ internal sealed class SharedHeartbeat(GroupsContext node, SharedConnection conne
         lock (_lock)
         {
             _monitors.Add(monitor);
-            _snapshot = null;
+            _monitorSnapshot = null;
         }
     }
 
@@ -41,7 +41,7 @@ internal sealed class SharedHeartbeat(GroupsContext node, SharedConnection conne
         lock (_lock)
         {
             _monitors.Remove(monitor);
-            _snapshot = null;
+            _monitorSnapshot = null;
         }
     }
 
@@ -51,7 +51,7 @@ internal sealed class SharedHeartbeat(GroupsContext node, SharedConnection conne
     /// </summary>
     public void OnPong(ReadOnlySpan<byte> message)
     {
-        var now = node.Now.Ticks;
+        var now = context.Now.Ticks;
         if (message.SequenceEqual(BondMessage.SharedHeartbeat))
             Volatile.Write(ref _acknowledgedAt, now);
         else if (!message.SequenceEqual(BondMessage.SharedHeartbeatWithoutAck))
@@ -62,7 +62,7 @@ internal sealed class SharedHeartbeat(GroupsContext node, SharedConnection conne
     /// <summary>Checks each bond for a timeout and sends a heartbeat. Called once per interval, never concurrently.</summary>
     public void Tick(TimeSpan now)
     {
-        var lastReceivedAt = node.ToElapsedTime(connection.LastReceivedAt);
+        var lastReceivedAt = context.ToElapsedTime(connection.LastReceivedAt);
         SharedHeartbeatMonitor? longestIdle = null;
         foreach (var monitor in GetMonitors())
         {
@@ -92,6 +92,6 @@ internal sealed class SharedHeartbeat(GroupsContext node, SharedConnection conne
     private SharedHeartbeatMonitor[] GetMonitors()
     {
         lock (_lock)
-            return _snapshot ??= [.. _monitors];
+            return _monitorSnapshot ??= [.. _monitors];
     }
 }

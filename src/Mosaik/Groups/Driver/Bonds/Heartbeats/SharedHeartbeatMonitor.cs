@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnection bond, SharedConnection connection) : IBondHeartbeat
 {
     private readonly HeartbeatCore _core = new(context.Options.Consensus, context.Random, context.Now);
-    private readonly SharedHeartbeat _heartbeat = context.Node.SharedHeartbeats.Acquire(connection, context.Options.Consensus);
+    private readonly SharedHeartbeat _heartbeat = context.NodeContext.SharedHeartbeats.Acquire(connection, context.Options.Consensus);
     private bool _hasMissedHeartbeat;
     private bool _wasUsed;
 
@@ -47,7 +47,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
 
         // A bond that has paused reading consumes part of the shared connection's flow control window. Use the bond's own last read time,
         // so that the bond times out before it stalls the other bonds.
-        var hasTimedOut = _core.CheckTimeout(now, Bond.IsReadPaused ? context.Node.ToElapsedTime(Bond.LastReadAt) : lastReceivedAt);
+        var hasTimedOut = _core.CheckTimeout(now, Bond.IsReadPaused ? context.NodeContext.ToElapsedTime(Bond.LastReadAt) : lastReceivedAt);
         Volatile.Write(ref _hasMissedHeartbeat, _core.MissedCount > 0);
         var timing = context.Options.Consensus;
         if (hasTimedOut)
@@ -62,7 +62,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
     public ValueTask StopAsync()
     {
         _heartbeat.Remove(this);
-        context.Node.SharedHeartbeats.Release(_heartbeat);
+        context.NodeContext.SharedHeartbeats.Release(_heartbeat);
         return ValueTask.CompletedTask;
     }
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 /// Sends the shared heartbeats of all connections from a single timer, so that the node wakes only once per interval. All followers also
 /// receive their heartbeats at the same time, as in standard Raft, and so detect a failure of this node together. Thread-safe.
 /// </summary>
-internal sealed class SharedHeartbeatScheduler(GroupsContext node)
+internal sealed class SharedHeartbeatScheduler(GroupsContext context)
 {
     /// <summary>How early a timer may fire, because timers use a lower-resolution clock than timestamps.</summary>
     private static readonly TimeSpan TimerTolerance = TimeSpan.FromMilliseconds(16);
@@ -26,9 +26,9 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext node)
             var key = (connection, timing.HeartbeatInterval);
             if (!_entries.TryGetValue(key, out var entry))
             {
-                _entries[key] = entry = new Entry(new SharedHeartbeat(node, connection, timing)) { DueAt = GetNextTickTime(node.Now, timing.HeartbeatInterval) };
+                _entries[key] = entry = new Entry(new SharedHeartbeat(context, connection, timing)) { DueAt = GetNextTickTime(context.Now, timing.HeartbeatInterval) };
                 connection.PortClosed += entry.Heartbeat.OnPortClosed;
-                _timer ??= node.TimeProvider.StartTimer(
+                _timer ??= context.TimeProvider.StartTimer(
                     static self => ((SharedHeartbeatScheduler)self!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
                 SetTimer();
             }
@@ -60,7 +60,7 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext node)
 
     private void Tick()
     {
-        var now = node.Now;
+        var now = context.Now;
         List<SharedHeartbeat> dueHeartbeats = [];
         lock (_lock)
         {
@@ -93,7 +93,7 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext node)
     {
         if (_timer is null)
             return;
-        var remaining = _entries.Values.Min(static e => e.DueAt) - node.Now;
+        var remaining = _entries.Values.Min(static e => e.DueAt) - context.Now;
         _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(remaining.TotalMilliseconds))), Timeout.InfiniteTimeSpan);
     }
 

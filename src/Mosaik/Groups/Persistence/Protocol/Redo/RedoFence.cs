@@ -25,7 +25,7 @@ internal static class RedoFence
     {
         if (IsSet(root))
         {
-            if (!root.List().Contains(OriginalName, StringComparer.Ordinal))
+            if (!root.ListFiles().Contains(OriginalName, StringComparer.Ordinal))
                 SaveOriginal(root);
             root.Rename(OriginalName, NodeName);
         }

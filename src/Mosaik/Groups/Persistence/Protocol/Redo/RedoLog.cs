@@ -32,7 +32,7 @@ internal sealed class RedoLog(IDisk root, int length) : IDisposable
     {
         if (_file is null)
         {
-            JournalFiles.PrepareSegment(root, _content.Length);
+            JournalFiles.PreallocateSegment(root, _content.Length);
             root.Rename(JournalFiles.PreallocatedName, FileName);
             root.FlushDirectory();
             _file = root.OpenFile(FileName);
@@ -59,11 +59,11 @@ internal sealed class RedoLog(IDisk root, int length) : IDisposable
         if (_header.BodyLength == 0)
             return;
         var log = _file ?? throw new InvalidOperationException("The redo log is closed.");
-        var bytes = _content.AsSpan(_position, (int)BatchHeader.SizeOfBatch(_header.BodyLength));
+        var bytes = _content.AsSpan(_position, (int)BatchHeader.GetBatchSize(_header.BodyLength));
         _header.Write(bytes);
         log.Write(_position, bytes);
         log.Flush();
-        (_header, _position) = (_header with { Number = _header.Next, BodyLength = 0 }, _position + bytes.Length);
+        (_header, _position) = (_header with { Number = _header.NextNumber, BodyLength = 0 }, _position + bytes.Length);
     }
 
     /// <summary>Removes the fence. All <see cref="Records"/> must be durable in their segments.</summary>

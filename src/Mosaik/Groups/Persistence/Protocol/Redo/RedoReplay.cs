@@ -11,13 +11,13 @@ internal static class RedoReplay
     {
         if (RedoFence.IsSet(root))
         {
-            using var file = root.List().Contains(RedoLog.FileName, StringComparer.Ordinal) ? root.OpenFile(RedoLog.FileName) : null;
-            foreach (var (folder, records) in GroupByFolder(groups, Read(file)))
-                Apply(folder, records);
+            using var file = root.ListFiles().Contains(RedoLog.FileName, StringComparer.Ordinal) ? root.OpenFile(RedoLog.FileName) : null;
+            foreach (var (directory, records) in GroupByDirectory(groups, Read(file)))
+                Apply(directory, records);
         }
 
         RedoFence.Remove(root);
-        foreach (var name in root.List().Where(static name => name is RedoLog.FileName or JournalFiles.PreallocatedName))
+        foreach (var name in root.ListFiles().Where(static name => name is RedoLog.FileName or JournalFiles.PreallocatedName))
             root.Delete(name);
     }
 
@@ -25,7 +25,7 @@ internal static class RedoReplay
     /// <exception cref="JournalDamagedException">The file is missing or corrupted.</exception>
     public static List<RedoRecord> Read(IDiskFile? file)
     {
-        var bytes = new byte[Math.Min(file?.Length ?? 0, new SegmentSizes().Largest)];
+        var bytes = new byte[Math.Min(file?.Length ?? 0, new SegmentSizes().MaxBytes)];
         file?.Read(0, bytes);
         if (!SegmentHeader.TryRead(bytes, out var header))
             throw CreateDamageError();
@@ -44,22 +44,22 @@ internal static class RedoReplay
     }
 
     /// <summary>Returns each group's directory with its records. Omits the groups whose directories have been deleted.</summary>
-    public static IEnumerable<(IDisk Folder, IEnumerable<RedoRecord> Records)> GroupByFolder(IDisk groups, IEnumerable<RedoRecord> records)
+    public static IEnumerable<(IDisk Folder, IEnumerable<RedoRecord> Records)> GroupByDirectory(IDisk groups, IEnumerable<RedoRecord> records)
     {
-        var existing = groups.ListFolders().ToHashSet(StringComparer.Ordinal);
+        var existing = groups.ListDirectories().ToHashSet(StringComparer.Ordinal);
         return records.GroupBy(static record => record.Group).Where(group => existing.Contains($"{group.Key}"))
-            .Select(group => (groups.Open($"{group.Key}"), group.AsEnumerable()));
+            .Select(group => (groups.OpenDirectory($"{group.Key}"), group.AsEnumerable()));
     }
 
     /// <summary>
     /// Makes one group's records durable in its segments. A batch is rewritten even if the segment already contains it, because a failed
     /// fsync may have marked its pages as clean.
     /// </summary>
-    public static void Apply(IDisk folder, IEnumerable<RedoRecord> records)
+    public static void Apply(IDisk directory, IEnumerable<RedoRecord> records)
     {
         foreach (var segment in records.GroupBy(static record => record.Segment))
         {
-            using var file = TryOpen(folder, JournalFiles.GetSegmentName(segment.Key));
+            using var file = TryOpen(directory, JournalFiles.GetSegmentName(segment.Key));
             if (file is null)
                 continue;
             foreach (var record in RedoRecord.SelectMatching(segment, file))
@@ -68,11 +68,11 @@ internal static class RedoReplay
         }
     }
 
-    private static IDiskFile? TryOpen(IDisk folder, string name)
+    private static IDiskFile? TryOpen(IDisk directory, string name)
     {
         try
         {
-            return folder.OpenFile(name);
+            return directory.OpenFile(name);
         }
         catch (FileNotFoundException)
         {

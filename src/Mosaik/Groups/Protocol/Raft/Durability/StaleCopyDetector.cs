@@ -16,7 +16,7 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
     private const int MaxMessageBytes = 32;
 
     private readonly SortedDictionary<GroupMember, DurableWatermark> _watermarks = [];
-    private IReadOnlyList<DurableWatermark>? _snapshot;
+    private IReadOnlyList<DurableWatermark>? _cachedWatermarkList;
     private DurableWatermark _lastSent;
     private TimeSpan _nextSendAt;
 
@@ -27,7 +27,7 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
     }
 
     /// <summary>The highest watermarks of the other voters, ordered by member. The list is replaced when it changes.</summary>
-    public IReadOnlyList<DurableWatermark> Watermarks => _snapshot ??= [.. _watermarks.Values];
+    public IReadOnlyList<DurableWatermark> Watermarks => _cachedWatermarkList ??= [.. _watermarks.Values];
 
     private bool IsEnabled => settings.IsDurable;
 
@@ -42,7 +42,7 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
     {
         foreach (var watermark in watermarks)
             _watermarks[watermark.Member] = watermark;
-        _snapshot = watermarks;
+        _cachedWatermarkList = watermarks;
     }
 
     /// <summary>
@@ -115,7 +115,7 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
                 return;
         }
 
-        (_watermarks[watermark.Member], _snapshot) = (watermark, null);
+        (_watermarks[watermark.Member], _cachedWatermarkList) = (watermark, null);
         if (_watermarks.Count > MaxWatermarks)
             _watermarks.Remove(_watermarks.Values.MinBy(m => (log.Configs.Current?.Contains(m.Member) == true, m.Index)).Member);
     }

@@ -22,7 +22,7 @@ internal sealed class Leadership
     private readonly QueuedReads _reads;
     private readonly StepContext _step;
     private readonly DepartureTracker _departure;
-    private bool _isTransferring;
+    private bool _isTransferringLeadership;
     private GroupMember? _successor;
     private TimeSpan? _replacedAt;
 
@@ -74,7 +74,7 @@ internal sealed class Leadership
     // ensures that no uncommitted change from an earlier leader can still take effect.
     private bool IsConfigCommitted => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
-    private bool IsMembershipStable => _settings.IsMajority && !_isTransferring && !_departure.IsAnyAwaitingRelease
+    private bool IsMembershipStable => _settings.IsMajority && !_isTransferringLeadership && !_departure.IsAnyAwaitingRelease
         && _log.Committed.Index.Value > _log.Configs.LastIndex && _progress.AreAllVotersPresent;
 
     /// <summary>Sends the first messages of the term.</summary>
@@ -86,7 +86,7 @@ internal sealed class Leadership
             return;
         }
 
-        _replicator.ResendLastEntry();
+        _replicator.ResendLastEntryToRustPeers();
         _replicator.BroadcastHeartbeat();
     }
 
@@ -107,7 +107,7 @@ internal sealed class Leadership
     /// <summary>Appends the entry that activates a feature level, if that is possible now.</summary>
     public void ActivateLevel(int level, RaftSettings settings)
     {
-        if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted || _isTransferring
+        if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted || _isTransferringLeadership
             || !voterSet.Contains(settings.Member) || FeatureLevelBlocker.Find(level, settings, _bonds, _log.Configs) is not null)
             return;
         Quiescence.End();
@@ -122,7 +122,7 @@ internal sealed class Leadership
     public void SetSealed(bool isSealed)
     {
         if (isSealed == _log.Configs.IsSealed || _log.Configs is not { Level: >= ConfigEntry.SealLevel, Current: { } current }
-            || _isTransferring || !IsConfigCommitted || !current.Contains(_settings.Member) || current.Count != current.TargetSize)
+            || _isTransferringLeadership || !IsConfigCommitted || !current.Contains(_settings.Member) || current.Count != current.TargetSize)
             return;
         if (!isSealed && !UnsealCoordinator.HaveAllVotersAgreed(current, _settings.Member, _bonds, _step.Now))
             return;
@@ -142,7 +142,7 @@ internal sealed class Leadership
     /// Records that a large message is still being transferred. Extends the read deadlines, because the ReadIndex messages are queued
     /// behind it.
     /// </summary>
-    public void OnTransferProgress(BondView bond, TimeSpan until)
+    public void OnLargeMessageProgress(BondView bond, TimeSpan until)
     {
         _progress.OnActivity(bond);
         _reads.DeadlineExtension.Extend(until);
@@ -169,7 +169,7 @@ internal sealed class Leadership
         _reads.FailExpired();
         if (_step.Now < _replicator.NextHeartbeatAt)
             return true;
-        if (QueuedCount > 0 || _isTransferring || _departure.IsAnyAwaitingRelease || !Quiescence.TryBegin())
+        if (QueuedCount > 0 || _isTransferringLeadership || _departure.IsAnyAwaitingRelease || !Quiescence.TryBegin())
             _replicator.BroadcastHeartbeat();
         _progress.OnHeartbeat(_log.Committed.Index.Value);
         return true;
@@ -193,7 +193,7 @@ internal sealed class Leadership
         if (_log.Configs.IsSealed)
             _calls.RejectWrites(OfflineReason.MigrationPending);
         _replicator.IsOnlyReplicating = (_calls.Count > 0 || _replicator.HasUnannouncedCommit) && _reads.Count == 0 && IsMembershipStable;
-        if (!_isTransferring && !_isDraining && _progress.AcceptsCommands)
+        if (!_isTransferringLeadership && !_isDraining && _progress.AcceptsCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
         AnnounceSuccessor();
@@ -213,19 +213,19 @@ internal sealed class Leadership
     public bool BeginTransfer()
     {
         foreach (var bond in _bonds)
-            _isTransferring |= _progress.CanBeSuccessor(bond);
-        return _isTransferring;
+            _isTransferringLeadership |= _progress.CanBeSuccessor(bond);
+        return _isTransferringLeadership;
     }
 
     /// <summary>
     /// Cancels the transfer and resumes appending. If the successor still starts an election, it is treated like any other candidate.
     /// </summary>
-    public void CancelTransfer() => (_isTransferring, _successor) = (false, null);
+    public void CancelTransfer() => (_isTransferringLeadership, _successor) = (false, null);
 
     /// <summary>Fails the queued calls and queries when leadership ends, or redirects them to the successor after a transfer.</summary>
     public void StepDown()
     {
-        if (_isTransferring)
+        if (_isTransferringLeadership)
         {
             _calls.RedirectAll();
             _reads.RedirectAll();
@@ -268,7 +268,7 @@ internal sealed class Leadership
             return false;
         }
 
-        if (!_isTransferring && _progress.GetNextConfigChange(commitIndex) is { } change)
+        if (!_isTransferringLeadership && _progress.GetNextConfigChange(commitIndex) is { } change)
         {
             Quiescence.End();
             _isDraining = change.IsBelowMajority() && _log.Committed != _log.Last;
@@ -308,20 +308,20 @@ internal sealed class Leadership
     // The named successor campaigns immediately instead of waiting for an election timeout (docs/protocol/groups.md#leadership-transfer).
     private void AnnounceSuccessor()
     {
-        if (!_isTransferring || _successor is not null || _log.Committed.Index != _log.Last.Index)
+        if (!_isTransferringLeadership || _successor is not null || _log.Committed.Index != _log.Last.Index)
             return;
 
         // Prefer a member that is staying. Choose a departing member only if no staying member is eligible.
-        var phase = DeparturePhase.Announced;
+        var requiredDeparturePhase = DeparturePhase.Announced;
         foreach (var bond in _bonds)
         {
             if (bond is { SupportsExtensions: true, Departure: DeparturePhase.None } && _progress.CanBeSuccessor(bond) && _progress.GetMatchIndex(bond) is not null)
-                phase = DeparturePhase.None;
+                requiredDeparturePhase = DeparturePhase.None;
         }
 
         foreach (var bond in _bonds)
         {
-            if (bond.Departure != phase || !_progress.CanBeSuccessor(bond))
+            if (bond.Departure != requiredDeparturePhase || !_progress.CanBeSuccessor(bond))
                 continue;
             if (!bond.SupportsExtensions || _progress.GetMatchIndex(bond) is not { } matchIndex || matchIndex < _log.Last.Index.Value)
                 continue;

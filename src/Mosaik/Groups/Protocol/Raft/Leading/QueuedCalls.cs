@@ -124,7 +124,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
                 if (call is { RequestId: { } id, Sender: { } caller })
                     step.Send(caller, RaftFrames.EncodeForwardCommandAck(id, assignedRange));
             }
-            else if (call.Mode == SubmitMode.Feed)
+            else if (call.Mode == SubmitMode.WaitForAppend)
             {
                 step.Effects.CommandCompletions.Add(new CommandCompletion(token, null, assignedRange));
             }

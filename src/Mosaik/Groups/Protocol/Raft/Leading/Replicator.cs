@@ -62,7 +62,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// way to learn whether they have the previous leader's entries. It must be the first message of the term, because a peer that is
     /// already catching up would append the entry twice.
     /// </summary>
-    public void ResendLastEntry()
+    public void ResendLastEntryToRustPeers()
     {
         if (log.Last.Index <= log.Committed.Index || !log.Store.TryGet(log.Last.Index, out var last))
             return;
@@ -114,7 +114,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             var count = 1;
             long bytes = entries[0].Bytes.Length;
             while (count < entries.Length
-                && bytes + entries[count].Bytes.Length + ((count + 1L) * EntryOverhead) <= settings.MaxEntryBytes)
+                && bytes + entries[count].Bytes.Length + ((count + 1L) * EntryOverhead) <= settings.MaxEntryBytesPerMessage)
                 bytes += entries[count++].Bytes.Length;
             var frame = CreateMessage(StartRound(), previous, entries[..count], bytes);
             if (recipient is { } destination)

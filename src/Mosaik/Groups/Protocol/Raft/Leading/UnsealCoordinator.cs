@@ -29,9 +29,9 @@ internal sealed class UnsealCoordinator
     /// Returns whether to send an unseal request now. The first request is delayed by one interval, because a migration opens its source
     /// group shortly before it reports that it needs the seal.
     /// </summary>
-    public bool TryStartRequest(bool isSealed, bool hasLocalHolders, TimeSpan now)
+    public bool TryStartRequest(bool isSealed, bool isSealNeededLocally, TimeSpan now)
     {
-        var (wantsUnseal, isDue) = (isSealed && !hasLocalHolders, now >= NextDeadline);
+        var (wantsUnseal, isDue) = (isSealed && !isSealNeededLocally, now >= NextDeadline);
         NextDeadline = !wantsUnseal ? TimeSpan.MaxValue : isDue || NextDeadline == TimeSpan.MaxValue ? now + RequestInterval : NextDeadline;
         return wantsUnseal && isDue;
     }

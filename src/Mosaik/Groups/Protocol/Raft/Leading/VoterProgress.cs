@@ -59,7 +59,7 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     /// Whether <paramref name="member"/> has acknowledged a round that started after <paramref name="standby"/> connected. This proves that
     /// both were running at the same time.
     /// </summary>
-    public bool HasRespondedSince(GroupMember member, GroupMember standby) => GetRound(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
+    public bool HasRespondedSinceStandbyConnected(GroupMember member, GroupMember standby) => GetRound(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
 
     /// <summary>Stops tracking a member that is disconnected and is not in the voter set.</summary>
     public void Remove(GroupMember member) => _entries.Remove(member);

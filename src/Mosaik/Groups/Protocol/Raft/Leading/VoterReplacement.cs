@@ -39,7 +39,7 @@ internal sealed class VoterReplacement(
         if (voterSet.Count <= size && handover.MayReduce(voterSet) && ProposeReduction(voterSet, size) is { } reduction && CanCommit(reduction))
             return reduction;
         if (voterSet.Count < size)
-            return ProposeRebuild(voterSet, commitIndex);
+            return ProposeFillVacancy(voterSet, commitIndex);
         var change = voterSet.Count <= size ? ProposeAdd(voterSet, commitIndex) : ProposeRemove(voterSet);
         return change is not null && CanCommit(change) ? change : null;
     }
@@ -67,7 +67,7 @@ internal sealed class VoterReplacement(
         foreach (var member in voterSet.Members)
             availableCount += departure.GetPhase(member) == DeparturePhase.None ? 1 : 0;
         foreach (var bond in bonds)
-            availableCount += IsCandidate(bond, voterSet, commitIndex) && _selection.MayEnlarge(bond, voterSet) ? 1 : 0;
+            availableCount += IsCaughtUpStandby(bond, voterSet, commitIndex) && _selection.MayEnlarge(bond, voterSet) ? 1 : 0;
         return targetSize < size || availableCount >= targetSize ? CreateResizeEntry(voterSet, targetSize) : null;
     }
 
@@ -84,12 +84,12 @@ internal sealed class VoterReplacement(
     }
 
     /// <summary>Adds a caught-up standby to a voter set that is below its target size after a recovery, a resize or a reduction.</summary>
-    private ConfigEntry? ProposeRebuild(VoterSet voterSet, ulong commitIndex)
+    private ConfigEntry? ProposeFillVacancy(VoterSet voterSet, ulong commitIndex)
     {
         BondView? choice = null;
         foreach (var bond in bonds)
         {
-            if ((IsCandidate(bond, voterSet, commitIndex) || handover.CanTakeOver(bond, voterSet)) && _selection.MayFillVacancy(bond, voterSet)
+            if ((IsCaughtUpStandby(bond, voterSet, commitIndex) || handover.CanTakeOver(bond, voterSet)) && _selection.MayFillVacancy(bond, voterSet)
                 && CanCommit(CreateAddEntry(bond)))
                 choice = ChooseBetter(choice, bond, voterSet);
         }
@@ -102,7 +102,7 @@ internal sealed class VoterReplacement(
     private ConfigEntry? ProposeAdd(VoterSet voterSet, ulong commitIndex)
     {
         var choice = FindStandbyForLostVoter(voterSet, commitIndex) ?? FindStandbyForLeavingVoter(voterSet) ?? FindStandbyForRebalance(voterSet, commitIndex);
-        return choice is null || IsReserved(choice, voterSet) ? null : new ConfigEntry(ConfigChangeKind.Add, choice.Member, voterSet.With(choice.Member));
+        return choice is null || IsReservedForDurableVoter(choice, voterSet) ? null : new ConfigEntry(ConfigChangeKind.Add, choice.Member, voterSet.With(choice.Member));
     }
 
     private BondView? FindStandbyForLostVoter(VoterSet voterSet, ulong commitIndex)
@@ -114,7 +114,7 @@ internal sealed class VoterReplacement(
                 continue;
             foreach (var bond in bonds)
             {
-                if (!IsCandidate(bond, voterSet, commitIndex) || !_selection.MayReplace(bond, member))
+                if (!IsCaughtUpStandby(bond, voterSet, commitIndex) || !_selection.MayReplace(bond, member))
                     continue;
 
                 // Prefer the restarted node with the lost voter's peer id.
@@ -155,7 +155,7 @@ internal sealed class VoterReplacement(
         BondView? choice = null;
         foreach (var bond in bonds)
         {
-            if (IsCandidate(bond, voterSet, commitIndex) && IsResponsive(bond.Member) && _selection.WouldImprove(bond, voterSet) && HaveAllResponded(voterSet.Members, bond))
+            if (IsCaughtUpStandby(bond, voterSet, commitIndex) && IsResponsive(bond.Member) && _selection.WouldImprove(bond, voterSet) && HaveAllResponded(voterSet.Members, bond))
                 choice = ChooseBetter(choice, bond, voterSet);
         }
 
@@ -165,15 +165,15 @@ internal sealed class VoterReplacement(
     // A crashed voter can still look connected, and the standby may be its only possible replacement. Before using the standby for anything
     // else, check that the voters have responded since the standby connected.
     private bool HaveAllResponded(IEnumerable<GroupMember> voters, BondView standby) =>
-        voters.All(member => member == settings.Member || progress.HasRespondedSince(member, standby.Member));
+        voters.All(member => member == settings.Member || progress.HasRespondedSinceStandbyConnected(member, standby.Member));
 
-    private bool IsReserved(BondView standby, VoterSet voterSet) => standby.IsDurable && !departure.IsUrgent && !voterSet.Members.All(_selection.HasDisk)
+    private bool IsReservedForDurableVoter(BondView standby, VoterSet voterSet) => standby.IsDurable && !departure.IsUrgent && !voterSet.Members.All(_selection.HasDisk)
         && !HaveAllResponded(voterSet.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
 
     private BondView ChooseBetter(BondView? best, BondView next, VoterSet voterSet) =>
         best is null || _selection.GetRank(next.Member, voterSet).CompareTo(_selection.GetRank(best.Member, voterSet)) < 0 ? next : best;
 
-    private bool IsCandidate(BondView bond, VoterSet voterSet, ulong commitIndex)
+    private bool IsCaughtUpStandby(BondView bond, VoterSet voterSet, ulong commitIndex)
     {
         if (!bond.IsVoter || voterSet.Contains(bond.Member) || bond.Departure != DeparturePhase.None)
             return false;

@@ -18,7 +18,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <summary>The deadline for electing a successor; <see cref="TimeSpan.MaxValue"/> if no handover was announced recently.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
-    public bool IsAnnounced => _latestHandover is not null;
+    public bool IsHandoverAnnounced => _latestHandover is not null;
 
     /// <summary>The term in which the carried calls were submitted, or null if no calls are being carried.</summary>
     public Term? Term => _pendingHandover?.Term;
@@ -27,7 +27,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <param name="term">The current term.</param>
     /// <param name="leader">The connection to the leader; null if this node is the leader or is not connected to it.</param>
     /// <param name="lastIndex">The last index of the leader's log, if the leader itself has reported it.</param>
-    public void OnTransferAnnounced(Term term, BondView? leader, LogIndex? lastIndex)
+    public void OnHandoverAnnounced(Term term, BondView? leader, LogIndex? lastIndex)
     {
         if (_latestHandover?.Term != term || _latestHandover.Leader != leader)
             _latestHandover = new Handover(term, leader);

@@ -18,7 +18,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     public VoterSelection Selection => field ??= new VoterSelection(settings, bonds, configs, knownMembers, this);
 
     /// <summary>Whether the shutdown timeout of a leaving member is about to expire.</summary>
-    public bool IsUrgent => _isUrgent || HasBond(static (_, bond) => bond is { Departure: DeparturePhase.Announced, IsDepartureUrgent: true });
+    public bool IsUrgent => _isUrgent || AnyBondMatches(static (_, bond) => bond is { Departure: DeparturePhase.Announced, IsDepartureUrgent: true });
 
     /// <summary>The phase of this node's own departure.</summary>
     public DeparturePhase Phase { get; private set; }
@@ -27,7 +27,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     public TimeSpan Deadline => Phase == DeparturePhase.Announced && _graceDeadline is { } graceDeadline && graceDeadline > step.Now ? graceDeadline : TimeSpan.MaxValue;
 
     /// <summary>Whether this node or a connected member is waiting to be released.</summary>
-    public bool IsAnyAwaitingRelease => Phase == DeparturePhase.Announced || HasBond(static (_, bond) => bond.Departure == DeparturePhase.Announced);
+    public bool IsAnyAwaitingRelease => Phase == DeparturePhase.Announced || AnyBondMatches(static (_, bond) => bond.Departure == DeparturePhase.Announced);
 
     /// <summary>The members that wait to be released, in the order of their announcements. This node comes last.</summary>
     public List<GroupMember> MembersAwaitingRelease
@@ -53,7 +53,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     /// at least one voter or standby is not leaving.
     /// </summary>
     public bool ShouldPreserveQuorum => settings.PreservesQuorumOnShutdown && !configs.IsBelowMajority
-        && (Phase == DeparturePhase.None || HasBond(static (_, bond) => bond.IsStayingVoter));
+        && (Phase == DeparturePhase.None || AnyBondMatches(static (_, bond) => bond.IsStayingVoter));
 
     // Long enough for the leader to respond, and for announcements from members that are leaving at the same time to arrive.
     private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
@@ -125,7 +125,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         if (Phase != DeparturePhase.Announced)
             return;
         var voterSet = configs.Current;
-        if (settings.IsMajority && (voterSet is null || CountRemainingVoters(voterSet) < configs.QuorumSize))
+        if (settings.IsMajority && (voterSet is null || CountPresentNonFinalVoters(voterSet) < configs.QuorumSize))
         {
             MarkFinal();   // no membership change can be committed, with or without this node
             return;
@@ -159,25 +159,25 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             MarkFinal();
     }
 
-    private int CountRemainingVoters(VoterSet voterSet) => voterSet.Members.Count(member => GetPhase(member) < DeparturePhase.Final);
+    private int CountPresentNonFinalVoters(VoterSet voterSet) => voterSet.Members.Count(member => GetPhase(member) < DeparturePhase.Final);
 
     private bool IsChanging(VoterSet voterSet) => voterSet != configs.Committed || voterSet.Count > settings.GetTargetSize(voterSet);
 
     private bool IsNeeded(VoterSet voterSet) => HasVote(settings.Member)
-        && (IsChanging(voterSet) || ShouldPreserveQuorum || HasBond(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
+        && (IsChanging(voterSet) || ShouldPreserveQuorum || AnyBondMatches(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
             || Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null);
 
     // Whether a staying voter could permanently lose its quorum if this node stopped without a release.
-    private bool DependsOnRelease(BondView bond) => Selection.NeedsRelease(settings.Member) && bond is { IsStayingVoter: true, SupportsReduction: true };
+    private bool DependsOnRelease(BondView bond) => Selection.NeedsRelease(settings.Member) && bond is { IsStayingVoter: true, SupportsReducedVoterSets: true };
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 
     // A leader that runs an earlier version replaces a voter only after the voter has stopped. Leaving voters therefore stop one at a time,
     // in id order. Each waits until the remaining voters plus one standby can commit the entry that adds the standby.
-    private bool IsNextToLeave(VoterSet voterSet) => !IsChanging(voterSet) && CountRemainingVoters(voterSet) > (voterSet.Count + 1) / 2
+    private bool IsNextToLeave(VoterSet voterSet) => !IsChanging(voterSet) && CountPresentNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
         && !voterSet.Members.Any(member => member < settings.Member && GetPhase(member) == DeparturePhase.Announced);
 
-    private bool HasBond(Func<DepartureTracker, BondView, bool> isMatch)
+    private bool AnyBondMatches(Func<DepartureTracker, BondView, bool> isMatch)
     {
         foreach (var bond in bonds)
         {

@@ -29,7 +29,7 @@ internal enum FrameKind
     Heartbeat,
 
     /// <summary>
-    /// AppendEntries with entries. A congested bond may drop it (<see cref="FrameKinds.MayBeSkipped"/>), and the peer then catches up.
+    /// AppendEntries with entries. A congested bond may drop it (<see cref="FrameKinds.MayBeDropped"/>), and the peer then catches up.
     /// </summary>
     Entries,
 
@@ -44,5 +44,5 @@ internal static class FrameKinds
     /// Whether a bond with a long send queue may drop the frame. This requires a peer with the .NET extensions, because a Rust member
     /// terminates its group if it finds a gap in the leader's messages during a catch-up.
     /// </summary>
-    public static bool MayBeSkipped(this FrameKind kind, bool supportsExtensions) => kind == FrameKind.Entries && supportsExtensions;
+    public static bool MayBeDropped(this FrameKind kind, bool supportsExtensions) => kind == FrameKind.Entries && supportsExtensions;
 }

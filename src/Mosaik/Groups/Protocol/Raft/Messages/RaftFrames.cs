@@ -90,10 +90,10 @@ internal static class RaftFrames
     /// <summary>The encoded size of commands in a message, including their length prefixes.</summary>
     public static long GetEncodedSize(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
-        const int BitsPerByte = 7;
+        const int BitsPerVarintByte = 7;
         long size = 0;
         foreach (var command in commands)
-            size += command.Length + 1 + (BitOperations.Log2((uint)command.Length) / BitsPerByte);
+            size += command.Length + 1 + (BitOperations.Log2((uint)command.Length) / BitsPerVarintByte);
         return size;
     }
 

@@ -10,7 +10,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     private static readonly TimeSpan SettleDelay = TimeSpan.FromMilliseconds(100);
 
     private bool _isDisabled;
-    private bool _hasHistory;
+    private bool _hasRestoredState;
 
     // Whether the early election has already been tried with the current bonds.
     private bool _hasTried;
@@ -21,7 +21,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     /// <summary>
     /// The handshake flags: New if this node has never seen a term, plus BootstrapsEarly if it is willing to start an early election.
     /// </summary>
-    public BondTraits Traits => _isDisabled || _hasHistory ? BondTraits.None : WantsEarlyElection ? BondTraits.New | BondTraits.BootstrapsEarly : BondTraits.New;
+    public BondTraits Traits => _isDisabled || _hasRestoredState ? BondTraits.None : WantsEarlyElection ? BondTraits.New | BondTraits.BootstrapsEarly : BondTraits.New;
 
     /// <summary>Whether the state of this node and of all connected peers allows an early election.</summary>
     public bool IsPossible
@@ -32,7 +32,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
                 return false;
             foreach (var bond in bonds)
             {
-                if (_hasHistory || !bond.IsNew)
+                if (_hasRestoredState || !bond.IsNew)
                     return false;
             }
 
@@ -41,13 +41,13 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     }
 
     private bool WantsEarlyElection => settings.MayStartEarly && quorumPolicy.IsVoter && machine.Preference == LeadershipPreference.Normal
-        && (settings.AllowBootstrap || _hasHistory);
+        && (settings.AllowBootstrap || _hasRestoredState);
 
     /// <summary>
     /// Records that this node has restarted with existing Raft state. Peers may have newer data, so it starts an early election only if it
     /// has no peers.
     /// </summary>
-    public void OnHistoryRestored() => _hasHistory = true;
+    public void OnStateRestored() => _hasRestoredState = true;
 
     /// <summary>Schedules the early election if no further member is expected, and cancels it otherwise.</summary>
     public void Schedule(bool areAllBonded)

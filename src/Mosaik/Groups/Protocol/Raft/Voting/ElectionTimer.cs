@@ -13,7 +13,7 @@ internal sealed class ElectionTimer(
     private static readonly TimeSpan MinShortenedRange = TimeSpan.FromMilliseconds(100);
 
     private TimeSpan _joinedAt;
-    private TimeSpan _firstTimeout = settings.BootstrapDelay;
+    private TimeSpan _firstCandidacyDelay = settings.BootstrapDelay;
     private bool _hasCampaigned;
 
     // How many times this node was elected while outside the voter set (as an outsider), since a member of the voter set was last the
@@ -35,13 +35,13 @@ internal sealed class ElectionTimer(
     /// <summary>Whether this node may start an election yet. Its first election must wait for the bootstrap delay.</summary>
     public bool AllowsCandidacy => step.Now >= EarliestCandidacyAt;
 
-    private TimeSpan EarliestCandidacyAt => _hasCampaigned ? TimeSpan.MinValue : _joinedAt + (_firstTimeout * TimeoutFactor);
+    private TimeSpan EarliestCandidacyAt => _hasCampaigned ? TimeSpan.MinValue : _joinedAt + (_firstCandidacyDelay * TimeoutFactor);
 
     private bool IsOutsider => quorumPolicy.IsOutsider(settings.Member);
 
     // With pre-vote, a spurious timeout is harmless and split votes are rare, so the default timeout and its jitter can be short.
     private bool UsesShortTimeout => settings.ElectionTimeout < settings.FallbackElectionTimeout && bonds.AllSupportPreVote
-        && (bonds.Count > 0 || (settings.IsMajority && _firstTimeout == TimeSpan.Zero)) && quorumPolicy is { IsVoter: true, IsCandidate: true };
+        && (bonds.Count > 0 || (settings.IsMajority && _firstCandidacyDelay == TimeSpan.Zero)) && quorumPolicy is { IsVoter: true, IsWillingToCampaign: true };
 
     private double TimeoutFactor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
 
@@ -49,9 +49,9 @@ internal sealed class ElectionTimer(
     public void Start(bool knowsVoterSet = false)
     {
         _joinedAt = step.Now;
-        _firstTimeout = settings.BootstrapDelay + GetRandomTimeout();
+        _firstCandidacyDelay = settings.BootstrapDelay + GetRandomTimeout();
         if (knowsVoterSet)
-            _firstTimeout = TimeSpan.Zero;
+            _firstCandidacyDelay = TimeSpan.Zero;
         Restart();
     }
 
@@ -134,9 +134,9 @@ internal sealed class ElectionTimer(
     /// <summary>Cancels the bootstrap delay once this node has caught up with a leader, unless the delay was configured explicitly.</summary>
     public void SkipBootstrapDelay()
     {
-        if (!settings.MayStartEarly || _firstTimeout == TimeSpan.Zero)
+        if (!settings.MayStartEarly || _firstCandidacyDelay == TimeSpan.Zero)
             return;
-        _firstTimeout = TimeSpan.Zero;
+        _firstCandidacyDelay = TimeSpan.Zero;
         Restart();
     }
 

@@ -48,7 +48,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public bool AbstainsForOutdatedLogs => NeverLeads && _outdatedLogCount > 1;
 
     /// <summary>Whether this node is willing to start elections, either by preference or as a last resort.</summary>
-    public bool IsCandidate => _isLastResortCandidate || !Preference.IsObserver;
+    public bool IsWillingToCampaign => _isLastResortCandidate || !Preference.IsObserver;
 
     protected LeadershipPreference Preference => machine.Preference;
 

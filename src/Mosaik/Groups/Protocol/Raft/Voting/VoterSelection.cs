@@ -55,7 +55,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         // Earlier releases do not know the stricter quorum of a reduced set, and commit with a simple majority. Add such a standby only if
         // there are enough standbys to grow the set until a simple majority equals the stricter quorum.
         return configs.IsReduced
-            ? standby.SupportsReduction || achievableSize / 2 >= settings.GetTargetSize(voterSet) / 2
+            ? standby.SupportsReducedVoterSets || achievableSize / 2 >= settings.GetTargetSize(voterSet) / 2
             : standby.IsDurable || !isDiskAvailable;
     }
 
@@ -70,11 +70,11 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         (departure.GetPhase(member) > DeparturePhase.None, !HasDisk(member), member != settings.Member, CountZonePeers(member, voterSet), member);
 
     /// <summary>Chooses the first voter set, which need not contain the leader.</summary>
-    public VoterSet ChooseInitialVoters(IReadOnlyCollection<GroupMember> candidates)
+    public VoterSet ChooseInitialVoters(IReadOnlyCollection<GroupMember> eligibleMembers)
     {
         var voterSet = new VoterSet([]);
         while (voterSet.Count < settings.InitialVoterCount)
-            voterSet = voterSet.With(candidates.Where(member => !voterSet.Contains(member)).MinBy(member => GetRank(member, voterSet)));
+            voterSet = voterSet.With(eligibleMembers.Where(member => !voterSet.Contains(member)).MinBy(member => GetRank(member, voterSet)));
         return voterSet;
     }
 
@@ -120,8 +120,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// </summary>
     public GroupMember? FindVoterToDrop(VoterSet voterSet)
     {
-        var candidates = GetDroppableVoters(voterSet);
-        if (candidates.Length == 0 || candidates.Length == voterSet.Count)
+        var eligibleMembers = GetDroppableVoters(voterSet);
+        if (eligibleMembers.Length == 0 || eligibleMembers.Length == voterSet.Count)
             return null;
         foreach (var bond in bonds)
         {
@@ -129,8 +129,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
                 return null; // this member runs a release that cannot read entries with a target size
         }
 
-        return voterSet.Members.Except(candidates).All(CanLeadReducedSet)
-            ? candidates.MinBy(member => (IsAvailable(member), IsStaying(member), HasDisk(member), member == settings.Member))
+        return voterSet.Members.Except(eligibleMembers).All(CanLeadReducedSet)
+            ? eligibleMembers.MinBy(member => (IsAvailable(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
     }
 
@@ -151,7 +151,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
 
     // A leader from an earlier release does not know the reduced set's quorum rules, and would acknowledge writes that too few voters have
     // stored.
-    private bool CanLeadReducedSet(GroupMember member) => IsAvailable(member) && bonds.Find(member) is not { SupportsReduction: false };
+    private bool CanLeadReducedSet(GroupMember member) => IsAvailable(member) && bonds.Find(member) is not { SupportsReducedVoterSets: false };
 
     private int CountZonePeers(GroupMember member, VoterSet voterSet) => _zones.CountOtherVotersInZone(member, voterSet, countsSelf: departure.Phase == DeparturePhase.None);
 }

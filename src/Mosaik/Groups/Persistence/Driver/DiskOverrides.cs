@@ -4,7 +4,7 @@ using Mosaik.Groups.Persistence.Protocol;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>Lets tests and the simulation replace the operating system's disk and the journal's limits.</summary>
-internal sealed record DiskSetup
+internal sealed record DiskOverrides
 {
     /// <summary>The disk to use instead of the data directory.</summary>
     public IDisk? Disk { get; init; }

@@ -8,7 +8,7 @@ using Mosaik.Tables.Protocol;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Adapts a table for <c>mosaik table</c>.</summary>
-internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, TextType<TKey> keyType, TextType<TValue> valueType, CollectionOpener opener)
+internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, TextType<TKey> keyType, TextType<TValue> valueType, CollectionOpener opener)
     : TextCollection(table)
     where TKey : notnull
     where TValue : notnull

@@ -3,7 +3,7 @@ using Mosaik.FileSystem.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Persistence.Protocol.Redo;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>
 /// A read-only, point-in-time view of a group's files, taken from a backup or from the data directory of a possibly running node. The CLI
@@ -12,7 +12,7 @@ namespace Mosaik.Cli.Folders;
 /// <param name="path">The location, for messages.</param>
 /// <param name="files">The files by name.</param>
 /// <param name="sources">The open files, which are disposed with this view.</param>
-internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, FrozenFile> files, IReadOnlyList<IDisposable> sources)
+internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, FrozenFile> files, IReadOnlyList<IDisposable> sources)
     : IDisk, IDisposable
 {
     public const string SegmentExtension = ".log", SnapshotExtension = ".state";
@@ -24,12 +24,12 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     /// <summary>Captures a view of a directory. All files are opened up front, so they remain readable if the node deletes them.</summary>
     /// <param name="path">The group's directory.</param>
     /// <param name="redo">The group's records in the node's redo log, which the view applies in memory.</param>
-    public static FrozenFolder Capture(string path, IEnumerable<RedoRecord> redo)
+    public static FrozenDirectory Capture(string path, IEnumerable<RedoRecord> redo)
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
         {
             List<IDisposable> openFiles = [];
-            FrozenFolder? view = null;
+            FrozenDirectory? view = null;
             try
             {
                 if ((view = TryCapture(path, redo, openFiles)) is not null)
@@ -53,17 +53,17 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     /// Captures a view that contains one small text file, or no file if it does not exist. The file is copied to memory, because on Windows
     /// an open handle would prevent the node from replacing the file.
     /// </summary>
-    public static FrozenFolder CaptureTextFile(string path, string name) =>
+    public static FrozenDirectory CaptureTextFile(string path, string name) =>
         new(path, ReadText(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [], []);
 
     /// <summary>Whether the name identifies a log segment or a snapshot: 16 hexadecimal digits and an extension.</summary>
     public static bool IsJournalFile(string name) =>
         name.Length > 16 && name[16..] is SegmentExtension or SnapshotExtension && name[..16].All(char.IsAsciiHexDigitLower);
 
-    public IReadOnlyList<string> List() => [.. files.Keys.Order(StringComparer.Ordinal)];
+    public IReadOnlyList<string> ListFiles() => [.. files.Keys.Order(StringComparer.Ordinal)];
 
     /// <summary>Returns the names with the given extension, oldest first.</summary>
-    public string[] List(string extension) => [.. List().Where(name => name.EndsWith(extension, StringComparison.Ordinal))];
+    public string[] List(string extension) => [.. ListFiles().Where(name => name.EndsWith(extension, StringComparison.Ordinal))];
 
     public FrozenFile this[string name] =>
         files.GetValueOrDefault(name) ?? throw new FileNotFoundException(
@@ -71,9 +71,9 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     public IDiskFile OpenFile(string name) => this[name];
 
-    public IReadOnlyList<string> ListFolders() => [];
+    public IReadOnlyList<string> ListDirectories() => [];
 
-    public bool IsFull(IOException error) => false;
+    public bool IsDiskFullError(IOException error) => false;
 
     public void Delete(string name)
     {
@@ -87,7 +87,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     public IDisposable? TryLock() => throw new NotSupportedException();
 
-    public IDisk Open(string folder) => throw new NotSupportedException();
+    public IDisk OpenDirectory(string directory) => throw new NotSupportedException();
 
     public IDiskFile CreateFile(string name) => throw new NotSupportedException();
 
@@ -101,12 +101,12 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             source.Dispose();
     }
 
-    private static FrozenFolder? TryCapture(string path, IEnumerable<RedoRecord> redo, List<IDisposable> openFiles)
+    private static FrozenDirectory? TryCapture(string path, IEnumerable<RedoRecord> redo, List<IDisposable> openFiles)
     {
         // Read the metadata before listing the segments. The node creates the first segment before the metadata, so this order ensures that
         // a view with metadata also has a segment.
         var metadata = ReadText(path, StoredGroup.MetadataFileName);
-        var names = ListJournalFiles(path);
+        var names = ListStartupFiles(path);
         var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
         foreach (var name in names)
         {
@@ -116,7 +116,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
         }
 
         // Listing a directory is not atomic, so list it again and retry if it has changed.
-        if (!names.SequenceEqual(ListJournalFiles(path), StringComparer.Ordinal))
+        if (!names.SequenceEqual(ListStartupFiles(path), StringComparer.Ordinal))
             return null;
         if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } activeSegment)
             files[activeSegment] = CopyActiveSegment(files[activeSegment]);
@@ -130,7 +130,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
         if (metadata is not null)
             files[StoredGroup.MetadataFileName] = metadata;
-        return new FrozenFolder(path, files, openFiles);
+        return new FrozenDirectory(path, files, openFiles);
     }
 
     /// <summary>
@@ -153,7 +153,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     private static bool IsReadAtStart(string name) =>
         IsJournalFile(name) || name == JournalFiles.PreallocatedName || name.EndsWith(JournalFiles.MarkerExtension, StringComparison.Ordinal);
 
-    private static string[] ListJournalFiles(string path) =>
+    private static string[] ListStartupFiles(string path) =>
         [.. Directory.EnumerateFiles(path).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsReadAtStart).Order(StringComparer.Ordinal)];
 
     private static FrozenFile? ReadText(string path, string name)

@@ -1,7 +1,7 @@
 using Mosaik.FileSystem;
 using Mosaik.FileSystem.Driver;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>Creates a file atomically, by writing a temporary file and renaming it. Only the owner can read the file.</summary>
 internal static class NewFile

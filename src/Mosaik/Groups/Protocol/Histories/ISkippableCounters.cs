@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// A state machine that issues increasing numbers, such as revisions. A restore or recovery discards entries, so the state machine skips
 /// the numbers that those entries may have used (docs/protocol/histories.md#skipped-numbers). The state machine must support snapshots.
 /// </summary>
-internal interface IRenumberable
+internal interface ISkippableCounters
 {
     /// <summary>The current revision, or null if the state machine uses the log index as its revision.</summary>
     ulong? Revision => null;

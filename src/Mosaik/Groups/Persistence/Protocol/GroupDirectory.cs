@@ -13,8 +13,8 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="disk">The directory.</param>
 /// <param name="group">The group's id.</param>
 /// <param name="metadata">The content for the directory's metadata file.</param>
-/// <param name="voters">The voter count that a group in Majority mode was created with, or 0 in Available mode.</param>
-internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata, int voters)
+/// <param name="initialVoterCount">The voter count that a group in Majority mode was created with, or 0 in Available mode.</param>
+internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metadata, int initialVoterCount)
 {
     private GroupFile _metadata = metadata;
 
@@ -32,27 +32,27 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     /// <exception cref="IOException">The directory cannot be used; the message says why.</exception>
     public OpenedJournal Open(ILogStore log, bool mayQuarantine, RandomSource random, SegmentSizes sizes)
     {
-        var found = GroupFile.Read(disk);
+        var storedMetadata = GroupFile.Read(disk);
         _metadata = _metadata with
         {
-            ConvertedFrom = found?.ConvertedFrom ?? _metadata.ConvertedFrom,
-            Name = _metadata.Name ?? found?.Name,
-            Layout = _metadata.Layout ?? found?.Layout,
-            History = found?.History,
+            ConvertedFrom = storedMetadata?.ConvertedFrom ?? _metadata.ConvertedFrom,
+            Name = _metadata.Name ?? storedMetadata?.Name,
+            Layout = _metadata.Layout ?? storedMetadata?.Layout,
+            History = storedMetadata?.History,
         };
-        if (found?.Condition == FolderCondition.StaleCopy)
-            throw new StaleRestoreException();
-        if (found?.Condition == FolderCondition.Damaged)
+        if (storedMetadata?.Condition == JournalCondition.StaleCopy)
+            throw new StaleCopyException();
+        if (storedMetadata?.Condition == JournalCondition.Damaged)
             return QuarantineAndRecreate("detected at an earlier startup", log, random, sizes);
         try
         {
-            return Read(found, found?.Condition ?? FolderCondition.Intact, log, random, sizes);
+            return OpenJournal(storedMetadata, storedMetadata?.Condition ?? JournalCondition.Intact, log, random, sizes);
         }
         catch (JournalDamagedException damage) when (mayQuarantine)
         {
             // Mark the directory as damaged before renaming any file. Otherwise, after a crash, the remaining files would look like a valid
             // journal, and the member would keep its incarnation despite having lost votes and entries.
-            (_metadata with { Condition = FolderCondition.Damaged }).Write(disk);
+            (_metadata with { Condition = JournalCondition.Damaged }).Write(disk);
             return QuarantineAndRecreate(damage.Message, log, random, sizes);
         }
     }
@@ -62,18 +62,18 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     /// adds voters as they join, up to the configured number.
     /// </summary>
     /// <param name="journal">The journal of a stopped member. It must contain entries.</param>
-    /// <param name="self">The member's peer id.</param>
-    public static void Recover(OpenedJournal journal, PeerId self) =>
-        Recover(journal.Files, journal.Log.Last.Index, journal.HardState.Term, self, LastConfigEntryOf(journal));
+    /// <param name="localId">The member's peer id.</param>
+    public static void Recover(OpenedJournal journal, PeerId localId) =>
+        Recover(journal.Files, journal.Log.Last.Index, journal.HardState.Term, localId, FindLastConfigEntry(journal));
 
     /// <summary>Appends and commits the recovery configuration entry, given the journal's last index and current term.</summary>
-    public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self, ConfigEntry? previous = null)
+    public static void Recover(JournalFiles files, LogIndex last, Term currentTerm, PeerId localId, ConfigEntry? previousConfig = null)
     {
         if (last.IsZero)
             throw new InvalidOperationException("This member has no data for the group.");
-        var (member, term) = (new GroupMember(self, files.Incarnation), RaftCore.GetRecoveryTerm(current));
+        var (member, term) = (new GroupMember(localId, files.Incarnation), RaftCore.GetRecoveryTerm(currentTerm));
         var (index, batch) = (last.Next, new JournalBatch());
-        batch.Append(index, term, ConfigEntry.CreateRecovery(member, previous).Encode());
+        batch.Append(index, term, ConfigEntry.CreateRecovery(member, previousConfig).Encode());
         files.Write(batch, term, member, index);
 
         // The empty batch proves to replay that the previous batch was written completely.
@@ -87,49 +87,49 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     public void StartHistory(OpenedJournal journal, bool isRestore, RandomSource random, DateTimeOffset time)
     {
         var history = GroupHistory.CreateSuccessor(journal.History, UniqueId.Random(random), RaftCore.GetRecoveryTerm(journal.HardState.Term), time);
-        Record(layout: null, history with { IsUnconfirmedRestore = isRestore });
+        UpdateMetadata(layout: null, history with { IsUnconfirmedRestore = isRestore });
     }
 
     /// <summary>Renames the files of a log that has lost a split-brain conflict, and opens an empty journal in their place.</summary>
-    public OpenedJournal Replace(HistoryDiscard yield, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)
+    public OpenedJournal ReplaceDiscardedJournal(HistoryDiscard discard, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)
     {
         // The same history can be discarded twice, so append "+" until the suffix is unused. When resuming an interrupted attempt, reuse
         // that attempt's suffix.
-        var (names, found) = (disk.List(), GroupFile.Read(disk));
-        var isResumed = found?.Condition == FolderCondition.Damaged;
-        suffix = $".replaced-{yield.History.ToString(null, null)[..8]}";
+        var (names, storedMetadata) = (disk.ListFiles(), GroupFile.Read(disk));
+        var isResumed = storedMetadata?.Condition == JournalCondition.Damaged;
+        suffix = $".replaced-{discard.DiscardedHistoryId.ToString(null, null)[..8]}";
         while (names.Contains(GroupFile.FileName + suffix + (isResumed ? "+" : ""), StringComparer.Ordinal))
             suffix += "+";
-        _metadata = _metadata with { ConvertedFrom = found?.ConvertedFrom };
+        _metadata = _metadata with { ConvertedFrom = storedMetadata?.ConvertedFrom };
         if (!isResumed)
             TextFile.WriteText(disk, GroupFile.FileName + suffix, TextFile.ReadText(disk, GroupFile.FileName) ?? "");
 
         // Mark the directory as damaged. If the process crashes now, any release will finish renaming the files at the next startup.
-        (_metadata with { Condition = FolderCondition.Damaged }).Write(disk);
+        (_metadata with { Condition = JournalCondition.Damaged }).Write(disk);
         JournalFiles.Quarantine(disk, suffix);
-        return Read(null, yield.AwaitsData ? FolderCondition.Replaced : FolderCondition.Intact, log, random, sizes) with { IsNew = false };
+        return OpenJournal(null, discard.AwaitsData ? JournalCondition.Replaced : JournalCondition.Intact, log, random, sizes) with { IsNew = false };
     }
 
     /// <summary>Marks the directory as an outdated copy, so that later startups reject it even if no peer is available.</summary>
-    public void MarkAsStaleRestore() => (_metadata with { Condition = FolderCondition.StaleCopy }).Write(disk);
+    public void MarkAsStaleCopy() => (_metadata with { Condition = JournalCondition.StaleCopy }).Write(disk);
 
     /// <summary>Atomically updates the history and the layout (the schema of the log entries). A null layout keeps the stored one.</summary>
-    public void Record(string? layout, GroupHistory? history)
+    public void UpdateMetadata(string? layout, GroupHistory? history)
     {
         _metadata = _metadata with { Layout = layout ?? _metadata.Layout, History = history };
-        (_metadata with { Condition = GroupFile.Read(disk)?.Condition ?? FolderCondition.Intact }).Write(disk);
+        (_metadata with { Condition = GroupFile.Read(disk)?.Condition ?? JournalCondition.Intact }).Write(disk);
     }
 
     /// <summary>
     /// Returns the last configuration entry. May return null if that entry specifies neither a target voter count nor a feature level.
     /// </summary>
-    private static ConfigEntry? LastConfigEntryOf(OpenedJournal journal)
+    private static ConfigEntry? FindLastConfigEntry(OpenedJournal journal)
     {
-        var bound = new LogIndex(Math.Min(journal.Log.Last.Index.Value, journal.Restored.LastConfigBound.Value));
-        for (var index = bound; journal.Log.TryGet(index, out var entry); index = index.Previous)
+        var maxIndex = new LogIndex(Math.Min(journal.Log.Last.Index.Value, journal.Restored.MaxConfigIndex.Value));
+        for (var index = maxIndex; journal.Log.TryGet(index, out var entry); index = index.Previous)
         {
             if (ConfigEntry.IsConfigEntry(entry.Bytes.Span))
-                return ConfigEntry.TryRead(entry.Bytes.Span, 0, out var sized) ? sized : null;
+                return ConfigEntry.TryRead(entry.Bytes.Span, 0, out var config) ? config : null;
         }
 
         return journal.VoterSet?.Entry;
@@ -139,36 +139,36 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     {
         _metadata = _metadata with { History = null };
         JournalFiles.Quarantine(disk);
-        return Read(null, FolderCondition.Replaced, log, random, sizes) with { Damage = damage, IsNew = false };
+        return OpenJournal(null, JournalCondition.Replaced, log, random, sizes) with { Damage = damage, IsNew = false };
     }
 
-    private OpenedJournal Read(GroupFile? found, FolderCondition condition, ILogStore log, RandomSource random, SegmentSizes sizes)
+    private OpenedJournal OpenJournal(GroupFile? storedMetadata, JournalCondition condition, ILogStore log, RandomSource random, SegmentSizes sizes)
     {
-        JournalFiles.CheckNewest(disk);
+        JournalFiles.VerifyNewestSegmentExists(disk);
         var files = JournalFiles.Open(disk, group, Incarnation.Random(random), random, log, out var restored, sizes);
         try
         {
             var isNew = files.SegmentNumber == 0;
-            if (isNew && found is not null)
+            if (isNew && storedMetadata is not null)
                 throw new JournalDamagedException("all log segments are missing");
             if (isNew)
             {
                 // Many groups never fill their first segment, so its space is only reserved. If that fails, Write fills the file with zeros.
-                _ = disk.TryReserveFile(JournalFiles.PreallocatedName, sizes.Smallest);
+                _ = disk.TryReserveFile(JournalFiles.PreallocatedName, sizes.MinBytes);
                 files.Write(new JournalBatch(), Term.Zero, null, LogIndex.Zero);
             }
 
             var journal = new OpenedJournal(files, log, restored, restored.HardState)
             {
-                VoterSet = VoterSetOf(restored),
-                IsReplacement = condition == FolderCondition.Replaced,
+                VoterSet = ReadSnapshotVoterSet(restored),
+                IsReplacement = condition == JournalCondition.Replaced,
                 IsNew = isNew,
                 History = _metadata.History,
             };
-            if (voters > 0 && LastConfigEntryOf(journal) is { } last && last.Level > MaxLevel)
+            if (initialVoterCount > 0 && FindLastConfigEntry(journal) is { } last && last.Level > MaxLevel)
                 throw new JournalFormatException(last.Level, MaxLevel);
-            if (_metadata with { Condition = condition } is var wanted && wanted != found)
-                wanted.Write(disk);
+            if (_metadata with { Condition = condition } is var newMetadata && newMetadata != storedMetadata)
+                newMetadata.Write(disk);
             return journal;
         }
         catch
@@ -178,12 +178,12 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
         }
     }
 
-    private (LogIndex, ConfigEntry)? VoterSetOf(RestoredLog restored)
+    private (LogIndex, ConfigEntry)? ReadSnapshotVoterSet(RestoredLog restored)
     {
-        if (restored.Snapshot is not { Header.ConfigIndex.IsZero: false } state)
+        if (restored.Snapshot is not { Header.ConfigIndex.IsZero: false } snapshot)
             return null;
-        return state.Ranges.Count > 0 && ConfigEntry.TryRead(state.Pieces.First().Span, voters, out var entry) && entry is not null
-            ? (state.Header.ConfigIndex, entry)
-            : throw new IOException($"The snapshot at entry {state.Header.Cursor.Index} has a voter set that this version of Mosaik cannot read.");
+        return snapshot.ChunkRanges.Count > 0 && ConfigEntry.TryRead(snapshot.Chunks.First().Span, initialVoterCount, out var entry) && entry is not null
+            ? (snapshot.Header.ConfigIndex, entry)
+            : throw new IOException($"The snapshot at entry {snapshot.Header.Cursor.Index} has a voter set that this version of Mosaik cannot read.");
     }
 }

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Receives the records of a journal during replay, in the order in which they were written.</summary>
-internal interface IJournalReader
+internal interface IJournalReplayTarget
 {
     /// <summary>
     /// Reports an appended entry. <paramref name="bytes"/> is the payload, <paramref name="encoded"/> is the payload with its length
@@ -12,21 +12,21 @@ internal interface IJournalReader
     /// </summary>
     void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position);
 
-    /// <summary>Reports that the entry at <paramref name="at"/> and all later entries were removed.</summary>
-    void Truncate(LogIndex at);
+    /// <summary>Reports that the entry at <paramref name="fromIndex"/> and all later entries were removed.</summary>
+    void Truncate(LogIndex fromIndex);
 
     /// <summary>Reports that the following records continue from the snapshot file whose last entry is <paramref name="cursor"/>.</summary>
     void StartAfterSnapshot(LogCursor cursor);
 
     /// <summary>
     /// Reports two values used in Available mode. <paramref name="lineage"/> identifies the bootstrap that wrote the entries of term 1.
-    /// <paramref name="isMixed"/> is true if the group has ever had a member without the .NET protocol extensions, such as a Rust node.
+    /// <paramref name="hasHadLegacyPeer"/> is true if the group has ever had a member without the .NET protocol extensions, such as a Rust node.
     /// </summary>
-    void Lineage(UniqueId? lineage, bool isMixed);
+    void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer);
 
     /// <inheritdoc cref="HardState.KnownPeers"/>
-    void KnownPeers(IReadOnlyList<PeerId> peers);
+    void SetKnownPeers(IReadOnlyList<PeerId> peers);
 
     /// <inheritdoc cref="HardState.Watermarks"/>
-    void Watermarks(IReadOnlyList<DurableWatermark> marks);
+    void SetWatermarks(IReadOnlyList<DurableWatermark> watermarks);
 }

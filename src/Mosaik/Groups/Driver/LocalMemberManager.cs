@@ -23,9 +23,9 @@ namespace Mosaik.Groups.Driver;
 /// </remarks>
 /// <param name="context">The group's context.</param>
 /// <param name="registration">The group's registration on this node.</param>
-/// <param name="data">The node's data directory, or null if the group is in memory.</param>
+/// <param name="dataDirectory">The node's data directory, or null if the group is in memory.</param>
 /// <param name="isLeaving">Whether the application is leaving the group.</param>
-internal sealed class GroupMembership(GroupContext context, OpenGroupRegistration registration, DataFolder? data, Func<bool> isLeaving)
+internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory, Func<bool> isLeaving)
 {
     private static readonly GroupSuspension HistoryReplacedSuspension = new(
         SuspensionKind.Rejoining, "its history was replaced by another one, and this node waits for a leader from which it can copy the data")
@@ -41,9 +41,9 @@ internal sealed class GroupMembership(GroupContext context, OpenGroupRegistratio
         LacksState = true,
     };
 
-    private readonly DefinitionDriver _definition = new(context, registration);
+    private readonly DefinitionDriver _definitionDriver = new(context, registration);
     private readonly RejoinTimer _rejoinTimer = new(context);
-    private DiskJobs? _diskJobs;
+    private DiskJobTracker? _diskJobs;
 
     // A fault that only a restart can resolve. The member restarts when the retry timer fires.
     private GroupSuspension? _fault;
@@ -74,27 +74,27 @@ internal sealed class GroupMembership(GroupContext context, OpenGroupRegistratio
     public bool MustRestart { get; private set; }
 
     /// <summary>Whether the voter may campaign with an empty log.</summary>
-    public bool MayBootstrap => _definition.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
+    public bool MayBootstrap => _definitionDriver.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
 
     public TimeSpan NextDeadline => RestoreSuspension is not null ? TimeSpan.MaxValue
-        : _fault is not null && !isLeaving() && _rejoinTimer.Deadline < _definition.NextDeadline ? _rejoinTimer.Deadline : _definition.NextDeadline;
+        : _fault is not null && !isLeaving() && _rejoinTimer.Deadline < _definitionDriver.NextDeadline ? _rejoinTimer.Deadline : _definitionDriver.NextDeadline;
 
     private GroupSuspension? RestoreSuspension => Backup?.Restore.Suspension;
 
-    private GroupSuspension? Conflict => _definition.Conflict ?? context.Layouts?.Conflict;
+    private GroupSuspension? Conflict => _definitionDriver.Conflict ?? context.Layouts?.Conflict;
 
     /// <summary>Resolves the group's id, and opens its directory unless the node is suspended.</summary>
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
     public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(RaftCoreComponents components)
     {
-        var convertedGroupId = _definition.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
+        var convertedGroupId = _definitionDriver.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
             context.ResetIncarnation();
         (_hasStarted, MustRestart, _fault) = (true, false, context.Now < _rejoinTimer.Deadline ? _fault : null);
-        _diskJobs = data is null ? null : new DiskJobs(context, data.Workers, isLeaving);
+        _diskJobs = dataDirectory is null ? null : new DiskJobTracker(context, dataDirectory.Workers, isLeaving);
         await ScanDirectoryAsync().ConfigureAwait(false);
-        _definition.Prepare();
-        context.Layouts?.Prepare();
+        _definitionDriver.Prepare();
+        context.Layouts?.ResetIfGroupChanged();
         var settings = components.Settings with
         {
             Incarnation = context.Incarnation,
@@ -102,24 +102,24 @@ internal sealed class GroupMembership(GroupContext context, OpenGroupRegistratio
             AllowBootstrap = components.Settings.AllowBootstrap && _discard is not { AwaitsData: true },
             MaxBootstrapMembers = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
         };
-        if (data is null || _diskJobs is null || _definition.Conflict is not null || (_fault is not null && !_mustArchiveFiles))
+        if (dataDirectory is null || _diskJobs is null || _definitionDriver.Conflict is not null || (_fault is not null && !_mustArchiveFiles))
             return (settings, null);
-        Journal = new JournalDriver(context, data, _diskJobs, components.Log) { DiscardedHistory = _mustArchiveFiles ? _discard : null };
-        var seed = _definition.Resolution.Seed is { Seed: not null } seedGroup ? seedGroup.Id : (GroupId?)null;
+        Journal = new JournalDriver(context, dataDirectory, _diskJobs, components.Log) { DiscardedHistory = _mustArchiveFiles ? _discard : null };
+        var seed = _definitionDriver.Resolution.SeedGroup is { SeedPosition: not null } seedGroup ? seedGroup.Id : (GroupId?)null;
         try
         {
-            var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, seed, converts: convertedGroupId == context.GroupId).ConfigureAwait(false);
+            var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, seed, shouldConvert: convertedGroupId == context.GroupId).ConfigureAwait(false);
             _mustArchiveFiles &= journal is null;
             if (journal is null)
                 await CloseAsync(null).ConfigureAwait(false);
-            else if (journal.IsNew && seed is null && _definition.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList() is [var relatedGroup, ..])
-                StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, WireNames.FormatForDisplay(context.Label), data.PathOf(relatedGroup));
+            else if (journal.IsNew && seed is null && _definitionDriver.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList() is [var relatedGroup, ..])
+                StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, WireNames.FormatForDisplay(context.Label), dataDirectory.GetGroupPath(relatedGroup));
             return (settings, journal);
         }
         catch (StorageException error) when (error.Problem == StorageProblem.Full)
         {
             await CloseAsync(error).ConfigureAwait(false);
-            SuspendAndScheduleRetry(JournalDriver.Full);
+            SuspendAndScheduleRetry(JournalDriver.FullDiskOutage);
             return (settings, null);
         }
     }
@@ -139,11 +139,11 @@ internal sealed class GroupMembership(GroupContext context, OpenGroupRegistratio
         if (RestoreSuspension is not null)
             return;
         context.Layouts?.Advance(core, bonds);
-        _definition.Advance(core, bonds, Backup?.Restore);
-        core.SetBootstrapPermit(_definition.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
-        MustRestart |= !isLeaving() && (_definition.Resolution.Id != context.GroupId || _definition.Bootstrap is { ConvertsSeed: true }
-            || (_fault is null ? data is not null && Journal is null && Conflict is null : context.Now >= _rejoinTimer.Deadline));
-        if (_definition.Bootstrap is { ShouldRestore: true } && !MustRestart && Conflict is null && core is { Leader: null, LogPosition.Index.IsZero: true })
+        _definitionDriver.Advance(core, bonds, Backup?.Restore);
+        core.SetBootstrapPermit(_definitionDriver.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
+        MustRestart |= !isLeaving() && (_definitionDriver.Resolution.Id != context.GroupId || _definitionDriver.Bootstrap is { ConvertsSeed: true }
+            || (_fault is null ? dataDirectory is not null && Journal is null && Conflict is null : context.Now >= _rejoinTimer.Deadline));
+        if (_definitionDriver.Bootstrap is { ShouldRestore: true } && !MustRestart && Conflict is null && core is { Leader: null, LogPosition.Index.IsZero: true })
             Backup?.Restore.Start();
         UpdateSuspension(bonds);
     }
@@ -164,7 +164,7 @@ internal sealed class GroupMembership(GroupContext context, OpenGroupRegistratio
     {
         // A restoring member stays listed as a voter, so that the other voters wait for it instead of starting a second restore.
         if (!MustRestart && RestoreSuspension is null)
-            _definition.Announce(core, isStored: Journal is not null);
+            _definitionDriver.Announce(core, isStored: Journal is not null);
         var status = core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict };
         if (core.IsUnloaded)
             status = status with { Suspension = GroupSuspension.Unloaded };
@@ -181,7 +181,7 @@ internal sealed class GroupMembership(GroupContext context, OpenGroupRegistratio
                 IsVoterSetComplete = false,
                 Suspension = status.Suspension is null ? Suspension : (Suspension ?? status.Suspension) with { LacksState = true },
             }
-            : _definition.Bootstrap is { Reason: { } reason } decision ? status with { BootstrapBlocker = reason, AwaitsBackup = decision.AwaitsBackup } : status;
+            : _definitionDriver.Bootstrap is { Reason: { } reason } decision ? status with { BootstrapBlocker = reason, AwaitsBackup = decision.AwaitsBackup } : status;
     }
 
     /// <summary>
@@ -203,14 +203,14 @@ internal sealed class GroupMembership(GroupContext context, OpenGroupRegistratio
         if (discard.Peer == context.LocalId)
             return;
         if (discard.HasWrites)
-            HistoriesLog.Replaced(context.Logger, context.GroupId, discard.Peer, discard.History);
+            HistoriesLog.Replaced(context.Logger, context.GroupId, discard.Peer, discard.DiscardedHistoryId);
         else
             HistoriesLog.JoinedOtherHistory(context.Logger, context.GroupId, discard.Peer);
         SuspendAndScheduleRetry(HistoryReplacedSuspension); // delay the rejoin, so that the other members discard the old history first
     }
 
     /// <summary>Waits until the disk has completed a job, or until the timeout.</summary>
-    /// <exception cref="DiskHangsException">The disk does not respond.</exception>
+    /// <exception cref="DiskTimeoutException">The disk does not respond.</exception>
     public ValueTask WaitForDiskAsync(TimeSpan timeout) => _diskJobs?.WaitAsync(timeout, isClosing: true) ?? ValueTask.CompletedTask;
 
     /// <summary>Releases the directory of the current member.</summary>
@@ -224,15 +224,15 @@ internal sealed class GroupMembership(GroupContext context, OpenGroupRegistratio
 
     private async Task ScanDirectoryAsync()
     {
-        if (data is null || _diskJobs is null || _definition.Scan is not null)
+        if (dataDirectory is null || _diskJobs is null || _definitionDriver.Scan is not null)
             return;
         try
         {
-            await _diskJobs.RunAsync(() => _definition.Scan = DirectoryScan.Run(data, context, registration)).ConfigureAwait(false);
+            await _diskJobs.RunAsync(() => _definitionDriver.Scan = DirectoryScan.Run(dataDirectory, context, registration)).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw data.ToStorageException(data.Groups.Path, error);
+            throw dataDirectory.ToStorageException(dataDirectory.GroupsDirectory.Path, error);
         }
     }
 

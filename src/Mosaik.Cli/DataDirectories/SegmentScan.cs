@@ -1,6 +1,6 @@
 using Mosaik.Groups.Persistence.Protocol;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>The result of scanning the batches of a log segment.</summary>
 /// <param name="Header">The segment header.</param>
@@ -24,6 +24,6 @@ internal sealed record SegmentScan(SegmentHeader Header, long EndOffset, ulong N
             // Skip to the end of the valid batches.
         }
 
-        return new SegmentScan(header, reader.Position, reader.Expected, reader.HasLaterBatch(), reader.IsTruncated());
+        return new SegmentScan(header, reader.Position, reader.NextBatchNumber, reader.HasLaterBatch(), reader.IsTruncated());
     }
 }

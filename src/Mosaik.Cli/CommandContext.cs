@@ -8,7 +8,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli;
 
 /// <summary>The local node of a CLI command. It shuts down gracefully when the command finishes.</summary>
-internal sealed class Node(Network network, ILoggerFactory logging, ParseResult parseResult, NodeSettings settings)
+internal sealed class CommandContext(Network network, ILoggerFactory logging, ParseResult parseResult, NodeSettings settings)
 {
     private const string DataDirectoryOptionName = "NetworkOptions.DataDirectory";
 
@@ -37,7 +37,7 @@ internal sealed class Node(Network network, ILoggerFactory logging, ParseResult 
     public static async Task<int> RunAsync(
         ParseResult parseResult,
         NodeSettings settings,
-        Func<Node, CancellationToken, Task<int>> command,
+        Func<CommandContext, CancellationToken, Task<int>> command,
         CancellationToken cancellation)
     {
         try
@@ -51,8 +51,8 @@ internal sealed class Node(Network network, ILoggerFactory logging, ParseResult 
                 LoggerFactory = logging,
             };
             await using var network = await Network.StartAsync(settings.Network, options, cancellation).ConfigureAwait(false);
-            var node = new Node(network, logging, parseResult, settings);
-            return await RunCommandAsync(network, token => command(node, token), cancellation).ConfigureAwait(false);
+            var context = new CommandContext(network, logging, parseResult, settings);
+            return await RunCommandAsync(network, token => command(context, token), cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
@@ -75,17 +75,17 @@ internal sealed class Node(Network network, ILoggerFactory logging, ParseResult 
     private static string GetTopLevelName(Command command) =>
         command.Parents.OfType<Command>().FirstOrDefault() is { } parent and not RootCommand ? GetTopLevelName(parent) : command.Name;
 
-    private static async Task PrintAddressAsync(LocalNode node, ParseResult parseResult, NodeSettings settings)
+    private static async Task PrintAddressAsync(LocalNode context, ParseResult parseResult, NodeSettings settings)
     {
-        var (startedAt, stop) = (TimeProvider.System.GetTimestamp(), node.Termination);
-        while (settings.Options.Relay.Urls.Count > 0 && !node.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(startedAt) < RelayTimeout)
+        var (startedAt, stop) = (TimeProvider.System.GetTimestamp(), context.Termination);
+        while (settings.Options.Relay.Urls.Count > 0 && !context.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(startedAt) < RelayTimeout)
         {
             await Task.Delay(PollInterval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (stop.IsCancellationRequested)
                 return;
         }
         if (settings.ShowsAddress)
-            await parseResult.InvocationConfiguration.Error.WriteLineAsync(PeerText.Format(node.Address)).ConfigureAwait(false);
+            await parseResult.InvocationConfiguration.Error.WriteLineAsync(PeerText.Format(context.Address)).ConfigureAwait(false);
     }
 
     /// <summary>

@@ -1,9 +1,9 @@
 using Mosaik.FileSystem;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>
-/// A read-only file in a <see cref="FrozenFolder"/>. The content is either a memory buffer or a byte range of another file. This instance
+/// A read-only file in a <see cref="FrozenDirectory"/>. The content is either a memory buffer or a byte range of another file. This instance
 /// does not dispose the other file.
 /// </summary>
 internal sealed class FrozenFile : IDiskFile

@@ -4,13 +4,13 @@ using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Persistence.Protocol.Redo;
 using Mosaik.Primitives;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>Inspects a node's data directory (docs/protocol/storage.md). Only <see cref="Lock"/> changes files.</summary>
 /// <param name="Path">The directory.</param>
 /// <param name="Peer">The node that owns the directory.</param>
 /// <param name="Network">The node's network.</param>
-internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
+internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network)
 {
     /// <summary>Whether the directory stores a generated identity key. Otherwise the key comes from the node's configuration.</summary>
     public bool HasIdentityKey => File.Exists(System.IO.Path.Combine(Path, "key"));
@@ -34,33 +34,33 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
     }
 
     /// <summary>The ids of the stored groups, in ascending order.</summary>
-    public IReadOnlyList<GroupId> GroupIds => System.IO.Path.Combine(Path, DataFolder.GroupsName) is var groups && Directory.Exists(groups)
+    public IReadOnlyList<GroupId> GroupIds => System.IO.Path.Combine(Path, NodeDataDirectory.GroupsDirectoryName) is var groups && Directory.Exists(groups)
         ? [.. Directory.EnumerateDirectories(groups).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsId).Select(GroupId.From).Order()]
         : [];
 
     /// <summary>Opens a data directory. Throws if the path is not a data directory.</summary>
-    public static NodeFolder Open(string path) => Find(path) ?? throw new ToolException(Directory.Exists(path)
+    public static NodeDirectory Open(string path) => Find(path) ?? throw new ToolException(Directory.Exists(path)
         ? $"'{path}' is not a data directory: it has no file named 'node'; use the directory that the node "
             + "is started with"
         : $"the directory '{path}' does not exist");
 
     /// <summary>Opens a data directory, or returns null if no node has initialized it.</summary>
-    public static NodeFolder? Find(string path)
+    public static NodeDirectory? Find(string path)
     {
         const string name = "node";
-        using var folder = FrozenFolder.CaptureTextFile(path, name);
-        if (TextFile.Read(folder, name, "peer", "network") is not { } values)
+        using var directory = FrozenDirectory.CaptureTextFile(path, name);
+        if (TextFile.Read(directory, name, "peer", "network") is not { } values)
             return null;
-        return new NodeFolder(
+        return new NodeDirectory(
             path,
-            PeerId.TryParse(values["peer"], out var peer) ? peer : throw TextFile.InvalidLineError(name, "peer"),
-            IsId(values["network"]) ? NetworkId.From(values["network"]) : throw TextFile.InvalidLineError(name, "network"));
+            PeerId.TryParse(values["peer"], out var peer) ? peer : throw TextFile.CreateInvalidLineError(name, "peer"),
+            IsId(values["network"]) ? NetworkId.From(values["network"]) : throw TextFile.CreateInvalidLineError(name, "network"));
     }
 
-    public string GetGroupPath(GroupId group) => System.IO.Path.Combine(Path, DataFolder.GroupsName, group.ToString());
+    public string GetGroupPath(GroupId group) => System.IO.Path.Combine(Path, NodeDataDirectory.GroupsDirectoryName, group.ToString());
 
     /// <summary>Captures a read-only view of a group's files, including the writes that a crash has left in the redo log only.</summary>
-    public FrozenFolder CaptureGroup(GroupId group) => FrozenFolder.Capture(GetGroupPath(group), ReadRedoLog().Where(record => record.Group == group));
+    public FrozenDirectory CaptureGroup(GroupId group) => FrozenDirectory.Capture(GetGroupPath(group), ReadRedoLog().Where(record => record.Group == group));
 
     /// <summary>Prepares the directory for modification: locks it, which prevents the node from starting, and replays its redo log.</summary>
     public IDisposable Lock()
@@ -69,7 +69,7 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
         var directoryLock = root.TryLock() ?? throw new ToolException($"'{Path}' is in use by a running node; stop it first");
         try
         {
-            RedoReplay.Recover(root, root.Open(DataFolder.GroupsName));
+            RedoReplay.Recover(root, root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName));
             return directoryLock;
         }
         catch
@@ -99,8 +99,8 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
     {
         try
         {
-            using var folder = FrozenFolder.CaptureTextFile(GetGroupPath(group), StoredGroup.MetadataFileName);
-            return GroupFile.Read(folder);
+            using var directory = FrozenDirectory.CaptureTextFile(GetGroupPath(group), StoredGroup.MetadataFileName);
+            return GroupFile.Read(directory);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -110,7 +110,7 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
 
     private List<RedoRecord> ReadRedoLog()
     {
-        using var root = FrozenFolder.CaptureTextFile(Path, RedoFence.NodeName);
+        using var root = FrozenDirectory.CaptureTextFile(Path, RedoFence.NodeName);
         if (!RedoFence.IsSet(root) || IsInUse)
             return []; // a running node writes every batch to its segment as well
         var path = System.IO.Path.Combine(Path, RedoLog.FileName);

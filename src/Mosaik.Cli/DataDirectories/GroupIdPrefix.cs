@@ -1,6 +1,6 @@
 using Mosaik.Primitives;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>Matches a group id against a prefix that the user has typed.</summary>
 internal static class GroupIdPrefix

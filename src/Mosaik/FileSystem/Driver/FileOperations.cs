@@ -6,10 +6,10 @@ namespace Mosaik.FileSystem.Driver;
 /// The platform-specific file operations of durable storage: create, fsync, rename, delete and lock. They throw <see cref="IOException"/>
 /// or <see cref="UnauthorizedAccessException"/>.
 /// </summary>
-internal abstract class FileCalls
+internal abstract class FileOperations
 {
     /// <summary>Creates a directory and its parents, with owner-only permissions on Unix.</summary>
-    public abstract void CreateFolder(string path);
+    public abstract void CreateDirectory(string path);
 
     /// <summary>Creates or truncates a file. On Unix, a new file gets owner-only permissions.</summary>
     public abstract void CreateFile(string path);
@@ -18,7 +18,7 @@ internal abstract class FileCalls
     public abstract void Flush(SafeFileHandle file, string path);
 
     /// <summary>Makes the entries of a directory durable.</summary>
-    public abstract void FlushDirectory(string folder);
+    public abstract void FlushDirectory(string directory);
 
     /// <summary>Renames a file, replacing any existing target.</summary>
     public abstract void Rename(string from, string to);
@@ -29,5 +29,5 @@ internal abstract class FileCalls
     /// <summary>Opens a file and locks it exclusively until the handle is closed. Returns null if it is already locked.</summary>
     public abstract SafeFileHandle? TryLock(string path);
 
-    public abstract bool IsFull(IOException error);
+    public abstract bool IsDiskFullError(IOException error);
 }

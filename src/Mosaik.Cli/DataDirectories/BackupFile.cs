@@ -7,14 +7,14 @@ using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>An archive of the files of one group (docs/protocol/backup.md). It does not contain the node identity key.</summary>
 /// <param name="Group">The group.</param>
 /// <param name="Network">The group's network.</param>
 /// <param name="NeedsSecret">Whether the node's identity key was configured instead of stored in its data directory.</param>
 /// <param name="Files">The files, verified against the backup's checksums.</param>
-internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSecret, FrozenFolder Files) : IDisposable
+internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSecret, FrozenDirectory Files) : IDisposable
 {
     private const uint FormatVersion = 1;
     private const int HeaderBytes = 96, HeaderChecksumOffset = 88, NameBytes = 24, FileHeaderBytes = NameBytes + sizeof(long), ChecksumBytes = sizeof(ulong);
@@ -24,12 +24,12 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
     /// <summary>Writes a backup atomically: the file appears at <paramref name="path"/> only after all content is on disk.</summary>
     /// <returns>The size in bytes.</returns>
     public static long Write(
-        string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
+        string path, NodeDirectory nodeDirectory, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
         NewFile.Write(path, "a backup", target =>
         {
             var length = files.Aggregate((long)HeaderBytes, (position, file) =>
-                Append(target, position, file.Name, file.Name == StoredGroup.MetadataFileName ? WithClusterId(file.File, node) : file.File, cancellation));
-            target.Write(0, CreateHeader(node, group, length));
+                Append(target, position, file.Name, file.Name == StoredGroup.MetadataFileName ? WithClusterId(file.File, nodeDirectory) : file.File, cancellation));
+            target.Write(0, CreateHeader(nodeDirectory, group, length));
             return length;
         });
 
@@ -56,7 +56,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
                 GroupId.FromRaw(header.AsSpan(16, UniqueId.Length)),
                 NetworkId.FromRaw(header.AsSpan(48, UniqueId.Length)),
                 header[12] != 0,
-                new FrozenFolder(path, ReadFiles(source, path, cancellation), [source]));
+                new FrozenDirectory(path, ReadFiles(source, path, cancellation), [source]));
         }
         catch (Exception error)
         {
@@ -73,21 +73,21 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
     /// Appends the cluster id to the group's metadata file. The id is not archived as a separate file, because earlier Mosaik versions
     /// reject a backup that contains an unknown file.
     /// </summary>
-    private static FrozenFile WithClusterId(FrozenFile metadata, NodeFolder node)
+    private static FrozenFile WithClusterId(FrozenFile metadata, NodeDirectory nodeDirectory)
     {
-        using var root = FrozenFolder.CaptureTextFile(node.Path, ClusterFile.Name);
+        using var root = FrozenDirectory.CaptureTextFile(nodeDirectory.Path, ClusterFile.Name);
         var ids = string.Join(' ', ClusterFile.Parse(TextFile.ReadText(root, ClusterFile.Name)));
         return ids.Length == 0 ? metadata : new FrozenFile((byte[])[.. metadata.ReadAll(), .. Encoding.UTF8.GetBytes($"{ClusterFile.Name}: {ids}\n")]);
     }
 
-    private static byte[] CreateHeader(NodeFolder node, GroupId group, long length)
+    private static byte[] CreateHeader(NodeDirectory nodeDirectory, GroupId group, long length)
     {
         var header = new byte[HeaderBytes];
         Magic.CopyTo(header);
         BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(8), FormatVersion);
-        header[12] = node.HasIdentityKey ? (byte)0 : (byte)1;
+        header[12] = nodeDirectory.HasIdentityKey ? (byte)0 : (byte)1;
         group.CopyTo(header.AsSpan(16));
-        node.Network.CopyTo(header.AsSpan(48));
+        nodeDirectory.Network.CopyTo(header.AsSpan(48));
         BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(80), length);
         BinaryPrimitives.WriteUInt64LittleEndian(header.AsSpan(HeaderChecksumOffset), XxHash3.HashToUInt64(header.AsSpan(0, HeaderChecksumOffset)));
         return header;
@@ -146,7 +146,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
             var length = BinaryPrimitives.ReadInt64LittleEndian(header.AsSpan(NameBytes));
 
             // Validate the name, because it becomes part of a path.
-            if (!(name == StoredGroup.MetadataFileName || FrozenFolder.IsJournalFile(name)) || length < 0 || length > source.Length - position - FileHeaderBytes - ChecksumBytes)
+            if (!(name == StoredGroup.MetadataFileName || FrozenDirectory.IsJournalFile(name)) || length < 0 || length > source.Length - position - FileHeaderBytes - ChecksumBytes)
                 throw CreateCorruptionError(path, $"at byte {position}");
             var (file, checksum) = (new FrozenFile(source, position + FileHeaderBytes, length), new XxHash3());
             checksum.Append(header);

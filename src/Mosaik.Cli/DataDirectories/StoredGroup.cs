@@ -5,13 +5,13 @@ using Mosaik.Hosting.Settings;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>The state that a member would load from a group's files at startup.</summary>
 /// <param name="Id">The group.</param>
 /// <param name="Metadata">The group's metadata.</param>
 /// <param name="Safety">The parsed safety mode.</param>
-/// <param name="Log">The log entries after the snapshot, which are readable while the <see cref="FrozenFolder"/> is open.</param>
+/// <param name="Log">The log entries after the snapshot, which are readable while the <see cref="FrozenDirectory"/> is open.</param>
 /// <param name="RestoredState">The term, commit index and snapshot.</param>
 internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety, ILogStore Log, RestoredLog RestoredState)
 {
@@ -28,14 +28,14 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
 
     /// <summary>Reads and verifies a group's files in the same way as a node does at startup.</summary>
     /// <exception cref="IOException">The files are corrupted, or were written by a later version.</exception>
-    public static StoredGroup Read(FrozenFolder folder, GroupId id)
+    public static StoredGroup Read(FrozenDirectory directory, GroupId id)
     {
-        var metadata = GroupFile.Read(folder) ?? throw new JournalDamagedException($"the file '{MetadataFileName}' is missing");
-        if (metadata.Condition == FolderCondition.Damaged)
+        var metadata = GroupFile.Read(directory) ?? throw new JournalDamagedException($"the file '{MetadataFileName}' is missing");
+        if (metadata.Condition == JournalCondition.Damaged)
             throw new JournalDamagedException("the node detected this at an earlier start");
-        JournalFiles.CheckNewest(folder);
-        var (log, random) = (new StoredLog(folder), RandomSource.Cryptographic);
-        using var files = JournalFiles.Open(folder, id, Incarnation.Random(random), random, log, out var restoredState);
+        JournalFiles.VerifyNewestSegmentExists(directory);
+        var (log, random) = (new StoredLog(directory), RandomSource.Cryptographic);
+        using var files = JournalFiles.Open(directory, id, Incarnation.Random(random), random, log, out var restoredState);
         return files.SegmentNumber > 0
             ? new StoredGroup(id, metadata, ParseSafety(metadata), log, restoredState)
             : throw new JournalDamagedException("all log segments are missing");
@@ -46,16 +46,16 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
         error is JournalDamagedException ? CorruptedPrefix + error.Message : error.Message.TrimEnd('.');
 
     /// <summary>Returns the files that a node needs to start. Segments omit the unused space after their last batch.</summary>
-    public IEnumerable<(string Name, FrozenFile File)> GetRequiredFiles(FrozenFolder folder)
+    public IEnumerable<(string Name, FrozenFile File)> GetRequiredFiles(FrozenDirectory directory)
     {
-        yield return (MetadataFileName, folder[MetadataFileName]);
+        yield return (MetadataFileName, directory[MetadataFileName]);
         var firstBatch = RestoredState.Snapshot?.Header.FirstBatch ?? 1;
-        if (RestoredState.Snapshot is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenFolder.SnapshotExtension}") is var snapshotName)
-            yield return (snapshotName, folder[snapshotName]);
-        foreach (var name in folder.List(FrozenFolder.SegmentExtension))
+        if (RestoredState.Snapshot is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenDirectory.SnapshotExtension}") is var snapshotName)
+            yield return (snapshotName, directory[snapshotName]);
+        foreach (var name in directory.List(FrozenDirectory.SegmentExtension))
         {
-            if (SegmentScan.Scan(folder[name].ReadAll()) is { } scan && scan.Header.FirstBatch >= firstBatch)
-                yield return (name, new FrozenFile(folder[name], 0, scan.EndOffset));
+            if (SegmentScan.Scan(directory[name].ReadAll()) is { } scan && scan.Header.FirstBatch >= firstBatch)
+                yield return (name, new FrozenFile(directory[name], 0, scan.EndOffset));
         }
     }
 
@@ -67,7 +67,7 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
         }
         catch (FormatException)
         {
-            throw TextFile.InvalidLineError(MetadataFileName, "safety");
+            throw TextFile.CreateInvalidLineError(MetadataFileName, "safety");
         }
     }
 }

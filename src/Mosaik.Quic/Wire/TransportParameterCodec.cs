@@ -1,7 +1,7 @@
 namespace Mosaik.Quic.Wire;
 
 /// <summary>Writes and reads transport parameters, each encoded as an id, a length and a value (RFC 9000 §18).</summary>
-internal ref struct TransportParameterWriter(Span<byte> destination)
+internal ref struct TransportParameterCodec(Span<byte> destination)
 {
     private readonly Span<byte> _destination = destination;
 

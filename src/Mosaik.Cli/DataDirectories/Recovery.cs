@@ -6,7 +6,7 @@ using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Quic;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>
 /// Forced recovery and restore, the two CLI operations that modify a data directory. The caller must hold the directory's lock.
@@ -26,13 +26,13 @@ internal static class Recovery
                 $"node {peer} is not a voter of {group.Metadata.Safety}; use the identity of one of these voters");
     }
 
-    public static void MakeSoleVoter(NodeFolder node, StoredGroup group) =>
-        MakeSoleVoter(new SystemDisk(node.GetGroupPath(group.Id)), group, group.Metadata, node.Peer, isRestore: false);
+    public static void MakeSoleVoter(NodeDirectory nodeDirectory, StoredGroup group) =>
+        MakeSoleVoter(new SystemDisk(nodeDirectory.GetGroupPath(group.Id)), group, group.Metadata, nodeDirectory.Peer, isRestore: false);
 
     /// <summary>Atomically restores a backup into a group directory that is missing or empty.</summary>
-    public static void Restore(NodeFolder node, BackupFile backup, StoredGroup group, CancellationToken cancellation)
+    public static void Restore(NodeDirectory nodeDirectory, BackupFile backup, StoredGroup group, CancellationToken cancellation)
     {
-        var (root, target) = (new SystemDisk(node.Path), node.GetGroupPath(group.Id));
+        var (root, target) = (new SystemDisk(nodeDirectory.Path), nodeDirectory.GetGroupPath(group.Id));
         if (Directory.Exists(target) && Directory.EnumerateFileSystemEntries(target).Any())
             throw new ToolException(
                 $"'{target}' is not empty, and a restore never overwrites data; move that directory away, "
@@ -41,18 +41,18 @@ internal static class Recovery
         DeleteDirectory(stagingPath);
         try
         {
-            var folder = root.Open(StagingName);
+            var directory = root.OpenDirectory(StagingName);
 
             // An incarnation identifies one lifetime of a member's stored state. The restored member needs a new incarnation, because the
             // original member may have voted or acknowledged entries after the backup was taken.
             var incarnation = Incarnation.Random(RandomSource.Cryptographic);
-            foreach (var name in backup.Files.List().Where(FrozenFolder.IsJournalFile))
-                Copy(backup.Files[name], folder, name, incarnation, cancellation);
-            var metadata = group.Metadata with { Condition = FolderCondition.Intact };
-            metadata.Write(folder);
+            foreach (var name in backup.Files.ListFiles().Where(FrozenDirectory.IsJournalFile))
+                Copy(backup.Files[name], directory, name, incarnation, cancellation);
+            var metadata = group.Metadata with { Condition = JournalCondition.Intact };
+            metadata.Write(directory);
             if (group.HasVoterSet)
-                MakeSoleVoter(folder, group, metadata, node.Peer, isRestore: true);
-            var groups = root.Open(DataFolder.GroupsName);
+                MakeSoleVoter(directory, group, metadata, nodeDirectory.Peer, isRestore: true);
+            var groups = root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName);
             DeleteDirectory(target);
             Directory.Move(stagingPath, target);
             groups.FlushDirectory();
@@ -64,20 +64,20 @@ internal static class Recovery
         }
     }
 
-    private static void MakeSoleVoter(IDisk folder, StoredGroup group, GroupFile metadata, PeerId peer, bool isRestore)
+    private static void MakeSoleVoter(IDisk directory, StoredGroup group, GroupFile metadata, PeerId peer, bool isRestore)
     {
-        var directory = new GroupFolder(folder, group.Id, metadata, group.Safety.VoterCount);
-        var journal = directory.Open(new StoredLog(folder), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
+        var groupDirectory = new GroupDirectory(directory, group.Id, metadata, group.Safety.VoterCount);
+        var journal = groupDirectory.Open(new StoredLog(directory), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
         using (journal.Files)
         {
-            directory.StartHistory(journal, isRestore, RandomSource.Cryptographic, DateTimeOffset.UtcNow);
-            GroupFolder.Recover(journal, peer);
+            groupDirectory.StartHistory(journal, isRestore, RandomSource.Cryptographic, DateTimeOffset.UtcNow);
+            GroupDirectory.Recover(journal, peer);
         }
     }
 
-    private static void Copy(FrozenFile source, IDisk folder, string name, Incarnation incarnation, CancellationToken cancellation)
+    private static void Copy(FrozenFile source, IDisk directory, string name, Incarnation incarnation, CancellationToken cancellation)
     {
-        using var file = folder.CreateFile(name);
+        using var file = directory.CreateFile(name);
         foreach (var (offset, chunk) in source.ReadChunks(cancellation))
             file.Write(offset, chunk.Span);
         var block = new byte[JournalBlock.Size];
@@ -91,9 +91,9 @@ internal static class Recovery
         file.Flush();
     }
 
-    private static void DeleteDirectory(string folder)
+    private static void DeleteDirectory(string directory)
     {
-        if (Directory.Exists(folder))
-            Directory.Delete(folder, recursive: true);
+        if (Directory.Exists(directory))
+            Directory.Delete(directory, recursive: true);
     }
 }

@@ -1,6 +1,6 @@
 using Mosaik.Groups.Persistence.Protocol;
 
-namespace Mosaik.Cli.Folders;
+namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>The result of verifying the checksums of one file.</summary>
 /// <param name="Name">The file name.</param>
@@ -12,32 +12,32 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string 
     /// <summary>
     /// Verifies all files, including the older snapshots and segments, which a node reads only if the newest snapshot is corrupted.
     /// </summary>
-    public static IEnumerable<FileCheck> CheckAll(FrozenFolder folder)
+    public static IEnumerable<FileCheck> CheckAll(FrozenDirectory directory)
     {
-        foreach (var name in folder.List(FrozenFolder.SnapshotExtension))
-            yield return Check(folder, name, () => CheckSnapshot(folder, name));
-        var segments = folder.List(FrozenFolder.SegmentExtension);
+        foreach (var name in directory.List(FrozenDirectory.SnapshotExtension))
+            yield return Check(directory, name, () => CheckSnapshot(directory, name));
+        var segments = directory.List(FrozenDirectory.SegmentExtension);
         for (var i = 0; i < segments.Length; i++)
         {
             var (name, nextSegment) = (segments[i], segments.ElementAtOrDefault(i + 1));
-            yield return Check(folder, name, () => CheckSegment(folder[name], nextSegment is null ? null : folder[nextSegment]));
+            yield return Check(directory, name, () => CheckSegment(directory[name], nextSegment is null ? null : directory[nextSegment]));
         }
     }
 
-    private static FileCheck Check(FrozenFolder folder, string name, Func<(bool IsIntact, string Content)> verify)
+    private static FileCheck Check(FrozenDirectory directory, string name, Func<(bool IsIntact, string Content)> verify)
     {
         try
         {
             var (isIntact, description) = verify();
-            return new FileCheck(name, folder[name].Length, isIntact, description);
+            return new FileCheck(name, directory[name].Length, isIntact, description);
         }
         catch (IOException error)
         {
-            return new FileCheck(name, folder[name].Length, false, StoredGroup.DescribeError(error));
+            return new FileCheck(name, directory[name].Length, false, StoredGroup.DescribeError(error));
         }
     }
 
-    private static (bool, string) CheckSnapshot(FrozenFolder folder, string name) => StoredSnapshot.Read(folder, name) is { } snapshot
+    private static (bool, string) CheckSnapshot(FrozenDirectory directory, string name) => StoredSnapshot.Read(directory, name) is { } snapshot
         ? (true, $"snapshot at entry {snapshot.Header.Cursor.Index}")
         : (false, "corrupted: a checksum is wrong, or the file is truncated");
 

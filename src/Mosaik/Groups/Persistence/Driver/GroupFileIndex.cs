@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// Caches the metadata file (named <c>group</c>) of each group in a data directory, so that opening n groups does not read every file n
 /// times. The class is thread-safe, and its calls block.
 /// </summary>
-internal sealed class FolderIndex(IDisk groups)
+internal sealed class GroupFileIndex(IDisk groupsDirectory)
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<string, GroupFile> _cache = new(StringComparer.Ordinal);
@@ -17,26 +17,26 @@ internal sealed class FolderIndex(IDisk groups)
     /// <param name="isMatch">The filter. It may see outdated cached metadata, so it must test only properties that never change.</param>
     public List<(GroupId Id, GroupFile File)> Find(Func<GroupFile, bool> isMatch)
     {
-        List<(GroupId, GroupFile)> found = [];
+        List<(GroupId, GroupFile)> matches = [];
         lock (_lock)
         {
-            foreach (var name in groups.ListFolders())
+            foreach (var name in groupsDirectory.ListDirectories())
             {
-                if (name.Length != 2 * UniqueId.Length || !name.All(char.IsAsciiHexDigitLower) || (_cache.TryGetValue(name, out var file) && !isMatch(file)))
+                if (name.Length != 2 * UniqueId.Length || !name.All(char.IsAsciiHexDigitLower) || (_cache.TryGetValue(name, out var cachedFile) && !isMatch(cachedFile)))
                     continue;
-                if (Read(name) is { } current && isMatch(_cache[name] = current))
-                    found.Add((GroupId.From(name), current));
+                if (Read(name) is { } currentFile && isMatch(_cache[name] = currentFile))
+                    matches.Add((GroupId.From(name), currentFile));
             }
         }
 
-        return found;
+        return matches;
     }
 
     private GroupFile? Read(string name)
     {
         try
         {
-            return GroupFile.Read(groups.Open(name));
+            return GroupFile.Read(groupsDirectory.OpenDirectory(name));
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

@@ -14,51 +14,51 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <param name="context">The group's context.</param>
 /// <param name="workers">The threads that run the jobs.</param>
 /// <param name="isLeaving">Whether the application is leaving the group.</param>
-internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<bool> isLeaving)
+internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, Func<bool> isLeaving)
 {
     /// <summary>How long shutdown waits for the next job to complete before it treats the disk as hung.</summary>
     public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly ConcurrentQueue<DiskJob> _done = new();
-    private readonly Signal _finished = new(context.Scheduler, context.TimeProvider);
+    private readonly ConcurrentQueue<DiskJob> _completedJobs = new();
+    private readonly Signal _completionSignal = new(context.Scheduler, context.TimeProvider);
     private readonly Lock _flushLock = new();
     private TimeSpan? _waitingSince;
-    private int _running;
+    private int _runningCount;
 
-    public bool IsIdle => _running == 0;
+    public bool IsIdle => _runningCount == 0;
 
     /// <summary>The callback that the event loop invokes for each completed job.</summary>
-    public Action<DiskJob>? Completed { get; set; }
+    public Action<DiskJob>? CompletionCallback { get; set; }
 
     /// <summary>Starts a job. The event loop is woken when the job completes.</summary>
     public void Start(DiskJob job)
     {
-        _running++;
-        workers.Start(job, OnDone);
+        _runningCount++;
+        workers.Start(job, OnJobCompleted);
     }
 
     /// <summary>Starts a job that writes a batch, which may share its fsync with other groups.</summary>
     public DiskJob StartBatch(SharedFlusher flusher, GroupId group, JournalWriter writer, JournalJob.Batch batch)
     {
-        var request = new BatchRequest(group, writer, batch, _flushLock, OnDone);
-        _running++;
+        var request = new BatchRequest(group, writer, batch, _flushLock, OnJobCompleted);
+        _runningCount++;
         flusher.Start(request);
         return request.Job;
     }
 
-    /// <summary>Marks each finished job as done, and invokes <see cref="Completed"/> for it.</summary>
+    /// <summary>Marks each finished job as done, and invokes <see cref="CompletionCallback"/> for it.</summary>
     public void ProcessCompleted()
     {
-        for (; _done.TryDequeue(out var job); _running--)
+        for (; _completedJobs.TryDequeue(out var job); _runningCount--)
         {
             job.IsDone = true;
             _waitingSince = null;
-            Completed?.Invoke(job);
+            CompletionCallback?.Invoke(job);
         }
     }
 
     /// <summary>Runs a job and waits for it between two iterations of the event loop. Rethrows the job's exception.</summary>
-    /// <exception cref="DiskHangsException">The group is shutting down, and the disk does not respond.</exception>
+    /// <exception cref="DiskTimeoutException">The group is shutting down, and the disk does not respond.</exception>
     public async Task RunAsync(Action body, bool opensGroup = false)
     {
         var job = new DiskJob(body) { OpensGroup = opensGroup };
@@ -70,7 +70,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
     }
 
     /// <summary>Waits for a task that depends on the disk.</summary>
-    /// <exception cref="DiskHangsException">The group is shutting down, and the disk does not respond.</exception>
+    /// <exception cref="DiskTimeoutException">The group is shutting down, and the disk does not respond.</exception>
     public async Task WaitForAsync(Task task, bool isClosing = false)
     {
         if (!task.IsCompleted)
@@ -81,14 +81,14 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
     }
 
     /// <summary>Waits until the event loop is woken or the timeout elapses.</summary>
-    /// <exception cref="DiskHangsException">The group is shutting down, and the disk does not respond.</exception>
+    /// <exception cref="DiskTimeoutException">The group is shutting down, and the disk does not respond.</exception>
     public async ValueTask WaitAsync(TimeSpan timeout, bool isClosing = false)
     {
         if (isClosing || isLeaving())
         {
             var remaining = (_waitingSince ??= context.Now) + ShutdownTimeout - context.Now;
             if (remaining <= TimeSpan.Zero)
-                throw new DiskHangsException();
+                throw new DiskTimeoutException();
             timeout = timeout == Timeout.InfiniteTimeSpan || remaining < timeout ? remaining : timeout;
         }
 
@@ -99,13 +99,13 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
     public async Task DrainAsync()
     {
         for (ProcessCompleted(); !IsIdle; ProcessCompleted())
-            await _finished.WaitAsync(Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+            await _completionSignal.WaitAsync(Timeout.InfiniteTimeSpan).ConfigureAwait(false);
     }
 
-    private void OnDone(DiskJob job)
+    private void OnJobCompleted(DiskJob job)
     {
-        _done.Enqueue(job);
-        _finished.Set();
+        _completedJobs.Enqueue(job);
+        _completionSignal.Set();
         context.Loop.Wake();
     }
 }

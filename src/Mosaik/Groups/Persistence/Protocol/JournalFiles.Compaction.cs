@@ -4,27 +4,27 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed partial class JournalFiles
 {
     // Replay needs only the newest snapshot. The previous snapshot is kept as a fallback in case the newest is corrupted.
-    private const int RetainedSnapshots = 2;
+    private const int RetainedSnapshotCount = 2;
 
-    private IEnumerable<string> FindObsolete()
+    private IEnumerable<string> FindObsoleteFiles()
     {
-        var snapshots = NamesOf(SnapshotExtension).ToList();
-        if (snapshots.Count < RetainedSnapshots)
+        var snapshots = ListNumberedFiles(SnapshotExtension).ToList();
+        if (snapshots.Count < RetainedSnapshotCount)
             yield break;
-        var firstNeeded = snapshots[RetainedSnapshots - 1].Number;
+        var firstNeededBatch = snapshots[RetainedSnapshotCount - 1].Number;
         foreach (var (name, number) in snapshots)
         {
-            if (number < firstNeeded)
+            if (number < firstNeededBatch)
                 yield return name;
         }
 
         // Return the oldest segments first, so that an interrupted deletion leaves no gap in the numbering. The result includes deleted
         // segments that have reappeared after a power failure.
         var segments = ReadHeaders();
-        var first = segments.FindIndex(segment => segment.Header.FirstBatch >= firstNeeded);
-        foreach (var (name, number) in NamesOf(SegmentExtension).Reverse())
+        var firstNeededIndex = segments.FindIndex(segment => segment.Header.FirstBatch >= firstNeededBatch);
+        foreach (var (name, number) in ListNumberedFiles(SegmentExtension).Reverse())
         {
-            if (number < segments[first].Header.Number)
+            if (number < segments[firstNeededIndex].Header.Number)
                 yield return name;
         }
     }

@@ -5,9 +5,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Checks whether a group's directory contains data. The check changes no files, and stops at the first log entry.</summary>
-internal sealed class FolderProbe : IJournalReader
+internal sealed class DirectoryProbe : IJournalReplayTarget
 {
-    private FolderProbe()
+    private DirectoryProbe()
     {
     }
 
@@ -17,14 +17,14 @@ internal sealed class FolderProbe : IJournalReader
     /// <summary>Whether the member has ever stored a log entry. Also true if the directory cannot be read.</summary>
     public bool HasEntries { get; private set; }
 
-    public static FolderProbe Of(IDisk disk, GroupFile metadata)
+    public static DirectoryProbe Run(IDisk disk, GroupFile metadata)
     {
-        var names = disk.List();
-        var probe = new FolderProbe { HasEntries = metadata.Condition != FolderCondition.Intact || names.Any(JournalFiles.IsSnapshot) };
+        var names = disk.ListFiles();
+        var probe = new DirectoryProbe { HasEntries = metadata.Condition != JournalCondition.Intact || names.Any(JournalFiles.IsSnapshot) };
         try
         {
             foreach (var name in names.Where(JournalFiles.IsSegment).TakeWhile(_ => !probe.HasEntries))
-                probe.Scan(disk, name);
+                probe.ScanSegment(disk, name);
         }
         catch (IOException)
         {
@@ -35,27 +35,27 @@ internal sealed class FolderProbe : IJournalReader
         return probe;
     }
 
-    void IJournalReader.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position) => HasEntries = true;
+    void IJournalReplayTarget.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position) => HasEntries = true;
 
-    void IJournalReader.StartAfterSnapshot(LogCursor cursor) => HasEntries = true;
+    void IJournalReplayTarget.StartAfterSnapshot(LogCursor cursor) => HasEntries = true;
 
-    void IJournalReader.Truncate(LogIndex at)
+    void IJournalReplayTarget.Truncate(LogIndex fromIndex)
     {
     }
 
-    void IJournalReader.Lineage(UniqueId? lineage, bool isMixed)
+    void IJournalReplayTarget.SetLineage(UniqueId? lineage, bool hasHadLegacyPeer)
     {
     }
 
-    void IJournalReader.KnownPeers(IReadOnlyList<PeerId> peers)
+    void IJournalReplayTarget.SetKnownPeers(IReadOnlyList<PeerId> peers)
     {
     }
 
-    void IJournalReader.Watermarks(IReadOnlyList<DurableWatermark> marks)
+    void IJournalReplayTarget.SetWatermarks(IReadOnlyList<DurableWatermark> watermarks)
     {
     }
 
-    private void Scan(IDisk disk, string name)
+    private void ScanSegment(IDisk disk, string name)
     {
         using var file = disk.OpenFile(name);
         var bytes = new byte[Math.Clamp(file.Length, JournalBlock.Size, Array.MaxLength)];
@@ -66,7 +66,7 @@ internal sealed class FolderProbe : IJournalReader
         while (!HasEntries && reader.TryRead(out var batch, out var body))
         {
             HasTerm |= !batch.Term.IsZero;
-            if (!JournalBatch.TryRead(body, this))
+            if (!JournalBatch.TryReplay(body, this))
                 throw new JournalFormatException($"batch {batch.Number} of {name}");
         }
 

@@ -13,27 +13,27 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>The data directory of a node: its lock, its identity, and its groups' directories (docs/protocol/storage.md). Thread-safe.</summary>
-internal sealed class DataFolder : IDisposable
+internal sealed class NodeDataDirectory : IDisposable
 {
     /// <summary>The name of the directory that has one subdirectory for each group.</summary>
-    public const string GroupsName = "groups";
+    public const string GroupsDirectoryName = "groups";
 
-    private const string Property = "NetworkOptions.DataDirectory";
-    private const string KeyName = "key";
-    private const string NodeName = RedoFence.NodeName;
+    private const string OptionName = "NetworkOptions.DataDirectory";
+    private const string KeyFileName = "key";
+    private const string NodeFileName = RedoFence.NodeName;
 
     private readonly Lock _lock = new();
-    private readonly IDisposable _folderLock;
+    private readonly IDisposable _directoryLock;
     private readonly TaskScheduler _scheduler;
 
     // The latest reservation of each group's directory. The value completes when that reservation is released.
     private readonly Dictionary<GroupId, Completion> _reservations = [];
     private bool _isDisposed;
 
-    private DataFolder(IDisk groups, IDisposable folderLock, SecretKey key, DiskSetup setup, TaskScheduler scheduler)
+    private NodeDataDirectory(IDisk groups, IDisposable directoryLock, SecretKey key, DiskOverrides overrides, TaskScheduler scheduler)
     {
-        (Groups, _folderLock, Key, Limits, _scheduler) = (groups, folderLock, key, setup.Limits, scheduler);
-        Index = new FolderIndex(groups);
+        (GroupsDirectory, _directoryLock, Key, Limits, _scheduler) = (groups, directoryLock, key, overrides.Limits, scheduler);
+        Index = new GroupFileIndex(groups);
     }
 
     /// <summary>The node's identity key.</summary>
@@ -42,9 +42,9 @@ internal sealed class DataFolder : IDisposable
     public required IDisk Root { get; init; }
 
     /// <summary>The parent of the groups' directories.</summary>
-    public IDisk Groups { get; }
+    public IDisk GroupsDirectory { get; }
 
-    public FolderIndex Index { get; }
+    public GroupFileIndex Index { get; }
 
     public required DiskWorkers Workers { get; init; }
 
@@ -54,7 +54,7 @@ internal sealed class DataFolder : IDisposable
 
     /// <summary>Locks the data directory, and reads or creates the node's identity. Returns null if the node has no data directory.</summary>
     /// <param name="path">The directory, or null.</param>
-    /// <param name="setup">Overrides for tests.</param>
+    /// <param name="overrides">Overrides for tests.</param>
     /// <param name="network">The network that the directory must belong to.</param>
     /// <param name="key">The configured key. If null, the directory's key is used, or a new one is created.</param>
     /// <param name="random">The source of a new key.</param>
@@ -63,38 +63,38 @@ internal sealed class DataFolder : IDisposable
     /// <param name="loggers">The node's logger factory, if it has one.</param>
     /// <exception cref="MosaikConfigurationException">The directory is in use, or belongs to another node or network.</exception>
     /// <exception cref="StorageException">The directory cannot be read or written.</exception>
-    public static DataFolder? Open(
-        string? path, DiskSetup setup, NetworkId network, SecretKey? key, RandomSource random, TaskScheduler scheduler,
+    public static NodeDataDirectory? Open(
+        string? path, DiskOverrides overrides, NetworkId network, SecretKey? key, RandomSource random, TaskScheduler scheduler,
         TimeProvider? time = null, ILoggerFactory? loggers = null)
     {
-        IDisposable? held = null;
-        var disk = setup.Disk;
+        IDisposable? directoryLock = null;
+        var disk = overrides.Disk;
         try
         {
             disk ??= path is null ? null : new SystemDisk(path);
             if (disk is null)
                 return null;
-            held = disk.TryLock() ?? throw Refused(disk, "is in use by another node; give each node its own "
+            directoryLock = disk.TryLock() ?? throw CreateConfigurationError(disk, "is in use by another node; give each node its own "
                 + "data directory");
             key = LoadOrCreateIdentity(disk, network, key, random);
-            var groups = disk.Open(GroupsName);
+            var groups = disk.OpenDirectory(GroupsDirectoryName);
             RedoReplay.Recover(disk, groups); // also fsyncs the directory, which a killed process may have changed without an fsync
-            var workers = new DiskWorkers(scheduler, setup.Latency);
+            var workers = new DiskWorkers(scheduler, overrides.Latency);
             var logger = new GuardedLogger(loggers?.CreateLogger("Mosaik.Groups") ?? NullLogger.Instance);
-            var flusher = new SharedFlusher(disk, setup.Limits, workers.Start, time ?? TimeProvider.System, random, logger);
-            var folder = new DataFolder(groups, held, key, setup, scheduler) { Root = disk, Workers = workers, Flusher = flusher };
-            held = null;
-            return folder;
+            var flusher = new SharedFlusher(disk, overrides.Limits, workers.Start, time ?? TimeProvider.System, random, logger);
+            var directory = new NodeDataDirectory(groups, directoryLock, key, overrides, scheduler) { Root = disk, Workers = workers, Flusher = flusher };
+            directoryLock = null;
+            return directory;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            var isFull = error is IOException io && disk?.IsFull(io) == true;
+            var isFull = error is IOException io && disk?.IsDiskFullError(io) == true;
             var problem = isFull ? StorageProblem.Full : error is JournalDamagedException ? StorageProblem.Damaged : StorageProblem.Failed;
             throw new StorageException(disk?.Path ?? path!, problem, error); // disk or path is set
         }
         finally
         {
-            held?.Dispose();
+            directoryLock?.Dispose();
         }
     }
 
@@ -102,23 +102,23 @@ internal sealed class DataFolder : IDisposable
     /// <returns>A task that completes when the directory is free, and the action that releases the reservation.</returns>
     public (Task Free, Action Release) Reserve(GroupId group)
     {
-        var released = new Completion(_scheduler);
+        var reservation = new Completion(_scheduler);
         lock (_lock)
         {
-            var free = _reservations.TryGetValue(group, out var before) ? before.WaitAsync().AsTask() : Task.CompletedTask;
-            _reservations[group] = released;
-            return (free, () => Release(group, released));
+            var availableTask = _reservations.TryGetValue(group, out var previousReservation) ? previousReservation.WaitAsync().AsTask() : Task.CompletedTask;
+            _reservations[group] = reservation;
+            return (availableTask, () => Release(group, reservation));
         }
     }
 
-    public string PathOf(GroupId group) => Path.Combine(Groups.Path, $"{group}");
+    public string GetGroupPath(GroupId group) => Path.Combine(GroupsDirectory.Path, $"{group}");
 
     public StorageException ToStorageException(string path, Exception error) => new(path, error switch
     {
         JournalDamagedException => StorageProblem.Damaged,
         JournalFormatException => StorageProblem.NewerFormat,
-        StaleRestoreException => StorageProblem.OldCopy,
-        IOException io when Groups.IsFull(io) => StorageProblem.Full,
+        StaleCopyException => StorageProblem.OldCopy,
+        IOException io when GroupsDirectory.IsDiskFullError(io) => StorageProblem.Full,
         _ => StorageProblem.Failed,
     }, error);
 
@@ -132,47 +132,47 @@ internal sealed class DataFolder : IDisposable
         }
     }
 
-    private static SecretKey LoadOrCreateIdentity(IDisk disk, NetworkId network, SecretKey? given, RandomSource random)
+    private static SecretKey LoadOrCreateIdentity(IDisk disk, NetworkId network, SecretKey? configuredKey, RandomSource random)
     {
-        var node = TextFile.Read(disk, NodeName, "peer", "network");
-        var key = given ?? ReadKey(disk);
-        if (key is null && node is not null)
-            throw Refused(disk, $"belongs to node {node["peer"]} but "
+        var nodeFile = TextFile.Read(disk, NodeFileName, "peer", "network");
+        var key = configuredKey ?? ReadKey(disk);
+        if (key is null && nodeFile is not null)
+            throw CreateConfigurationError(disk, $"belongs to node {nodeFile["peer"]} but "
                 + "does not contain its key; set NetworkOptions.SecretKey to the key that was used before");
         if (key is null)
-            TextFile.WriteText(disk, KeyName, (key = SecretKey.Random(random)).ToSecretText() + "\n");
-        if (node is null)
-            TextFile.Write(disk, NodeName, ("peer", $"{key.PeerId}"), ("network", $"{network}"));
-        else if (node["peer"] != $"{key.PeerId}")
-            throw Refused(disk, $"belongs to node {node["peer"]}, "
+            TextFile.WriteText(disk, KeyFileName, (key = SecretKey.Random(random)).ToSecretText() + "\n");
+        if (nodeFile is null)
+            TextFile.Write(disk, NodeFileName, ("peer", $"{key.PeerId}"), ("network", $"{network}"));
+        else if (nodeFile["peer"] != $"{key.PeerId}")
+            throw CreateConfigurationError(disk, $"belongs to node {nodeFile["peer"]}, "
                 + $"but this node is {key.PeerId}; use that node's SecretKey or another data directory");
-        else if (node["network"] != $"{network}")
-            throw Refused(disk, $"belongs to network {node["network"]}, "
+        else if (nodeFile["network"] != $"{network}")
+            throw CreateConfigurationError(disk, $"belongs to network {nodeFile["network"]}, "
                 + $"but this node is in network {network}; if the network's name has changed, for example with the name of the application, "
                 + "restore it (Mosaik:Network), and otherwise give each network its own data directory");
         return key;
     }
 
-    private static SecretKey? ReadKey(IDisk disk) => TextFile.ReadText(disk, KeyName) is not { } text ? null
+    private static SecretKey? ReadKey(IDisk disk) => TextFile.ReadText(disk, KeyFileName) is not { } text ? null
         : SecretKey.TryParse(text.Trim(), out var key) ? key
-        : throw new IOException($"The file '{KeyName}' is corrupted: it does not contain a valid secret key.");
+        : throw new IOException($"The file '{KeyFileName}' is corrupted: it does not contain a valid secret key.");
 
-    private static MosaikConfigurationException Refused(IDisk disk, string problem) => new(Property, $"'{disk.Path}' {problem}");
+    private static MosaikConfigurationException CreateConfigurationError(IDisk disk, string problem) => new(OptionName, $"'{disk.Path}' {problem}");
 
-    private void Release(GroupId group, Completion released)
+    private void Release(GroupId group, Completion reservation)
     {
         try
         {
             lock (_lock)
             {
-                if (_reservations.GetValueOrDefault(group) == released)
+                if (_reservations.GetValueOrDefault(group) == reservation)
                     _reservations.Remove(group);
                 CloseIfUnused();
             }
         }
         finally
         {
-            released.TrySetResult();
+            reservation.TrySetResult();
         }
     }
 
@@ -181,6 +181,6 @@ internal sealed class DataFolder : IDisposable
         if (!_isDisposed || _reservations.Count > 0)
             return;
         Workers.Close();
-        _folderLock.Dispose();
+        _directoryLock.Dispose();
     }
 }
