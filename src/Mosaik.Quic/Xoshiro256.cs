@@ -13,7 +13,6 @@ internal sealed class Xoshiro256(ulong s0, ulong s1, ulong s2, ulong s3) : Rando
     /// </summary>
     public static Xoshiro256 Fork(RandomSource parent) => new(parent.NextUInt64(), parent.NextUInt64(), parent.NextUInt64(), parent.NextUInt64() | 1);
 
-    /// <inheritdoc/>
     public override void Fill(Span<byte> destination)
     {
         Span<byte> word = stackalloc byte[sizeof(ulong)];

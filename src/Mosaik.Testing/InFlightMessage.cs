@@ -12,7 +12,6 @@ internal abstract class InFlightMessage(InMemoryConnection sender, int byteCount
     /// <summary>The number of stream data bytes in the message.</summary>
     public int ByteCount { get; protected set; } = byteCount;
 
-    /// <inheritdoc/>
     public sealed override void Run() => Sender.Network.OnArrivalDue(this);
 
     public abstract void Arrive();

@@ -20,7 +20,6 @@ internal sealed class InMemoryTransport(InMemoryTransportNetwork network, Transp
     private string[] _acceptedAlpn = [];
     private bool _isClosed;
 
-    /// <inheritdoc/>
     public event EventHandler? LocalAddressesChanged
     {
         add { }

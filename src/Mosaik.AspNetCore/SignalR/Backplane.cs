@@ -62,7 +62,6 @@ internal sealed partial class Backplane : IAsyncDisposable
     /// <summary>Sends to the given servers without waiting.</summary>
     public void Post(IReadOnlyList<PeerId> servers, HubDatum message) => _ = PostAsync(servers, message);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         AppDomain.CurrentDomain.ProcessExit -= OnProcessExit;

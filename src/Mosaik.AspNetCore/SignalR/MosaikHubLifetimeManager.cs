@@ -102,7 +102,6 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    /// <inheritdoc/>
     public ValueTask DisposeAsync() => Backplane.DisposeAsync();
 
     /// <summary>Normalizes and deduplicates names. Skips null, such as the id of an anonymous user.</summary>

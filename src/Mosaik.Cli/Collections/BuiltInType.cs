@@ -13,20 +13,16 @@ namespace Mosaik.Cli.Collections;
 internal sealed class BuiltInType<T>(string name, string validValuesText, Func<string, object?> parse, Func<T, string> format) : TextType<T>(name, WireNames.Of<T>())
     where T : notnull
 {
-    /// <inheritdoc/>
     public override T Parse(string text) => parse(text) is T value ? value : throw new ToolException(FormatInvalidValueError(text));
 
-    /// <inheritdoc/>
     public override string? Validate(string text) => parse(text) is T ? null : FormatInvalidValueError(text);
 
-    /// <inheritdoc/>
     public override TextField ToField(string field, T value)
     {
         var text = format(value);
         return new TextField(field, text, value is string || (value is double number && !double.IsFinite(number)) ? JsonText.Quote(text) : text);
     }
 
-    /// <inheritdoc/>
     protected override T FromJson(JsonElement json)
     {
         var text = typeof(T) == typeof(string) ? JsonText.GetString(json) : JsonText.Unquote(json);

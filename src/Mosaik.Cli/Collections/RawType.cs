@@ -18,7 +18,6 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
     /// </summary>
     public JsonTranscoder Transcoder { get; set; } = JsonTranscoder.Opaque;
 
-    /// <inheritdoc/>
     public override RawBytes Parse(string text)
     {
         try
@@ -34,7 +33,6 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
         }
     }
 
-    /// <inheritdoc/>
     public override TextField ToField(string field, RawBytes value)
     {
         if (Transcoder.ToJson(value.Bytes) is not { } json)
@@ -47,13 +45,11 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
         return new TextField(field, text is null ? json : JsonText.Unquote(text.RootElement), json) { IsStructured = true };
     }
 
-    /// <inheritdoc/>
     public override RawBytes Read(JsonElement item, string field) =>
         !item.TryGetProperty(field + Base64Suffix, out var bytes) ? base.Read(item, field)
         : item.TryGetProperty(field, out _) ? throw new FormatException($"the item has both '{field}' and '{field}{Base64Suffix}'")
         : FromBase64(JsonText.GetString(bytes));
 
-    /// <inheritdoc/>
     protected override RawBytes FromJson(JsonElement json) => new(Transcoder.FromJson(json));
 
     private static RawBytes FromBase64(string text) =>

@@ -82,7 +82,6 @@ internal abstract class TextType<T>(string name, string wireName) : TextType(nam
         }
     }
 
-    /// <inheritdoc/>
     public override TextCollection Accept(ITextTypeVisitor visitor) => visitor.Visit(this);
 
     /// <summary>Converts JSON to a value.</summary>

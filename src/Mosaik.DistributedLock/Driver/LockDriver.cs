@@ -74,7 +74,6 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         new($"The limit of {LockTableCore.Capacity} held or awaited locks was reached. "
             + "Make sure that every lock handle is disposed.");
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await Group.DisposeAsync().ConfigureAwait(false);

@@ -102,7 +102,6 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         return openClaims;
     }
 
-    /// <inheritdoc/>
     public void OnLeaseRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease)
     {
         // If this process stalled past its lease, its locks are already lost. A late renewal must not restore them.
@@ -111,10 +110,8 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         _leases.OnRenewed(session, renewedAt, lease, Now);
     }
 
-    /// <inheritdoc/>
     public void OnSessionIdle(ulong session) => _leases.Remove(session);
 
-    /// <inheritdoc/>
     public void OnLockGranted(ulong session, ulong request, string name, long fencingToken)
     {
         _accessQueues.Add(session, request, name, fencingToken);
@@ -151,7 +148,6 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         }
     }
 
-    /// <inheritdoc/>
     public void OnRequestDropped(ulong session, ulong request, RequestDropReason reason)
     {
         foreach (var admittedClaim in _accessQueues.Remove(session, request))
@@ -180,7 +176,6 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         }
     }
 
-    /// <inheritdoc/>
     public void OnSnapshotLoaded(LockTableCore table)
     {
         _leases.Clear();

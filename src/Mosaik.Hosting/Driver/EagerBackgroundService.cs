@@ -12,17 +12,14 @@ internal abstract class EagerBackgroundService : BackgroundService
     private readonly CancellationTokenSource _stop = new();
     private Task? _work;
 
-    /// <inheritdoc/>
     public override Task? ExecuteTask => _work;
 
-    /// <inheritdoc/>
     public override Task StartAsync(CancellationToken cancellationToken)
     {
         _work = ExecuteAsync(_stop.Token);
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         _stop.Cancel();
@@ -30,7 +27,6 @@ internal abstract class EagerBackgroundService : BackgroundService
             await _work.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the host logs failures
     }
 
-    /// <inheritdoc/>
     public override void Dispose()
     {
         // Do not dispose the token source, because the host may call StopAsync after Dispose.

@@ -16,7 +16,6 @@ internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent
 {
     private LeaderServiceSupervisor? _supervisor;
 
-    /// <inheritdoc/>
     public Task StartAsync(CancellationToken cancellationToken)
     {
         if (provider.IsDesignTime)
@@ -26,6 +25,5 @@ internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public Task StopAsync(CancellationToken cancellationToken) => _supervisor?.StopAsync(cancellationToken) ?? Task.CompletedTask;
 }

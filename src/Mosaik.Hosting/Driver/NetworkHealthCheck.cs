@@ -12,7 +12,6 @@ internal sealed class NetworkHealthCheck(IServiceProvider provider, NodeRegistra
     /// <summary>How long the first check waits for the nodes to respond. Later checks use the status that is already collected.</summary>
     private static readonly TimeSpan FirstCheckTimeout = TimeSpan.FromSeconds(5);
 
-    /// <inheritdoc/>
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         var network = await provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey).StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);

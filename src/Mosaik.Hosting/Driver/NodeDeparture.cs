@@ -28,7 +28,6 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
         ? timeout - (timeout / 4 < ReservedLeaveTime ? timeout / 4 : ReservedLeaveTime)
         : null;
 
-    /// <inheritdoc/>
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         if (provider.GetService<IHostApplicationLifetime>() is not { } lifetime)
@@ -42,23 +41,18 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <inheritdoc/>
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <inheritdoc/>
     public Task StoppingAsync(CancellationToken cancellationToken)
     {
         StartDeadline();
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <inheritdoc/>
     public Task StoppedAsync(CancellationToken cancellationToken)
     {
         _deadlineCancellation.Cancel();
@@ -66,7 +60,6 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
         return starter.LeaveAsync(cancellationToken, MaxLeaveDelay is { } maxDelay ? maxDelay - elapsed : null);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _stoppingRegistration.Dispose();

@@ -38,7 +38,6 @@ internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Net
         return (GetHealthStatus(network, result), result.Reasons);
     });
 
-    /// <inheritdoc/>
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         var network = await starter.StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);

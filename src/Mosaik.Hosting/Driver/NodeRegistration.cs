@@ -67,7 +67,6 @@ internal sealed record NodeComponent(string Kind, string Name, Type Type, Func<I
     /// <summary>Resolves the group's leadership. Null if the component is not a group.</summary>
     public Func<IServiceProvider, GroupLeadership>? ResolveLeadership { get; init; }
 
-    /// <inheritdoc/>
     public override string ToString() => $"{Kind} \"{Name}\"";
 }
 

@@ -8,7 +8,6 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
 {
     private NodeStarter Starter => field ??= provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey);
 
-    /// <inheritdoc/>
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
         // A node normally starts quickly, so ignore cancellation: throwing here on a shutdown request would crash the process. Honor
@@ -23,7 +22,6 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         var network = await Starter.StartAsync().ConfigureAwait(false);

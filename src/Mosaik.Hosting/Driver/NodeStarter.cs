@@ -86,7 +86,6 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     public void Dispose() => LeaveAsync(CancellationToken.None).GetAwaiter().GetResult();
 #pragma warning restore VSTHRD002
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await LeaveAsync(CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>Records that a collection is the source of a migration, so that its settings are not reported as unused.</summary>

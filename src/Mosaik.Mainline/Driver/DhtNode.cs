@@ -87,7 +87,6 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         return await CallAsync(now => _core.Publish(item, cas, r => completion.TrySetResult(r), now), completion, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _disposed, 1) != 0)

@@ -48,7 +48,6 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
         _wakeSignal.Set();
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _isStopping = true;

@@ -25,7 +25,6 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
     private Action? _onInterfacesChanged;
     private bool _disposed;
 
-    /// <inheritdoc/>
     public void Start(Action<MulticastDatagram> onReceived, Action onInterfacesChanged)
     {
         (_onReceived, _onInterfacesChanged) = (onReceived, onInterfacesChanged);
@@ -33,7 +32,6 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         NetworkChange.NetworkAvailabilityChanged += OnAddressChanged; // the only event that Linux raises for IPv6 address changes
     }
 
-    /// <inheritdoc/>
     public IReadOnlyList<MulticastInterface> JoinGroups()
     {
         lock (_lock)
@@ -56,7 +54,6 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         }
     }
 
-    /// <inheritdoc/>
     public void Send(int networkInterface, bool overIpv6, ReadOnlySpan<byte> message)
     {
         lock (_lock)
@@ -78,7 +75,6 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         NetworkChange.NetworkAddressChanged -= OnAddressChanged;

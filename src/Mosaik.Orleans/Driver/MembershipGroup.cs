@@ -65,7 +65,6 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
     public async Task<MembershipSnapshot> ReadAsync(string? silo, Consistency consistency, CancellationToken cancellationToken) =>
         (await TranslateErrorsAsync(_group.QueryAsync(new MembershipQuery(silo), consistency, _callOptions, cancellationToken)).ConfigureAwait(false)).Result;
 
-    /// <inheritdoc/>
     public ValueTask DisposeAsync() => _group.DisposeAsync();
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());

@@ -33,13 +33,10 @@ internal abstract class GetterProbe<TOwner>(string name)
     public abstract bool IsChanged(TOwner owner, TOwner copy);
 }
 
-/// <inheritdoc/>
 internal sealed class GetterProbe<TOwner, T>(string name, Getter<TOwner, T> getter, bool isSerialized) : GetterProbe<TOwner>(name)
 {
-    /// <inheritdoc/>
     public override bool IsChanged(TOwner owner, TOwner copy) => isSerialized && !EqualityComparer<T>.Default.Equals(getter(ref owner), getter(ref copy));
 
-    /// <inheritdoc/>
     public override int? GetSize(TOwner owner)
     {
         // The size of a scalar is at most 1. Once that size has been verified, there is no need to call the getter again.

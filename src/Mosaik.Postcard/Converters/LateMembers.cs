@@ -40,7 +40,6 @@ internal abstract class LateMember<TOwner>
     public abstract MemberReader<LateArguments<TOwner, TArguments>> CreateReader<TArguments>();
 }
 
-/// <inheritdoc/>
 internal sealed class LateMember<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter, bool isOption) : LateMember<TOwner>
 {
     public override MemberReader<TOwner> CreateReader() => Create(setter);

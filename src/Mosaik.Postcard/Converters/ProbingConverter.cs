@@ -10,12 +10,10 @@ namespace Mosaik.Postcard.Converters;
 /// </remarks>
 internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProbe<T>[] probes) : PostcardConverter<T>
 {
-    /// <inheritdoc/>
     public override int MinimumSize => inner.MinimumSize;
 
     internal override PostcardConverter Inner => inner;
 
-    /// <inheritdoc/>
     public override void Write(ref PostcardWriter writer, in T value)
     {
         var start = writer.Written.Length;
@@ -27,10 +25,8 @@ internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProb
         }
     }
 
-    /// <inheritdoc/>
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) => inner.TryRead(ref reader, out value);
 
-    /// <inheritdoc/>
     internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
         inner.TryReadOutermost(ref reader, out value);
 

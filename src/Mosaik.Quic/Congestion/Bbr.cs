@@ -79,7 +79,6 @@ internal sealed class Bbr : CongestionController
         _ => 1,
     };
 
-    /// <inheritdoc/>
     public override void OnAcknowledged(TimeSpan now, TimeSpan newestTimeSent, long bytes, TimeSpan smoothedRtt, TimeSpan? sample = null)
     {
         var isMinRttExpired = now - _minRtt?.SeenAt > MinRttLifetime;
@@ -99,14 +98,12 @@ internal sealed class Bbr : CongestionController
         PacingRate = _hasFilledPipe ? rate : Math.Max(rate, PacingRate > 0 ? PacingRate : StartupGain * Window / MinRtt.Ticks);
     }
 
-    /// <inheritdoc/>
     public override bool OnLost(TimeSpan now, TimeSpan newestTimeSent, long bytes)
     {
         _round.Lost += bytes;
         return false;
     }
 
-    /// <inheritdoc/>
     public override void OnPersistentCongestion() => Window = MinPipeWindow;
 
     private void OnDelivery(in RateSample delivery)

@@ -38,7 +38,6 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
     /// <summary>K: seconds from the start of the epoch to W_max.</summary>
     public double SecondsToMaxWindow => _secondsToMaxWindow;
 
-    /// <inheritdoc/>
     protected override void Grow(TimeSpan now, long bytes, TimeSpan smoothedRtt)
     {
         if (_epochStart is null)
@@ -67,7 +66,6 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
         Window += wholeBytes;
     }
 
-    /// <inheritdoc/>
     protected override void Reduce(TimeSpan now)
     {
         _beforeReduction = (_maxWindow, _priorWindow, _renoWindow, _secondsToMaxWindow, _epochStart);
@@ -79,18 +77,15 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
         _epochStart = null;
     }
 
-    /// <inheritdoc/>
     protected override void Restore() =>
         (_maxWindow, _priorWindow, _renoWindow, _secondsToMaxWindow, _epochStart) = _beforeReduction;
 
-    /// <inheritdoc/>
     protected override void Restart()
     {
         _maxWindow = 0;
         _epochStart = null;
     }
 
-    /// <inheritdoc/>
     protected override void OnUnusedWindow(TimeSpan now)
     {
         if (_epochStart is null)

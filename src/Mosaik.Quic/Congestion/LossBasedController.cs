@@ -16,7 +16,6 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
     private TimeSpan _roundStart;
     private bool _wasFullyUsedLastRound;
 
-    /// <inheritdoc/>
     public sealed override void OnAcknowledged(
         TimeSpan now, TimeSpan newestTimeSent, long bytes, TimeSpan smoothedRtt, TimeSpan? sample = null)
     {
@@ -53,7 +52,6 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
             Grow(now, bytes, smoothedRtt);
     }
 
-    /// <inheritdoc/>
     public sealed override bool OnLost(TimeSpan now, TimeSpan newestTimeSent, long bytes)
     {
         if (!IsSentAfterReduction(newestTimeSent))
@@ -66,7 +64,6 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
         return true;
     }
 
-    /// <inheritdoc/>
     public sealed override void UndoReduction()
     {
         if (_beforeReduction is not { } savedState)
@@ -79,10 +76,8 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
         Restore();
     }
 
-    /// <inheritdoc/>
     public sealed override void ConfirmReduction() => _beforeReduction = null;
 
-    /// <inheritdoc/>
     public sealed override void OnPersistentCongestion()
     {
         Window = MinimumWindow;

@@ -225,7 +225,6 @@ internal sealed class ConnectionHandshake(
     public bool ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
         IsComplete && _tls is not null && _tls.ExportKeyingMaterial(label, context, output);
 
-    /// <inheritdoc/>
     public void Dispose() => _tls?.Dispose();
 
     private AddressDiscoveryRole LocalRole => IsClient ? AddressDiscoveryRole.Requester : AddressDiscoveryRole.Provider;

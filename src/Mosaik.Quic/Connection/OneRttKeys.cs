@@ -197,7 +197,6 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
         PreviousKeysExpireAt = null;
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _readKeys?.Dispose();

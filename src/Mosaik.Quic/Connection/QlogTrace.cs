@@ -14,7 +14,6 @@ internal sealed class QlogTrace(Action<string> write, Action? onCompleted = null
 {
     private TimeSpan _start;
 
-    /// <inheritdoc/>
     public override void OnStarted(TimeSpan now, bool isClient, in PathAddress path)
     {
         _start = now;
@@ -22,7 +21,6 @@ internal sealed class QlogTrace(Action<string> write, Action? onCompleted = null
             $"\"role\":\"{(isClient ? "client" : "server")}\",\"remote\":\"{path}\"");
     }
 
-    /// <inheritdoc/>
     public override void OnStateChanged(TimeSpan now, ConnectionState state, QuicCloseInfo? close)
     {
         var reason = close is null
@@ -33,45 +31,36 @@ internal sealed class QlogTrace(Action<string> write, Action? onCompleted = null
             onCompleted?.Invoke();
     }
 
-    /// <inheritdoc/>
     public override void OnPacketSent(
         TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
         WriteEvent(now, "transport:packet_sent", FormatPacket(level, path, packetNumber, size)
             + FormatInvariant($",\"ack_eliciting\":{ToJson(ackEliciting)}"));
 
-    /// <inheritdoc/>
     public override void OnPacketReceived(
         TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
         WriteEvent(now, "transport:packet_received", FormatPacket(level, path, packetNumber, size));
 
-    /// <inheritdoc/>
     public override void OnPacketDropped(TimeSpan now, PacketDropReason reason, int size) =>
         WriteEvent(now, "transport:packet_dropped", FormatInvariant($"\"trigger\":\"{reason}\",\"raw\":{{\"length\":{size}}}"));
 
-    /// <inheritdoc/>
     public override void OnPacketsLost(TimeSpan now, EncryptionLevel level, int count) =>
         WriteEvent(now, "recovery:packet_lost", FormatInvariant($"\"header\":{{\"packet_type\":\"{GetPacketType(level)}\"}},\"count\":{count}"));
 
-    /// <inheritdoc/>
     public override void OnMetricsUpdated(
         TimeSpan now, TimeSpan smoothedRtt, long congestionWindow, long bytesInFlight) =>
         WriteEvent(now, "recovery:metrics_updated", FormatInvariant($"\"smoothed_rtt\":{smoothedRtt.TotalMilliseconds}")
             + FormatInvariant($",\"congestion_window\":{congestionWindow},\"bytes_in_flight\":{bytesInFlight}"));
 
-    /// <inheritdoc/>
     public override void OnKeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation) =>
         WriteEvent(now, "security:key_updated", FormatInvariant(
             $"\"key_type\":\"{level}\",\"write\":{ToJson(write)},\"generation\":{generation}"));
 
-    /// <inheritdoc/>
     public override void OnKeyDiscarded(TimeSpan now, EncryptionLevel level) =>
         WriteEvent(now, "security:key_discarded", $"\"key_type\":\"{level}\"");
 
-    /// <inheritdoc/>
     public override void OnPathChanged(TimeSpan now, in PathAddress path, bool validated) =>
         WriteEvent(now, "connectivity:path_assigned", $"\"remote\":\"{path}\",\"validated\":{ToJson(validated)}");
 
-    /// <inheritdoc/>
     public override void OnDatagramSizeChanged(TimeSpan now, int size) =>
         WriteEvent(now, "connectivity:mtu_updated", FormatInvariant($"\"new\":{size}"));
 

@@ -56,11 +56,9 @@ internal sealed class AesGcmIntrinsics : Aead
     internal static bool IsSupported =>
         BitConverter.IsLittleEndian && (X86Aes.IsSupported && Pclmulqdq.IsSupported || ArmAes.IsSupported);
 
-    /// <inheritdoc/>
     internal override void Seal(ReadOnlySpan<byte> nonce, Span<byte> buffer, Span<byte> tag, ReadOnlySpan<byte> associatedData) =>
         Transform(nonce, buffer, associatedData, isSealing: true).CopyTo(tag);
 
-    /// <inheritdoc/>
     internal override bool TryOpen(
         ReadOnlySpan<byte> nonce, Span<byte> buffer, ReadOnlySpan<byte> tag, ReadOnlySpan<byte> associatedData)
     {
@@ -71,7 +69,6 @@ internal sealed class AesGcmIntrinsics : Aead
         return false;
     }
 
-    /// <inheritdoc/>
     public override void Dispose()
     {
         _disposed = true;

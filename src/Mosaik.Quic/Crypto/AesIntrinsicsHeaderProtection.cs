@@ -12,7 +12,6 @@ internal sealed class AesIntrinsicsHeaderProtection(ReadOnlySpan<byte> key) : He
 {
     private readonly Vector128<byte>[] _roundKeys = AesGcmIntrinsics.ExpandKey(key);
 
-    /// <inheritdoc/>
     internal override void ComputeMask(ReadOnlySpan<byte> sample, Span<byte> mask)
     {
         var words = AesGcmIntrinsics.EncryptBlock(_roundKeys, Vector128.Create(sample[..SampleLength])).AsUInt32();
@@ -20,6 +19,5 @@ internal sealed class AesIntrinsicsHeaderProtection(ReadOnlySpan<byte> key) : He
         mask[4] = (byte)words.GetElement(1);
     }
 
-    /// <inheritdoc/>
     public override void Dispose() => CryptographicOperations.ZeroMemory(MemoryMarshal.AsBytes(_roundKeys.AsSpan()));
 }

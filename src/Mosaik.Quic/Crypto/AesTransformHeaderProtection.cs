@@ -24,7 +24,6 @@ internal sealed class AesTransformHeaderProtection : HeaderProtection
         _transform = _aes.CreateEncryptor();
     }
 
-    /// <inheritdoc/>
     internal override void ComputeMask(ReadOnlySpan<byte> sample, Span<byte> mask)
     {
         sample[..SampleLength].CopyTo(_input);
@@ -32,7 +31,6 @@ internal sealed class AesTransformHeaderProtection : HeaderProtection
         _output.AsSpan(0, MaskLength).CopyTo(mask);
     }
 
-    /// <inheritdoc/>
     public override void Dispose()
     {
         _transform.Dispose();

@@ -28,7 +28,6 @@ internal sealed class ChaCha20HeaderProtection : HeaderProtection
             words[i] = BinaryPrimitives.ReadUInt32LittleEndian(key[(i * sizeof(uint))..]);
     }
 
-    /// <inheritdoc/>
     internal override void ComputeMask(ReadOnlySpan<byte> sample, Span<byte> mask)
     {
         // "expand 32-byte k"
@@ -57,7 +56,6 @@ internal sealed class ChaCha20HeaderProtection : HeaderProtection
         mask[4] = (byte)(x1 + start1);
     }
 
-    /// <inheritdoc/>
     public override void Dispose() => _key = default;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

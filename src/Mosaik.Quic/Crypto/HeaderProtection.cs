@@ -25,6 +25,5 @@ internal abstract class HeaderProtection : IDisposable
     /// <summary>Computes the 5-byte mask from the 16-byte <paramref name="sample"/>.</summary>
     internal abstract void ComputeMask(ReadOnlySpan<byte> sample, Span<byte> mask);
 
-    /// <inheritdoc/>
     public abstract void Dispose();
 }

@@ -22,6 +22,5 @@ internal abstract class KeyExchange : IDisposable
     internal static KeyExchange Create(NamedGroup group, RandomSource random) =>
         group == NamedGroup.X25519 ? X25519Exchange.Create(random) : P256Exchange.Create(random);
 
-    /// <inheritdoc/>
     public abstract void Dispose();
 }

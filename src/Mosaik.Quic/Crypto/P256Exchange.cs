@@ -61,13 +61,10 @@ internal sealed class P256Exchange : KeyExchange
         throw new CryptographicException("The random source did not produce a valid P-256 key.");
     }
 
-    /// <inheritdoc/>
     internal override NamedGroup Group => NamedGroup.P256;
 
-    /// <inheritdoc/>
     internal override ReadOnlySpan<byte> PublicShare => _share;
 
-    /// <inheritdoc/>
     internal override bool TryDeriveSharedSecret(ReadOnlySpan<byte> peerShare, Span<byte> secret)
     {
         // Validate the point here, because the base class library would throw for an invalid one.
@@ -89,7 +86,6 @@ internal sealed class P256Exchange : KeyExchange
         return true;
     }
 
-    /// <inheritdoc/>
     public override void Dispose() => _key.Dispose();
 
     // Checks for an uncompressed point with coordinates below p and y² = x³ − 3x + b. A prime-order curve needs no subgroup check.

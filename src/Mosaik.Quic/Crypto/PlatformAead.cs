@@ -22,7 +22,6 @@ internal sealed class PlatformAead : Aead
     // Used only when _aes is null, in which case the constructor has set _chaCha.
     private ChaCha20Poly1305 ChaCha => _chaCha!;
 
-    /// <inheritdoc/>
     internal override void Seal(ReadOnlySpan<byte> nonce, Span<byte> buffer, Span<byte> tag, ReadOnlySpan<byte> associatedData)
     {
         if (_aes is not null)
@@ -31,7 +30,6 @@ internal sealed class PlatformAead : Aead
             ChaCha.Encrypt(nonce, buffer, buffer, tag, associatedData);
     }
 
-    /// <inheritdoc/>
     internal override bool TryOpen(
         ReadOnlySpan<byte> nonce, Span<byte> buffer, ReadOnlySpan<byte> tag, ReadOnlySpan<byte> associatedData)
     {
@@ -50,7 +48,6 @@ internal sealed class PlatformAead : Aead
         }
     }
 
-    /// <inheritdoc/>
     public override void Dispose()
     {
         _aes?.Dispose();

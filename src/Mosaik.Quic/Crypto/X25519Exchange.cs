@@ -37,16 +37,12 @@ internal sealed class X25519Exchange : KeyExchange
         return exchange;
     }
 
-    /// <inheritdoc/>
     internal override NamedGroup Group => NamedGroup.X25519;
 
-    /// <inheritdoc/>
     internal override ReadOnlySpan<byte> PublicShare => _publicKey;
 
-    /// <inheritdoc/>
     internal override bool TryDeriveSharedSecret(ReadOnlySpan<byte> peerShare, Span<byte> secret) =>
         peerShare.Length == KeyLength && X25519.CalculateAgreement(_privateKey, peerShare, secret[..KeyLength]);
 
-    /// <inheritdoc/>
     public override void Dispose() => CryptographicOperations.ZeroMemory(_privateKey);
 }

@@ -59,7 +59,6 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>The protocols accepted in future handshakes, in order of preference. If empty, all new connections are dropped.</summary>
     public IReadOnlyList<string> AcceptedAlpn { get; set; }
 
-    /// <inheritdoc/>
     public IReadOnlyList<IPEndPoint> LocalAddresses { get; private set; } = [];
 
     public int ConnectionCount => _connections.Count;

@@ -45,16 +45,13 @@ internal readonly record struct PathAddress : IEquatable<PathAddress>
     /// <summary>Whether the remote addresses match, and also the local address and socket where both are known.</summary>
     public bool IsSamePath(in PathAddress other) => Equals(other) && HasSameLocal(other);
 
-    /// <inheritdoc/>
     public bool Equals(PathAddress other) =>
         ReferenceEquals(Remote, other.Remote)
         || (Remote is not null && other.Remote is not null
             && Remote.Port == other.Remote.Port && Remote.Address.Equals(other.Remote.Address));
 
-    /// <inheritdoc/>
     public override int GetHashCode() => Remote?.GetHashCode() ?? 0;
 
-    /// <inheritdoc/>
     public override string ToString() => Remote?.ToString() ?? "none";
 
     private bool HasSameLocal(in PathAddress other) =>

@@ -44,10 +44,8 @@ internal readonly record struct StatelessResetToken
     public bool FixedTimeEquals(ReadOnlySpan<byte> bytes) =>
         CryptographicOperations.FixedTimeEquals(Bytes, bytes);
 
-    /// <inheritdoc/>
     public bool Equals(StatelessResetToken other) => FixedTimeEquals(other.Bytes);
 
-    /// <inheritdoc/>
     public override int GetHashCode() => _value.GetHashCode();
 
     /// <summary>Returns a placeholder, because a token must stay secret until it is used.</summary>

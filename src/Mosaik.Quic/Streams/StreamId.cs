@@ -18,7 +18,6 @@ internal readonly record struct StreamId(ulong Value)
 
     public static implicit operator ulong(StreamId id) => id.Value;
 
-    /// <inheritdoc/>
     public override string ToString() =>
         $"{(IsServerInitiated ? "server" : "client")} {(IsBidirectional ? "bidi" : "uni")} {Index}";
 }

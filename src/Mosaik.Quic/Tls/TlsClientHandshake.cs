@@ -39,7 +39,6 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         Complete,
     }
 
-    /// <inheritdoc/>
     internal override void Start()
     {
         if (_state != State.Created)
@@ -52,10 +51,8 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         SendCrypto(EncryptionLevel.Initial, hello);
     }
 
-    /// <inheritdoc/>
     private protected override void DisposeCore() => _exchange?.Dispose();
 
-    /// <inheritdoc/>
     private protected override bool ValidateMessageType(HandshakeType type, out bool skipBody)
     {
         skipBody = false;
@@ -81,7 +78,6 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         }
     }
 
-    /// <inheritdoc/>
     private protected override bool HandleMessage(HandshakeType type, ReadOnlySpan<byte> message) => _state switch
     {
         State.ServerHello => HandleServerHello(message),

@@ -118,7 +118,6 @@ internal sealed class TlsKeySchedule : IDisposable
     /// </summary>
     internal void ClearAllButExporter() => CryptographicOperations.ZeroMemory(_secrets.AsSpan(0, 5 * _hashLength));
 
-    /// <inheritdoc/>
     public void Dispose() => CryptographicOperations.ZeroMemory(_secrets);
 
     private Span<byte> GetSecret(int index) => _secrets.AsSpan(index * _hashLength, _hashLength);

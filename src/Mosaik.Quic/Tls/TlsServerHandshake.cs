@@ -32,19 +32,16 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         Complete,
     }
 
-    /// <inheritdoc/>
     internal override void Start()
     {
         // The server waits for the ClientHello.
     }
 
-    /// <inheritdoc/>
     private protected override void DisposeCore()
     {
         // Nothing to dispose: the ephemeral key is disposed as soon as the ClientHello has been handled.
     }
 
-    /// <inheritdoc/>
     private protected override bool ValidateMessageType(HandshakeType type, out bool skipBody)
     {
         skipBody = false;
@@ -62,7 +59,6 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         }
     }
 
-    /// <inheritdoc/>
     private protected override bool HandleMessage(HandshakeType type, ReadOnlySpan<byte> message) => _state switch
     {
         State.ClientHello or State.SecondClientHello => HandleClientHello(message),

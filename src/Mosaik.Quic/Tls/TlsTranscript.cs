@@ -50,6 +50,5 @@ internal sealed class TlsTranscript : IDisposable
         hash.AppendData(message[..(TlsConstants.HeaderLength + length)]);
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _hash?.Dispose();
 }

@@ -89,7 +89,6 @@ internal readonly record struct ConnectionId
         return bytes;
     }
 
-    /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_word0, _word1, _word2, _length);
 
     public override string ToString() => Convert.ToHexStringLower(ToArray());

@@ -31,10 +31,8 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
 
     public IPAddress Address => address;
 
-    /// <inheritdoc/>
     public void Wake() => _wakeSignal.Set();
 
-    /// <inheritdoc/>
     public void Abort(string reason)
     {
         Interlocked.CompareExchange(ref _abortReason, reason, null);
@@ -57,7 +55,6 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         }
     }
 
-    /// <inheritdoc/>
     public ValueTask DisposeAsync() => _stream.DisposeAsync();
 
     private async ValueTask<(WebSocket Socket, RelayId Id, bool SupportsStatus)?> OpenAsync(CancellationToken shutdown)

@@ -23,7 +23,6 @@ internal sealed class RelayServerMeter : IDisposable
         _meter.CreateObservableCounter("mosaik.relay.addresses", () => server.AddressResponseCount, "{request}", "Public address requests answered");
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _meter.Dispose();
 
     private static Measurement<long>[] MeasureDroppedFrames(RelayServerCounters counters) =>

@@ -36,7 +36,6 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
 
     public long ResponseCount => Volatile.Read(ref _responseCount);
 
-    /// <inheritdoc/>
     public void OnReceived(ReceivedDatagrams datagrams)
     {
         var all = datagrams.Buffer.AsSpan(0, datagrams.Length);
@@ -52,16 +51,13 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
         datagrams.Release();
     }
 
-    /// <inheritdoc/>
     public void OnDrained()
     {
         // Responses are sent immediately, so there is nothing to flush.
     }
 
-    /// <inheritdoc/>
     public void OnFailed(Exception exception) => RelayServerLog.StunStopped(_logger, Port, exception.Message);
 
-    /// <inheritdoc/>
     public void Dispose() => _socket.Dispose();
 
     private void Send(int length, ReceivedDatagrams request)

@@ -42,7 +42,6 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? sharedClient) : IDispos
         return usableKeys.Length > 0 ? (name, usableKeys) : throw new IdentityProviderException(issuer, "does not publish a supported public signing key.");
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         if (sharedClient is null)

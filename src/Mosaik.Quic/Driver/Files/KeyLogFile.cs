@@ -30,7 +30,6 @@ internal sealed class KeyLogFile : IDisposable
         return options.KeyLog + write;
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         lock (_lock)

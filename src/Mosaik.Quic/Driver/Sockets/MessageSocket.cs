@@ -31,7 +31,6 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
     /// <summary>The control messages; null if there are none.</summary>
     protected void* Control => ControlLength == 0 ? null : (void*)Marshal.UnsafeAddrOfPinnedArrayElement(_control, 0);
 
-    /// <inheritdoc/>
     public sealed override void SetDestination(IPEndPoint remote, IPAddress? source, Ecn ecn)
     {
         // Cache the address and port, because the caller may mutate the IPEndPoint.

@@ -31,10 +31,8 @@ internal sealed class PortableSocket : SystemSocket
         _options = options;
     }
 
-    /// <inheritdoc/>
     public override void Configure() => SetOptions(_options);
 
-    /// <inheritdoc/>
     public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
         var count = 0;
@@ -45,7 +43,6 @@ internal sealed class PortableSocket : SystemSocket
         return count;
     }
 
-    /// <inheritdoc/>
     public override void SetDestination(IPEndPoint remote, IPAddress? source, Ecn ecn)
     {
         if (remote.Port == _port && remote.Address.Equals(_remote))
@@ -56,7 +53,6 @@ internal sealed class PortableSocket : SystemSocket
             : remote.Serialize();
     }
 
-    /// <inheritdoc/>
     public override SocketError Send(ReadOnlySpan<byte> payload)
     {
         try

@@ -34,10 +34,8 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         _sender = new SocketSender(socket, logger);
     }
 
-    /// <inheritdoc/>
     public IPEndPoint LocalEndPoint { get; }
 
-    /// <inheritdoc/>
     public int MaxSegments => _sender.MaxSegments;
 
     /// <summary>Opens a socket and enables all supported options.</summary>
@@ -90,7 +88,6 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         }
     }
 
-    /// <inheritdoc/>
     public void Start(IDatagramReceiver receiver)
     {
         if (receiver is EndpointSocket endpoint)
@@ -98,7 +95,6 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         _loop = new ReceiveLoop(_socket, receiver, $"quic {LocalEndPoint}", _busyPollDuration);
     }
 
-    /// <inheritdoc/>
     public DatagramSendResult Send(in OutgoingDatagrams datagrams)
     {
         // A wildcard socket must set the source address of replies explicitly.
@@ -109,7 +105,6 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         return _sender.Send(datagrams.Payload, datagrams.SegmentSize);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _disposed, 1) != 0)

@@ -74,10 +74,8 @@ internal sealed class CanonicalCodec<T>() : CanonicalCodec(GetBitWidth())
 
     public PostcardConverter<T> Converter { get; } = PostcardSerializer.Default.GetConverter<T>();
 
-    /// <inheritdoc/>
     public override HashInputWriter? RustHashInput => RustHashInputs.Create<T>();
 
-    /// <inheritdoc/>
     public override bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical)
     {
         canonical = bytes;
@@ -113,7 +111,6 @@ internal sealed class CanonicalCodec<T>() : CanonicalCodec(GetBitWidth())
         }
     }
 
-    /// <inheritdoc/>
     public override ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value) =>
         Converter.TryDecode(value, out _) is { IsSuccess: true, Offset: var knownLength }
         && TryCanonicalize(value[..knownLength], out var canonical) && !canonical.SequenceEqual(value[..knownLength])

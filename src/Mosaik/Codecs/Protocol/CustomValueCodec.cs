@@ -11,10 +11,8 @@ namespace Mosaik.Codecs.Protocol;
 /// <param name="store">The collection, for error messages.</param>
 internal sealed class CustomValueCodec<T>(DatumFormat format, IDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
 {
-    /// <inheritdoc/>
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) => DecodeOrGetError(bytes, out value) is null;
 
-    /// <inheritdoc/>
     protected override byte[] Serialize(T value)
     {
         var bytes = new ArrayBufferWriter<byte>();
@@ -22,7 +20,6 @@ internal sealed class CustomValueCodec<T>(DatumFormat format, IDatumCodec<T> cod
         return bytes.WrittenSpan.ToArray();
     }
 
-    /// <inheritdoc/>
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
     {
         var expected = Decode(encoded);
@@ -43,7 +40,6 @@ internal sealed class CustomValueCodec<T>(DatumFormat format, IDatumCodec<T> cod
                 + $"value equality. Implement IEqualityComparer<{typeof(T).GetDisplayName()}> on the codec, or use UpdateAsync.");
     }
 
-    /// <inheritdoc/>
     protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) =>
         DecodeOrGetError(bytes, out _) ?? new InvalidDataException($"{codec.GetType().GetDisplayName()} rejected the bytes once and accepted them on a second attempt.");
 

@@ -20,11 +20,9 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
         MaxDepth = codec.Options.MaxDepth,
     };
 
-    /// <inheritdoc/>
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) =>
         codec.TryDecode(bytes, out value) && (typeof(T).IsValueType || value is not null);
 
-    /// <inheritdoc/>
     public override byte[] PreserveUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement)
     {
         // JSON without an object, such as a number or a string, has no properties.
@@ -42,23 +40,18 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
         return CanDecode(mergedJson) ? mergedJson : throw new InvalidDataException("The update cannot keep the properties of another release. Replace the value with SetAsync to discard them.", GetDecodeError(mergedJson));
     }
 
-    /// <inheritdoc/>
     public override Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) => JsonLayout.Extend(base.CreateLayout(keys), codec.ReadContract, GroupLayouts.MaxBytes);
 
-    /// <inheritdoc/>
     protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.UnderlyingReadContract);
 
-    /// <inheritdoc/>
     protected override byte[] Serialize(T value) => codec.Encode(value);
 
-    /// <inheritdoc/>
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
     {
         var roundTripJson = Serialize(value);
         return encoded.SequenceEqual(roundTripJson) || (CreateView(stored, roundTripJson) is var view && view.Matches(CreateView(encoded, encoded), stored.SequenceEqual(roundTripJson) ? view : CreateView(stored, Serialize(Decode(stored)))));
     }
 
-    /// <inheritdoc/>
     protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) => codec.Decode(bytes, out _) switch
     {
         NotSupportedException error when codec.UnderlyingReadContract.FindTypesWithoutConstructor([]).FirstOrDefault(type => error.Message.Contains($"'{type}'", StringComparison.Ordinal)) is { } failingType =>

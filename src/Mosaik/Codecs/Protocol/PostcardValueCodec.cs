@@ -12,28 +12,21 @@ internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(Datum
 {
     private readonly PostcardConverter<T> _converter = CanonicalCodec<T>.Instance.Converter;
 
-    /// <inheritdoc/>
     public override bool HasUniqueEncoding => CanonicalCodec<T>.IsSimpleType;
 
-    /// <inheritdoc/>
     public override CanonicalCodec? ComparisonNormalizer => HasUniqueEncoding ? null : CanonicalCodec<T>.Instance;
 
-    /// <inheritdoc/>
     public override PostcardConverter Converter => _converter;
 
-    /// <inheritdoc/>
     public override byte[] Encode(T value) => CanonicalCodec<T>.Instance.Encode(value);
 
-    /// <inheritdoc/>
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) =>
         _converter.TryDecode(bytes, out value, PostcardForm.Delimited).IsSuccess;
 
-    /// <inheritdoc/>
     public override bool CanDecode(ReadOnlySpan<byte> bytes) => HasUniqueEncoding
         ? CanonicalCodec<T>.Instance.IsKnownCanonical(bytes) || CanonicalCodec<T>.Instance.TryCanonicalize(bytes, out _) // validates without allocating a string or array
         : base.CanDecode(bytes);
 
-    /// <inheritdoc/>
     public override byte[] PreserveUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement) =>
         !HasUniqueEncoding
         && _converter.TryDecode(stored, out var storedValue, PostcardForm.Delimited) is { IsSuccess: true, Offset: var knownLength } && knownLength < stored.Length
@@ -41,13 +34,10 @@ internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(Datum
             ? [.. replacement, .. stored[knownLength..]]
             : replacement;
 
-    /// <inheritdoc/>
     protected override byte[] Serialize(T value) => _converter.Encode(in value);
 
-    /// <inheritdoc/>
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => encoded.SequenceEqual(Serialize(value));
 
-    /// <inheritdoc/>
     protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes)
     {
         try

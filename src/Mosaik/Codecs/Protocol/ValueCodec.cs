@@ -51,7 +51,6 @@ internal abstract class ValueCodec(DatumFormat format)
 /// <typeparam name="T">The type of the values.</typeparam>
 internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : ValueCodec(format)
 {
-    /// <inheritdoc/>
     public sealed override Type Type => typeof(T);
 
     /// <summary>
@@ -85,7 +84,6 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <exception cref="CollectionDecodingException">The bytes cannot be decoded as the value type.</exception>
     public T Decode<TKey>(ReadOnlySpan<byte> bytes, TKey key) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, key);
 
-    /// <inheritdoc/>
     public override bool CanDecode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out _);
 
     /// <summary>Creates the exception for bytes that <see cref="TryDecode"/> has rejected.</summary>

@@ -18,29 +18,22 @@ internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> getPreference)
     : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, ILargeState, ISkippableCounters, IFeatureLevels<byte[]>
 {
-    /// <inheritdoc/>
     public UniqueId Signature => signature;
 
-    /// <inheritdoc/>
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = [];
 
     public long StateBytes => replica.Core.HeapBytes;
 
     public int MaxFeatureLevel => 2;
 
-    /// <inheritdoc/>
     public IStateSync StateSync => sync;
 
-    /// <inheritdoc/>
     public LeadershipPreference Preference => getPreference();
 
-    /// <inheritdoc/>
     public bool RequiresExtendedPeers => requiresExtendedPeers;
 
-    /// <inheritdoc/>
     public IDatumCodec<byte[]> CommandCodec => Driver.CommandCodec.Instance;
 
-    /// <inheritdoc/>
     public bool Apply(byte[] command, in ApplyContext context)
     {
         var conditionHeld = false;
@@ -48,7 +41,6 @@ internal sealed class CollectionMachine(
         return conditionHeld;
     }
 
-    /// <inheritdoc/>
     public void ApplyInPlace(ReadOnlySpan<ReadOnlyMemory<byte>> commands, Span<bool> replies, in ApplyContext context) =>
         replica.Apply(commands, new LogCursor(context.Term, context.Committed.Index.Next), replies);
 
@@ -60,18 +52,13 @@ internal sealed class CollectionMachine(
     /// <remarks>A restore skips the revisions of the writes that it discards, so the state is republished with the new revision.</remarks>
     public void SkipNumbers(NumberSkip skip) => replica.Publish?.Invoke(replica.Core.Freeze(skip.Target.Index.Value));
 
-    /// <inheritdoc/>
     public bool TryUnload() => replica.TryUnload();
 
-    /// <inheritdoc/>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var tag, ..] && tag == replica.Core.SnapshotCommandTag;
 
-    /// <inheritdoc/>
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => 1; // level 2 adds a read-only mode, but no commands
 
-    /// <inheritdoc/>
     public Unit Query(Unit query) => query; // readers use the published state
 
-    /// <inheritdoc/>
     public bool IsWellFormed(ReadOnlySpan<byte> command) => replica.Core.IsWellFormed(command);
 }

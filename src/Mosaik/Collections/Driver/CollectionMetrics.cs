@@ -65,19 +65,14 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
         _mergeConflicts.Add(conflictCount, _labels);
     }
 
-    /// <inheritdoc/>
     public void OnSnapshotOffered() => _offeredSnapshots.Add(1, _labels);
 
-    /// <inheritdoc/>
     public void OnCatchUpStarted() => _syncSessions.Add(1, _labels);
 
-    /// <inheritdoc/>
     public void OnChunkReceived(long bytes) => _syncBytes.Add(bytes, _labels);
 
-    /// <inheritdoc/>
     public void OnChunkMismatch() => CollectionsLog.SnapshotMismatch(_logger, _group);
 
-    /// <inheritdoc/>
     public void OnSnapshotInstalled(TimeSpan duration, int itemCount)
     {
         _syncDuration.Record(duration.TotalSeconds, _labels);

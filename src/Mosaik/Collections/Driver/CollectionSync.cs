@@ -12,9 +12,7 @@ namespace Mosaik.Collections.Driver;
 /// </summary>
 internal sealed class CollectionSync(UniqueId signature, Replica replica, SnapshotSyncOptions options) : ISyncSchemeSource
 {
-    /// <inheritdoc/>
     public UniqueId Signature => signature;
 
-    /// <inheritdoc/>
     public ISyncScheme CreateScheme() => new SnapshotScheme(replica, options);
 }

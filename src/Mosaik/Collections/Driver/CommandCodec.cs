@@ -11,10 +11,8 @@ internal sealed class CommandCodec : IDatumCodec<byte[]>
 {
     public static CommandCodec Instance { get; } = new();
 
-    /// <inheritdoc/>
     public void Encode(byte[] datum, IBufferWriter<byte> writer) => writer.Write(datum);
 
-    /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out byte[] datum)
     {
         datum = payload.ToArray(); // stored items retain the array

@@ -11,7 +11,6 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
     private NodeCounts _subtreeCounts;
     private int _itemCount;
 
-    /// <inheritdoc/>
     public override int Count => _itemCount;
 
     public TreeNode GetChild(int slotIndex) => Unsafe.As<TreeNode>(this[slotIndex]); // the slots of an inner node hold only nodes
@@ -62,10 +61,8 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
         OnSlotFilled(slotIndex);
     }
 
-    /// <inheritdoc/>
     public override TreeNode CreateEmpty(object owner) => new InnerNode(owner);
 
-    /// <inheritdoc/>
     public override void InsertGap(int slotIndex, int length)
     {
         Span<int> counts = _subtreeCounts;
@@ -74,7 +71,6 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
         base.InsertGap(slotIndex, length);
     }
 
-    /// <inheritdoc/>
     public override void RemoveSlots(int slotIndex, int length)
     {
         Span<int> counts = _subtreeCounts;
@@ -84,7 +80,6 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
         base.RemoveSlots(slotIndex, length);
     }
 
-    /// <inheritdoc/>
     public override void InsertFrom(int slotIndex, TreeNode source, int start, int length)
     {
         base.InsertFrom(slotIndex, source, start, length);
@@ -94,10 +89,8 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
             _itemCount += count;
     }
 
-    /// <inheritdoc/>
     protected override TreeNode CreateCopy(object owner) => new InnerNode(owner) { _subtreeCounts = _subtreeCounts, _itemCount = _itemCount };
 
-    /// <inheritdoc/>
     protected override void OnSlotFilled(int slotIndex)
     {
         var count = GetChild(slotIndex).Count;

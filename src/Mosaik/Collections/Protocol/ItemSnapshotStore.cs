@@ -19,10 +19,8 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
     /// </summary>
     public bool NeedsOldLog => replica.History?.ActiveMerge is not null;
 
-    /// <inheritdoc/>
     public ISnapshotReader Save() => new ItemSnapshotReader(replica.History?.CausalHistory.Encode() ?? default, replica.Core.FreezeItems());
 
-    /// <inheritdoc/>
     public void Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor)
     {
         var items = new OrderedSnapshotBuilder(replica.Core, shouldPack: false); // the log replay that follows would unpack most leaves

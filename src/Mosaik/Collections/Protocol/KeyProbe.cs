@@ -13,11 +13,9 @@ internal readonly ref struct KeyProbe(ReadOnlySpan<byte> key) : ITreeProbe<Store
 {
     private readonly ReadOnlySpan<byte> _key = key;
 
-    /// <inheritdoc/>
     public ulong Rank { get; } = ComputeRank(key);
 
     public static ulong ComputeRank(ReadOnlySpan<byte> key) => XxHash3.HashToUInt64(key);
 
-    /// <inheritdoc/>
     public int CompareTo(StoredItem item) => _key.SequenceCompareTo(item.KeyBytes);
 }

@@ -5,7 +5,6 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>The base class of the state machines of maps and sets, whose items are found by key.</summary>
 internal abstract class KeyedCore(CanonicalCodec keyCodec) : CollectionCore
 {
-    /// <inheritdoc/>
     public override CanonicalCodec KeyCodec => keyCodec;
 
     protected void Clear(ref readonly CommandReader command)

@@ -31,13 +31,10 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         TakeSnapshot = 5,
     }
 
-    /// <inheritdoc/>
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
-    /// <inheritdoc/>
     public override int PackedPartCount => 2;
 
-    /// <inheritdoc/>
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) =>
         CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, args) =>
         {
@@ -46,7 +43,6 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
             w.WriteOptionalPart(args.replacement, 1);
         });
 
-    /// <inheritdoc/>
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)

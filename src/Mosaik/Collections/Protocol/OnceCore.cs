@@ -13,20 +13,15 @@ internal sealed class OnceCore : CollectionCore
         TakeSnapshot = 1,
     }
 
-    /// <inheritdoc/>
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
-    /// <inheritdoc/>
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank) => ReadSingleValue(ref reader, out rank);
 
-    /// <inheritdoc/>
     public override bool CanReplace(StoredItem? item) => item is null;
 
-    /// <inheritdoc/>
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) =>
         CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.WritePart(item, 0)); // at most one is null
 
-    /// <inheritdoc/>
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         var item = ReadItem(ref command, out _);

@@ -21,7 +21,6 @@ internal sealed class PackedItems : ArrayItem, IPackedItems
 
     public int Count => int.PopCount(_slotMask);
 
-    /// <inheritdoc/>
     public void Unpack(Span<object?> slots)
     {
         var remainingMask = _slotMask;

@@ -26,10 +26,8 @@ internal abstract class PriorityOrdering
 /// <typeparam name="T">The priorities.</typeparam>
 internal sealed class ComparerPriorityOrdering<T> : PriorityOrdering
 {
-    /// <inheritdoc/>
     public override CanonicalCodec Codec => CanonicalCodec<T>.Instance;
 
-    /// <inheritdoc/>
     public override object ComputeSortKey(ReadOnlySpan<byte> priority, out ulong rank)
     {
         rank = 0;

@@ -16,7 +16,6 @@ internal sealed class PriorityOrdering<T> : PriorityOrdering
     /// <exception cref="NotSupportedException">The type has no order that all members agree on.</exception>
     public static PriorityOrdering<T> Instance { get; } = new();
 
-    /// <inheritdoc/>
     public override CanonicalCodec Codec => CanonicalCodec<T>.Instance;
 
     /// <summary>

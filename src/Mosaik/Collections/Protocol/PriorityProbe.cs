@@ -5,7 +5,6 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>A tree probe that finds an entry in priority order. Entries of equal priority are ordered by key.</summary>
 internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 {
-    /// <inheritdoc/>
     public ulong Rank => entry.Rank;
 
     public static int Compare(StoredItem left, StoredItem right)
@@ -19,7 +18,6 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
         return order != 0 ? order : a.KeyBytes.SequenceCompareTo(b.KeyBytes);
     }
 
-    /// <inheritdoc/>
     public int CompareTo(StoredItem item) => Compare(entry, item);
 }
 
@@ -29,10 +27,8 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 /// <param name="isAfter">Whether the boundary is after the entries of this priority.</param>
 internal readonly struct PriorityBoundaryProbe(ulong rank, object? order, bool isAfter) : ITreeProbe<StoredItem>
 {
-    /// <inheritdoc/>
     public ulong Rank => order is null ? PriorityRank.Compute(rank, isAfter ? ulong.MaxValue : 0) : rank;
 
-    /// <inheritdoc/>
     public int CompareTo(StoredItem item)
     {
         var entry = (QueueItem)item; // a queue holds only QueueItems

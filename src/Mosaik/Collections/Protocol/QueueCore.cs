@@ -52,19 +52,14 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         Unbounded = 2,
     }
 
-    /// <inheritdoc/>
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
-    /// <inheritdoc/>
     public override CanonicalCodec KeyCodec => keyCodec;
 
-    /// <inheritdoc/>
     protected override int ItemOverhead => MaxItemOverhead;
 
-    /// <inheritdoc/>
     public override CollectionState Freeze(ulong revision) => new(revision, Items.Freeze(), _priorityIndex.Freeze());
 
-    /// <inheritdoc/>
     public override void Load(Tree<StoredItem> items)
     {
         base.Load(items);
@@ -73,7 +68,6 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
             AddToPriorityIndex((QueueItem)item); // ReadItem creates only QueueItems
     }
 
-    /// <inheritdoc/>
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var start = reader.Position;
@@ -88,14 +82,12 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         return item;
     }
 
-    /// <inheritdoc/>
     public override void Restore(CollectionState state)
     {
         base.Restore(state);
         _priorityIndex.Reset(state.ByPriority);
     }
 
-    /// <inheritdoc/>
     public override void Put(StoredItem key, StoredItem? item)
     {
         if (item is QueueItem entry)
@@ -104,7 +96,6 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
             Remove(itemToRemove);
     }
 
-    /// <inheritdoc/>
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement)
     {
         if (expected is not null && (replacement is null || expected.GetPart(0).SequenceEqual(replacement.GetPart(0))))
@@ -126,7 +117,6 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         });
     }
 
-    /// <inheritdoc/>
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)

@@ -18,6 +18,5 @@ internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong p
     /// <summary>The priority's tie-breaker, or null if the prefix alone determines the order.</summary>
     public object? TieBreaker => tieBreaker;
 
-    /// <inheritdoc/>
     public override ReadOnlySpan<byte> KeyBytes => GetPart(1);
 }

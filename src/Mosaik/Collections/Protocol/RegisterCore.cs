@@ -21,13 +21,10 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
         TakeSnapshot = 3,
     }
 
-    /// <inheritdoc/>
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
-    /// <inheritdoc/>
     public override StoredItem? ReadItem(ref CommandReader reader, out ulong rank) => ReadSingleValue(ref reader, out rank);
 
-    /// <inheritdoc/>
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) =>
         CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, args) =>
         {
@@ -35,7 +32,6 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
             w.WriteOptionalPart(args.replacement, 0);
         });
 
-    /// <inheritdoc/>
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)

@@ -24,18 +24,14 @@ internal sealed class SetCore(CanonicalCodec elementCodec) : KeyedCore(elementCo
         TakeSnapshot = 4,
     }
 
-    /// <inheritdoc/>
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
-    /// <inheritdoc/>
     public override int PackedPartCount => 1;
 
-    /// <inheritdoc/>
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) => replacement is null
         ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.WritePart(item, 0)) // at most one is null
         : CommandWriter.Encode((uint)Command.Add, replacement, static (ref w, item) => w.WritePart(item, 0));
 
-    /// <inheritdoc/>
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)

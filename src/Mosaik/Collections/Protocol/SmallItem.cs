@@ -45,7 +45,6 @@ internal sealed class SmallItem<TBytes> : StoredItem
         bytes.CopyTo(buffer[1..]);
     }
 
-    /// <inheritdoc/>
     public override ReadOnlySpan<byte> Bytes
     {
         [MethodImpl(MethodImplOptions.AggressiveOptimization)]

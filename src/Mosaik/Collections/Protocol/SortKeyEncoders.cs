@@ -62,7 +62,6 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         ? (SortKeyEncoder<T>)simpleEncoder // the dictionary is keyed by T
         : new SortKeyEncoders().Create(PostcardSerializer.ShapeOf<T>());
 
-    /// <inheritdoc/>
     public override object? VisitOptional<TOptional, TElement>(
         IOptionalTypeShape<TOptional, TElement> optionalShape, object? state = null)
     {
@@ -76,7 +75,6 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         });
     }
 
-    /// <inheritdoc/>
     public override object? VisitEnum<TEnum, TUnderlying>(IEnumTypeShape<TEnum, TUnderlying> enumShape, object? state = null)
     {
         var converter = PostcardSerializer.Default.GetConverter(enumShape);
@@ -93,7 +91,6 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
             FitsInUInt64: true);
     }
 
-    /// <inheritdoc/>
     public override object? VisitEnumerable<TEnumerable, TElement>(
         IEnumerableTypeShape<TEnumerable, TElement> enumerableShape, object? state = null)
     {
@@ -112,7 +109,6 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         });
     }
 
-    /// <inheritdoc/>
     public override object? VisitObject<T>(IObjectTypeShape<T> objectShape, object? state = null)
     {
         // The output of a custom converter is unknown, so such a type is ordered by all its readable properties.
@@ -128,7 +124,6 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         });
     }
 
-    /// <inheritdoc/>
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
         IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null)
     {
@@ -143,12 +138,10 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         });
     }
 
-    /// <inheritdoc/>
     public override object? VisitDictionary<TDictionary, TKey, TValue>(
         IDictionaryTypeShape<TDictionary, TKey, TValue> dictionaryShape, object? state = null) =>
         throw CreateUnsupportedException(typeof(TDictionary), "dictionaries cannot be ordered");
 
-    /// <inheritdoc/>
     public override object? VisitUnion<TUnion>(IUnionTypeShape<TUnion> unionShape, object? state = null) =>
         throw CreateUnsupportedException(typeof(TUnion), "unions cannot be ordered");
 

@@ -52,6 +52,5 @@ internal abstract class StoredItem : DecodedSlots
 /// <summary>An item whose bytes are in an array, which may be shared with the command that wrote the item.</summary>
 internal class ArrayItem(ArraySegment<byte> bytes) : StoredItem
 {
-    /// <inheritdoc/>
     public sealed override ReadOnlySpan<byte> Bytes => bytes;
 }

@@ -45,10 +45,8 @@ internal sealed class VecCore : CollectionCore
         TakeSnapshot = 10,
     }
 
-    /// <inheritdoc/>
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
-    /// <inheritdoc/>
     public override int PackedPartCount => 1;
 
     public override IEnumerable<byte[]> EncodeDifference(Tree<StoredItem> source, Tree<StoredItem> target, int maxCount)
@@ -59,7 +57,6 @@ internal sealed class VecCore : CollectionCore
             yield return CommandWriter.Encode((uint)Command.PushBack, element, static (ref w, item) => w.WritePart(item, 0));
     }
 
-    /// <inheritdoc/>
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)

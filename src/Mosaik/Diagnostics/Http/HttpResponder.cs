@@ -71,7 +71,6 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _stopSource.Cancel();

@@ -25,7 +25,6 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
     private long _lastSequence;
     private bool _isReachable = true;
 
-    /// <inheritdoc/>
     public string Name => "DHT discovery";
 
     protected LocalNode Node { get; } = node;
@@ -41,13 +40,10 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
     /// <summary>Whether the node has no gossip neighbor.</summary>
     protected bool IsIsolated => Discovery.IsIsolated;
 
-    /// <inheritdoc/>
     public void OnOnline() => _loop = Options.Scheduler.Start(RunAsync);
 
-    /// <inheritdoc/>
     public ValueTask LeaveAsync(CancellationToken cancellationToken) => DisposeAsync(); // published records expire on their own
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _shutdown.Cancel();

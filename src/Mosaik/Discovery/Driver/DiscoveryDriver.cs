@@ -90,7 +90,6 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         _alarm = new Alarm(TimeProvider, () => _mailbox.TryPost(DiscoveryInput.Wake)); // if the mailbox is full, the loop is awake
     }
 
-    /// <inheritdoc/>
     public string Name => "discovery";
 
     public LocalNode Node { get; }
@@ -147,7 +146,6 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>Combines a state snapshot with the signed local entry.</summary>
     public Catalog CreateCatalog(CatalogState state) => new(state, Local.Sign(WallMs), TimeProvider);
 
-    /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
         WarnIfEmptyTag(_options.Tags.AsSpan());
@@ -171,7 +169,6 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         return ValueTask.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public void OnOnline()
     {
         Post(new DiscoveryInput.Command(_core.GoOnline));

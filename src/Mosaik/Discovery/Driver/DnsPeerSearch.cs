@@ -35,19 +35,16 @@ internal sealed partial class DnsPeerSearch(
     private readonly LocalNode _node = discovery.Node;
     private readonly TaskSet _tasks = new(discovery.Scheduler);
 
-    /// <inheritdoc/>
     public string Name => "DNS discovery";
 
     private bool IsIsolated => discovery.IsIsolated;
 
-    /// <inheritdoc/>
     public void OnOnline()
     {
         foreach (var name in names) // one task per name, because a failing lookup can be slow
             _tasks.Start(() => PollAsync(name, _node.Termination));
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await _tasks.WhenEmptyAsync().ConfigureAwait(false);
 
     /// <summary>Returns the id of the node at an address and an empty string, or null and a description of the failure.</summary>

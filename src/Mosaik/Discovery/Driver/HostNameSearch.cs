@@ -28,27 +28,22 @@ internal sealed partial class HostNameSearch(
     private readonly Host[] _hosts = [.. hosts.Select(static h => new Host(h.Peer, h.At))];
     private readonly TaskSet _tasks = new(node.Links.Scheduler);
 
-    /// <inheritdoc/>
     public string Name => "host name resolution";
 
-    /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
         node.AddLookup(this);
         return default;
     }
 
-    /// <inheritdoc/>
     public void OnOnline()
     {
         foreach (var host in _hosts) // one task per host, because a failing lookup can be slow
             _tasks.Start(() => PollAsync(host, node.Termination));
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await _tasks.WhenEmptyAsync().ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<TransportAddress>> LookupAsync(PeerId peer, CancellationToken cancellationToken)
     {
         await Task.WhenAll(_hosts.Where(h => h.Peer == peer).Select(h => ResolveAsync(h, cancellationToken))).ConfigureAwait(false);

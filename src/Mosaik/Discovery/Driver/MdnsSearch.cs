@@ -58,26 +58,20 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
         _driver = new MdnsDriver(options, multicast);
     }
 
-    /// <inheritdoc/>
     public string Name => "mDNS discovery";
 
-    /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
         _node.AddLookup(this);
         return default;
     }
 
-    /// <inheritdoc/>
     public void OnOnline() => _driver.Start();
 
-    /// <inheritdoc/>
     public ValueTask LeaveAsync(CancellationToken cancellationToken) => DisposeAsync(); // stops answering queries
 
-    /// <inheritdoc/>
     public ValueTask DisposeAsync() => _driver.DisposeAsync();
 
-    /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<TransportAddress>> LookupAsync(PeerId peer, CancellationToken cancellationToken)
     {
         var lookup = (peer, Found: new Completion(_node.Links.Scheduler));

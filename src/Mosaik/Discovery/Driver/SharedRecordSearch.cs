@@ -30,7 +30,6 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
     private readonly SharedRecord _record = new(node.NetworkId);
     private readonly DhtPollBackoff _backoff = new(discovery.Options.DhtPollInterval, options.Random.NextDouble);
 
-    /// <inheritdoc/>
     protected override async Task SearchAsync(DhtNode dht)
     {
         // publishedAt is MinValue until the first attempt to publish.

@@ -7,6 +7,5 @@ internal readonly record struct TopicId(UniqueId Value)
 {
     public static TopicId FromNetworkId(NetworkId network) => new(network);
 
-    /// <inheritdoc/>
     public override string ToString() => Value.ToAbbreviatedString(10);
 }

@@ -12,35 +12,26 @@ internal sealed class SystemDisk : IDisk
         CreateDurableDirectory(Path);
     }
 
-    /// <inheritdoc/>
     public string Path { get; }
 
-    /// <inheritdoc/>
     public IReadOnlyList<string> ListFiles() => GetSortedNames(Directory.EnumerateFiles(Path));
 
-    /// <inheritdoc/>
     public IReadOnlyList<string> ListDirectories() => GetSortedNames(Directory.EnumerateDirectories(Path));
 
-    /// <inheritdoc/>
     public IDisposable? TryLock() => SystemFiles.Operations.TryLock(GetPath(LockFileName));
 
-    /// <inheritdoc/>
     public bool IsDiskFullError(IOException error) => SystemFiles.Operations.IsDiskFullError(error);
 
-    /// <inheritdoc/>
     public IDisk OpenDirectory(string directory) => new SystemDisk(GetPath(directory));
 
-    /// <inheritdoc/>
     public IDiskFile OpenFile(string name) => new SystemFile(GetPath(name), FileAccess.ReadWrite);
 
-    /// <inheritdoc/>
     public IDiskFile CreateFile(string name)
     {
         SystemFiles.Operations.CreateFile(GetPath(name));
         return OpenFile(name);
     }
 
-    /// <inheritdoc/>
     public bool TryReserveFile(string name, long length)
     {
         SystemFiles.Operations.CreateFile(GetPath(name)); // sets the permissions
@@ -57,13 +48,10 @@ internal sealed class SystemDisk : IDisk
         }
     }
 
-    /// <inheritdoc/>
     public void Rename(string from, string to) => SystemFiles.Operations.Rename(GetPath(from), GetPath(to));
 
-    /// <inheritdoc/>
     public void Delete(string name) => SystemFiles.Operations.Delete(GetPath(name));
 
-    /// <inheritdoc/>
     public void FlushDirectory() => SystemFiles.Operations.FlushDirectory(Path);
 
     /// <summary>

@@ -8,10 +8,8 @@ internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
     // Files are renamed while they are open, which Windows allows only with FileShare.Delete.
     private readonly SafeFileHandle _handle = File.OpenHandle(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete);
 
-    /// <inheritdoc/>
     public long Length => RandomAccess.GetLength(_handle);
 
-    /// <inheritdoc/>
     public void Read(long offset, Span<byte> destination)
     {
         while (!destination.IsEmpty)
@@ -28,12 +26,9 @@ internal sealed class SystemFile(string path, FileAccess access) : IDiskFile
         }
     }
 
-    /// <inheritdoc/>
     public void Write(long offset, ReadOnlySpan<byte> bytes) => RandomAccess.Write(_handle, bytes, offset);
 
-    /// <inheritdoc/>
     public void Flush() => SystemFiles.Operations.Flush(_handle, path);
 
-    /// <inheritdoc/>
     public void Dispose() => _handle.Dispose();
 }

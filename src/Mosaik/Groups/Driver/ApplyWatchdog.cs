@@ -59,7 +59,6 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
             _commandType = null;
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         lock (_lock)

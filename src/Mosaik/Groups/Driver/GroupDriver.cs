@@ -113,22 +113,17 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>The tracing spans of applied commands. Only the loop uses them.</summary>
     public GroupTraces Traces { get; }
 
-    /// <inheritdoc/>
     BondTraits IBondObserver.Traits => _core.BootstrapTraits;
 
     /// <summary>The type layouts (serialization schemas) that the connected members have announced. Read only on the loop.</summary>
     public IEnumerable<Layout> PeerLayouts => _bonds.All.ToArray().Select(static bond => bond.Extension?.Layouts?.Data).OfType<Layout>();
 
-    /// <inheritdoc/>
     MemberProfile IBondObserver.Profile => _core.Profile;
 
-    /// <inheritdoc/>
     HistoryClaim? IBondObserver.History => Gate?.Claim;
 
-    /// <inheritdoc/>
     LocalProgress IBondObserver.Progress => DefinitionDriver.GetProgress(_core, _context);
 
-    /// <inheritdoc/>
     bool IBondObserver.IsResized => _core.IsResized;
 
     public void Start()
@@ -157,7 +152,6 @@ internal sealed partial class GroupDriver : IBondObserver
     public ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Request request, SignedPeerEntry initiator) =>
         _bonds.AdmitAsync(link, request, initiator);
 
-    /// <inheritdoc/>
     void IBondObserver.OnBondUp(BondConnection bond)
     {
         Invariant.Holds(_loop.IsCurrent);
@@ -169,7 +163,6 @@ internal sealed partial class GroupDriver : IBondObserver
         _core.OnBondUp(bond.Number, bond.Member, bond.SupportsExtensions, isVoter, _context.Now, _effects.Current, traits, bond.Extension?.Profile ?? default);
     }
 
-    /// <inheritdoc/>
     void IBondObserver.OnBondDown(BondConnection bond)
     {
         Invariant.Holds(_loop.IsCurrent);
@@ -181,14 +174,12 @@ internal sealed partial class GroupDriver : IBondObserver
         Gate?.OnBondDown(bond.PeerId, _context.Now, _effects.Current);
     }
 
-    /// <inheritdoc/>
     void IBondObserver.OnAuthorizationChanged(bool isAuthorized)
     {
         Invariant.Holds(_loop.IsCurrent);
         _core.SetAuthorized(isAuthorized, _context.Now, _effects.Current);
     }
 
-    /// <inheritdoc/>
     void IBondObserver.OnExclusionChanged(bool isExcluded) => _core.SetIsolatedByConnectionLimit(isExcluded, _context.Now, _effects.Current);
 
     /// <summary>

@@ -9,7 +9,6 @@ namespace Mosaik.Groups.Driver;
 /// <summary>Reads incoming handshakes and passes each to its group. Every connection has a separate task and deadline.</summary>
 internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups) : IProtocolHandler
 {
-    /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         var peer = inbound.RemoteId;

@@ -43,12 +43,10 @@ internal sealed class GroupsSubsystem : ISubsystem
             context.Traces = new TraceRecordSender(node, context);
     }
 
-    /// <inheritdoc/>
     public string Name => "groups";
 
     public NetworkGroups Groups { get; }
 
-    /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
         _node.Router.Register(WireProtocol.Groups, _acceptor);
@@ -70,7 +68,6 @@ internal sealed class GroupsSubsystem : ISubsystem
         return ValueTask.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
         await Groups.BeforeLeaving().ConfigureAwait(false);
@@ -79,7 +76,6 @@ internal sealed class GroupsSubsystem : ISubsystem
         await Groups.StopAsync(isGraceful: true).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         var clusterFileTask = _context.Cluster.File?.StopAsync() ?? Task.CompletedTask;

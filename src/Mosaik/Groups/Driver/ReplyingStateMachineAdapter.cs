@@ -19,12 +19,10 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     private ulong _lastDeliveredIndex;
     private TReply[] _replies = [];
 
-    /// <inheritdoc/>
     public override bool HasReplies => true;
 
     private protected override bool AppliesInPlace { get; } = machine is IInPlaceMachine<TReply>;
 
-    /// <inheritdoc/>
     public override void DeliverReplies(object call, LogRange assignedRange)
     {
         base.DeliverReplies(call, assignedRange);

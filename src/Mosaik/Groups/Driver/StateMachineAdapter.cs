@@ -92,10 +92,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>The group's replicated clock, or null if the group does not timestamp commands.</summary>
     public GroupTime? Time { get; set; }
 
-    /// <inheritdoc/>
     public LeadershipPreference Preference => Machine.Preference;
 
-    /// <inheritdoc/>
     public bool NeedsAllLostCommands { get; set; }
 
     /// <summary>
@@ -126,13 +124,10 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         return Time?.Wrap(machine) ?? machine;
     }
 
-    /// <inheritdoc/>
     public ILargeState? LargeState => Machine as ILargeState;
 
-    /// <inheritdoc/>
     public ISkippableCounters? SkippableCounters => Machine as ISkippableCounters;
 
-    /// <inheritdoc/>
     public bool CanReset => _factory is not null || Machine is IResettable;
 
     public Type MachineType => Machine.GetType();
@@ -177,7 +172,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         return Machine.Query(query);
     }
 
-    /// <inheritdoc/>
     public void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context)
     {
         Invariant.Holds(Loop is { IsCurrent: true });
@@ -238,28 +232,22 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         return TryStripHeaders(ref entry, out id) && CommandCodec.TryDecode(entry, out command);
     }
 
-    /// <inheritdoc/>
     public int GetRequiredLevel(ReadOnlySpan<byte> command) =>
         Machine is IFeatureLevels<TCommand> levels && TryStripHeaders(ref command, out _) ? levels.GetFeatureLevel(command, CommandCodec) : 1;
 
-    /// <inheritdoc/>
     public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => Time is null ? commands : Time.AddTimestamps(commands);
 
-    /// <inheritdoc/>
     public virtual void DeliverReplies(object call, LogRange assignedRange)
     {
         if (((CommandCall)call).Trace is { } trace) // every submitted call is a CommandCall
             Traces?.OnExecuted(trace, assignedRange);
     }
 
-    /// <inheritdoc/>
     public bool IsWrite(ReadOnlySpan<byte> command) => !(Machine is IHousekeeping machine && TryStripHeaders(ref command, out _) && machine.IsHousekeeping(command));
 
-    /// <inheritdoc/>
     public bool IsKeepAlive(ReadOnlySpan<byte> command) =>
         Machine is IKeepAliveClassifier<TCommand> machine ? TryDecode(command, out _, out var decoded) && machine.IsKeepAlive(decoded) : !IsWrite(command);
 
-    /// <inheritdoc/>
     public bool TryReset()
     {
         Invariant.Holds(Loop is { IsCurrent: true });
@@ -282,7 +270,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         return true;
     }
 
-    /// <inheritdoc/>
     public bool TryQuery(ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> result, out Exception? error)
     {
         result = default;
@@ -307,7 +294,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         }
     }
 
-    /// <inheritdoc/>
     [SuppressMessage("Design", "CA1031", Justification = "user code; an exception counts as a rejection")]
     public bool IsWellFormed(ReadOnlySpan<byte> command)
     {

@@ -7,10 +7,8 @@ namespace Mosaik.Groups.Driver;
 /// <summary>Saves and loads snapshots of the user's state machine. An exception while saving is logged, and fails only that snapshot.</summary>
 internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, ILogger logger, GroupId group) : IStateStore
 {
-    /// <inheritdoc/>
     public ISnapshotReader Save() => new SnapshotReader(machine(), logger, group);
 
-    /// <inheritdoc/>
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => machine().Load(chunks);
 
     public void Consume(Queue<ReadOnlyMemory<byte>> chunks) => machine().Consume(chunks);

@@ -58,19 +58,14 @@ internal sealed partial class TransferStore(
             "StateSync", $"must be {nameof(SnapshotSync)}, because {machine.GetType().Name} implements "
                 + $"{nameof(IStateTransfer)}");
 
-    /// <inheritdoc/>
     public ISnapshotReader Save() => fullStore.Save();
 
-    /// <inheritdoc/>
     public ISnapshotReader CreateOffer() => new StateMachineSnapshotStore(() => withGroupState(new OfferSnapshot(machine)), logger, group).Save();
 
-    /// <inheritdoc/>
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => fullStore.Load(chunks);
 
-    /// <inheritdoc/>
     public void Consume(Queue<ReadOnlyMemory<byte>> chunks) => fullStore.Consume(chunks);
 
-    /// <inheritdoc/>
     public IStateFetch StartFetch(PeerId source, IReadOnlyList<ReadOnlyMemory<byte>> chunks)
     {
         _lastFetch?.Abandon();

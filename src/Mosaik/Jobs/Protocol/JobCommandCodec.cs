@@ -19,7 +19,6 @@ internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
 
     public static int GetLevel(ReadOnlySpan<byte> command) => command.StartsWith(CommandExtension.Marker) ? 2 : 1;
 
-    /// <inheritdoc/>
     public void Encode(JobCommand datum, IBufferWriter<byte> writer)
     {
         if (datum.Extension is null)
@@ -32,7 +31,6 @@ internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
         _levelTwoCodec.Encode(new ExtendedCommand(datum, datum.Extension), writer);
     }
 
-    /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out JobCommand datum)
     {
         if (GetLevel(payload) == 1)

@@ -21,7 +21,6 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
 
     private CachedResponse? _cachedResponse;
 
-    /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         using var firstRequestDeadline = inbound.StartDeadline(termination);

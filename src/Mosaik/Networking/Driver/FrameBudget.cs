@@ -118,7 +118,6 @@ internal sealed class FrameBudget
     {
         private Action? _release = release;
 
-        /// <inheritdoc/>
         public void Dispose() => Interlocked.Exchange(ref _release, null)?.Invoke();
     }
 

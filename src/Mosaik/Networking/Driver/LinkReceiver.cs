@@ -125,7 +125,6 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
             LinkPhase.Receive, LinkErrorKind.Decode, State.RemoteId, $"{State.RemoteId:N}: {cause.Message}", null, cause);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         FlushMetrics();

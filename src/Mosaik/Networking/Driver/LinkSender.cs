@@ -47,7 +47,6 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
         return WriteAsync(frames, frames.Length - (frameCount * FrameBuffer.HeaderLength), cancellationToken);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         // If a write is pending, it still uses the buffer, so the buffer must not return to the pool. The write fails when the connection

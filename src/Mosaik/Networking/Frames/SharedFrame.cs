@@ -110,7 +110,6 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
         return true;
     }
 
-    /// <inheritdoc/>
     public void Advance(int count)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(count);
@@ -118,14 +117,12 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
         Length += count;
     }
 
-    /// <inheritdoc/>
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
         EnsureFreeSpace(Math.Max(sizeHint, 1));
         return _buffer.AsMemory(Length);
     }
 
-    /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0)
     {
         EnsureFreeSpace(Math.Max(sizeHint, 1));

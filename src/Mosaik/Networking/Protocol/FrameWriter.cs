@@ -24,7 +24,6 @@ internal sealed class FrameWriter(ArrayPool<byte>? pool = null) : IBufferWriter<
     /// <summary>The complete frames.</summary>
     public ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _end);
 
-    /// <inheritdoc/>
     public int MaxValueBytes { get; set; } = int.MaxValue;
 
     public void BeginFrame()
@@ -61,7 +60,6 @@ internal sealed class FrameWriter(ArrayPool<byte>? pool = null) : IBufferWriter<
             Dispose();
     }
 
-    /// <inheritdoc/>
     public void Advance(int count)
     {
         if ((uint)count > (uint)(_buffer.Length - _end))
@@ -69,14 +67,12 @@ internal sealed class FrameWriter(ArrayPool<byte>? pool = null) : IBufferWriter<
         _end += count;
     }
 
-    /// <inheritdoc/>
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
         Reserve(Math.Max(sizeHint, 1));
         return _buffer.AsMemory(_end);
     }
 
-    /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 
     public void Dispose()

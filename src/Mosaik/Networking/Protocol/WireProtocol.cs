@@ -180,6 +180,5 @@ internal sealed class WireProtocol
             RefusalCode = CloseCode.NoCapacity,
         };
 
-    /// <inheritdoc/>
     public override string ToString() => Name;
 }

@@ -18,7 +18,6 @@ internal sealed class NetworkChangeWatcher : IDisposable
         NetworkChange.NetworkAvailabilityChanged += OnAvailabilityChanged;
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         NetworkChange.NetworkAddressChanged -= OnAddressChanged;

@@ -26,7 +26,6 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <summary>Returns a codec that does not restore members without a public setter (see <see cref="JsonSetters"/>).</summary>
     public JsonDatumCodec<T> WithoutNonPublicSetters() => new(type, type.Options);
 
-    /// <inheritdoc/>
     public void Encode(T datum, IBufferWriter<byte> writer)
     {
         // Check that a round trip loses no data. If the value cannot be deserialized locally at all, send it anyway, because the receiver
@@ -40,7 +39,6 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <summary>Encodes a value into a new array, without the round-trip check.</summary>
     public byte[] Encode(T datum) => JsonSerializer.SerializeToUtf8Bytes(datum, type);
 
-    /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) => Decode(payload, out datum) is null;
 
     /// <returns>Null on success, or the exception that the serializer, a converter or a constructor threw.</returns>

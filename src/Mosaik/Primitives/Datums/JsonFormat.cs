@@ -18,7 +18,6 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
 
     private JsonSerializerOptions Options => options;
 
-    /// <inheritdoc/>
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Guarded by IsReflectionEnabledByDefault, which trimming turns off.")]
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Guarded by IsReflectionEnabledByDefault, which Native AOT turns off.")]
     public override IDatumCodec<T> GetCodec<T>()
@@ -43,10 +42,8 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
             + "and pass that context to DatumFormat.Json.");
     }
 
-    /// <inheritdoc/>
     public override bool Equals(object? obj) => obj is JsonFormat other && ReferenceEquals(other.Options, options);
 
-    /// <inheritdoc/>
     public override int GetHashCode() => options.GetHashCode();
 
     private static JsonSerializerOptions CreateDefaultOptions()

@@ -13,10 +13,8 @@ namespace Mosaik.Primitives;
 [RequiresDynamicCode("It creates a converter for each enum type.")]
 internal sealed class LenientEnumConverterFactory : JsonConverterFactory
 {
-    /// <inheritdoc/>
     public override bool CanConvert(Type typeToConvert) => typeToConvert.IsEnum && !typeToConvert.IsDefined(typeof(JsonConverterAttribute), inherit: false);
 
-    /// <inheritdoc/>
     [UnconditionalSuppressMessage("Trimming", "IL2071", Justification = "An enum needs no constructor.")]
     public override JsonConverter? CreateConverter(Type typeToConvert, JsonSerializerOptions options) =>
         (JsonConverter?)Activator.CreateInstance(typeof(Converter<>).MakeGenericType(typeToConvert), options);

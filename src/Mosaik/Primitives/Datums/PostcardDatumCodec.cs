@@ -27,13 +27,10 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
     /// </summary>
     public PostcardForm DecodeMode { get; init; } = PostcardForm.Delimited;
 
-    /// <inheritdoc/>
     public Layout Layout => field ??= Layout.Create(("datum", LayoutUse.Message, _converter));
 
-    /// <inheritdoc/>
     public void Encode(T datum, IBufferWriter<byte> writer) => _converter.Encode(writer, in datum);
 
-    /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) =>
         _converter.TryDecode(payload, out datum, DecodeMode).IsSuccess;
 

@@ -13,7 +13,6 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
 {
     public IDatumCodec<T> Inner => codec;
 
-    /// <inheritdoc/>
     public void Encode(T datum, IBufferWriter<byte> writer)
     {
         var bytes = EncodeToArray(datum);
@@ -26,7 +25,6 @@ internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumC
         writer.Write(bytes);
     }
 
-    /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) => codec.TryDecode(payload, out datum);
 
     private byte[] EncodeToArray(T datum)

@@ -41,7 +41,6 @@ internal sealed class CustomProtocolAcceptor(
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         var connection = inbound.Connection;

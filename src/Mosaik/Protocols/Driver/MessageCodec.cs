@@ -16,10 +16,8 @@ internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
     /// <summary>The layout (schema) of the messages, or null if the codec does not provide a layout.</summary>
     public Layout? Layout => (_codec as ILayoutSource)?.Layout;
 
-    /// <inheritdoc/>
     public void Encode(T value, IBufferWriter<byte> destination) => _codec.Encode(value, destination);
 
-    /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T value, out DecodeError error)
     {
         string problem;

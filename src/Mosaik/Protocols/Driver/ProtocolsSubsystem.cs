@@ -29,7 +29,6 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     private readonly TaskSet _linkMonitorTasks = new(node.Links.Scheduler);
     private bool _isLeaving;
 
-    /// <inheritdoc/>
     public string Name => "custom protocols";
 
     public LocalNode Node => node;
@@ -100,7 +99,6 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         throw new NetworkClosedException(node.Failure);
     }
 
-    /// <inheritdoc/>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
         // Stop the listeners first, because their handlers may need outbound links to finish.
@@ -111,7 +109,6 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         await Task.WhenAll(links.Select(static l => l.CloseAsync(CloseCode.GracefulShutdown, "").AsTask())).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         // The node's termination has already closed all links.

@@ -151,7 +151,6 @@ internal sealed class SynchronizedLink : IAsyncDisposable
         return isAcknowledged;
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         bool isDraining;

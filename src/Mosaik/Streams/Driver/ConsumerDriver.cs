@@ -106,7 +106,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// <summary>The payload bytes that the application has read.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <inheritdoc/>
     public StreamTrafficCounters Counters => new(StreamId, DisplayedType, IsProducer: false, Channels.ConnectedCount, MessageCount, Bytes, MissedCount: 0);
 
     /// <summary>How long at least one producer has been continuously connected, or null if none is.</summary>
@@ -228,7 +227,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// <summary>Completes when the consumer is closed and its queue is empty.</summary>
     public ValueTask WhenDrainedAsync() => _drained.WaitAsync();
 
-    /// <inheritdoc/>
     public void BeginStop()
     {
         try
@@ -241,7 +239,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask WhenStoppedAsync() => await _loop.ConfigureAwait(false);
 
     /// <summary>Stops the consumer and discards unread messages.</summary>

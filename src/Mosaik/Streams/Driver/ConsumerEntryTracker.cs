@@ -57,7 +57,6 @@ internal sealed class ConsumerEntryTracker(StreamContext context, ChannelSet cha
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _peerFeed.Dispose();
 
     private ChannelInfo[] GetChannels(PeerEntry entry)

@@ -29,25 +29,19 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
     /// <inheritdoc cref="ITransportConnection.Id"/>
     public long Id { get; } = Interlocked.Decrement(ref LastId);
 
-    /// <inheritdoc/>
     public PeerId RemoteId { get; }
 
-    /// <inheritdoc/>
     public string Alpn => WireProtocol.Streams.Alpn;
 
-    /// <inheritdoc/>
     public bool IsDialler { get; }
 
-    /// <inheritdoc/>
     public IPEndPoint RemoteEndPoint => new(IPAddress.Loopback, 0);
 
     /// <summary>Always null, because there is no network path.</summary>
     public TimeSpan? Rtt => null;
 
-    /// <inheritdoc/>
     public TransportCloseInfo? CloseInfo => _closed.TryGetResult(out var closeEvent) && closeEvent is not null ? ToCloseInfo(closeEvent) : null;
 
-    /// <inheritdoc/>
     public TransportStreamDirection Direction => TransportStreamDirection.Bidirectional;
 
     public static (InProcessConnection Dialler, InProcessConnection Acceptor) CreatePair(PeerId node, TaskScheduler scheduler)
@@ -56,12 +50,10 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
         return (new InProcessConnection(node, isDialler: true, toDialler, toAcceptor, closed), new InProcessConnection(node, isDialler: false, toAcceptor, toDialler, closed));
     }
 
-    /// <inheritdoc/>
     public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>
         IsDialler && TryTakeStream(direction) ? new(this) : throw new NotSupportedException(
             "An in-process connection has only one stream, which the client opens.");
 
-    /// <inheritdoc/>
     public async ValueTask<ITransportStream> AcceptStreamAsync(
         TransportStreamDirection direction, CancellationToken cancellationToken = default)
     {
@@ -71,14 +63,12 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
         throw CreateClosedException();
     }
 
-    /// <inheritdoc/>
     public ValueTask CloseAsync(CloseCode code, string reason)
     {
         Abort(code, reason);
         return default;
     }
 
-    /// <inheritdoc/>
     public void Abort(CloseCode code, string reason)
     {
         _closed.TrySetResult(new InProcessCloseEvent(IsDialler, code, reason));
@@ -86,19 +76,15 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
         _outgoingPipe.Close();
     }
 
-    /// <inheritdoc/>
     public async ValueTask<TransportCloseInfo> WaitClosedAsync(CancellationToken cancellationToken = default) =>
         ToCloseInfo(await _closed.WaitAsync(cancellationToken).ConfigureAwait(false));
 
-    /// <inheritdoc/>
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
         throw new NotSupportedException("An in-process connection has no keying material.");
 
-    /// <inheritdoc/>
     public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default) =>
         await _incomingPipe.ReadAsync(destination, cancellationToken).ConfigureAwait(false) is > 0 and var bytesRead ? bytesRead : throw CreateClosedException();
 
-    /// <inheritdoc/>
     public async ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool completeWrites = false, CancellationToken cancellationToken = default)
     {
         if (!await _outgoingPipe.WriteAsync(data, cancellationToken).ConfigureAwait(false))
@@ -107,19 +93,14 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
             CompleteWrites();
     }
 
-    /// <inheritdoc/>
     long? ITransportStream.AcknowledgedBytes => _outgoingPipe.TotalWritten;
 
-    /// <inheritdoc/>
     public void CompleteWrites() => Reset(CloseCode.UnexpectedClose);
 
-    /// <inheritdoc/>
     public void Reset(CloseCode code) => Abort(code, code.Name);
 
-    /// <inheritdoc/>
     public void StopSending(CloseCode code) => Reset(code);
 
-    /// <inheritdoc/>
     public ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken = default) =>
         _closed.IsCompleted ? ValueTask.FromException(CreateClosedException()) : default;
 

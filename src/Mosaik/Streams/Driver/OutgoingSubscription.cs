@@ -81,15 +81,12 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public bool IsDrainIncomplete(CloseCode reason) =>
         _isDraining && !_isDrained && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
 
-    /// <inheritdoc/>
     public long AcknowledgedBytes => (_link.Sender.State.Stream.AcknowledgedBytes - _preambleBytes) ?? long.MaxValue;
 
     private bool IsClosing => Volatile.Read(ref _isClosing) != 0;
 
-    /// <inheritdoc/>
     public void Wake() => _wake.Set();
 
-    /// <inheritdoc/>
     public void WriteInline()
     {
         var write = BeginWrite();
@@ -107,7 +104,6 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             _wake.Set();
     }
 
-    /// <inheritdoc/>
     public void DisconnectLagging() => Close(CloseCode.TooSlow);
 
     /// <summary>Closes the subscription because the consumer is no longer authorized.</summary>

@@ -265,7 +265,6 @@ internal sealed partial class ProducerDriver<T>
 
     private readonly LagHistory _lagHistory = new();
 
-    /// <inheritdoc/>
     public override IReadOnlyList<ConsumerLag> Lags
     {
         get

@@ -74,7 +74,6 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>The message type that spans and the status show.</summary>
     public Type DisplayedType => _options.Framing?.MessageType ?? typeof(T);
 
-    /// <inheritdoc/>
     public override StreamTrafficCounters Counters
     {
         get
@@ -123,7 +122,6 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             return --_handleCount == 0;
     }
 
-    /// <inheritdoc/>
     public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable)
     {
         CriteriaMatcher<T>? matcher = null;
@@ -175,7 +173,6 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         }
     }
 
-    /// <inheritdoc/>
     public override void MarkClosed()
     {
         List<PendingSend<T>> pendingSends = [];
@@ -196,7 +193,6 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             pending.Completion.TrySetException(CreateClosedException());
     }
 
-    /// <inheritdoc/>
     public override async Task CloseAsync(Action stopAdvertising)
     {
         try

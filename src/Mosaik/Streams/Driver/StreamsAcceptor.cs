@@ -20,7 +20,6 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
     // A bounded mailbox, used as an async semaphore with one item per handshake in progress.
     private readonly Mailbox<PeerId> _handshakeSlots = new(MaxConcurrentHandshakes, context.Scheduler);
 
-    /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         if (CheckPeer(inbound) is { } refusal)

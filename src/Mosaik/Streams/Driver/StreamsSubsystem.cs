@@ -7,12 +7,10 @@ namespace Mosaik.Streams.Driver;
 /// <summary>The subsystem for streams. It registers the stream protocol with the router, and drains the streams when the node leaves.</summary>
 internal sealed class StreamsSubsystem(LocalNode local, StreamContext context) : ISubsystem
 {
-    /// <inheritdoc/>
     public string Name => "streams";
 
     public NetworkStreams Streams { get; } = new(context);
 
-    /// <inheritdoc/>
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {
         var acceptor = new StreamsAcceptor(context, Streams);
@@ -21,10 +19,8 @@ internal sealed class StreamsSubsystem(LocalNode local, StreamContext context) :
         return ValueTask.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public ValueTask LeaveAsync(CancellationToken cancellationToken) => Streams.StopAsync();
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await Streams.StopAsync().ConfigureAwait(false);

@@ -107,7 +107,6 @@ internal sealed class CriterionCompiler<T>(Criterion criterion) : TypeShapeVisit
             member.Accept(this);
     }
 
-    /// <inheritdoc/>
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
         IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null)
     {

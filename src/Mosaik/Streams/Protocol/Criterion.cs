@@ -24,7 +24,6 @@ internal sealed class Criterion
     /// <summary>The .NET type of the values. Null for a condition received from a peer.</summary>
     public Type? ValueType { get; init; }
 
-    /// <inheritdoc/>
     public override string ToString()
     {
         var member = Member.Length == 0 ? "datum" : Member;

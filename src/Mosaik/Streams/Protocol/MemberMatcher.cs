@@ -12,7 +12,6 @@ internal abstract class MemberMatcher<T>
 /// <summary>Matches if the member equals any of the values.</summary>
 internal sealed class AnyOfMatcher<T, TValue>(Getter<T, TValue> getter, TValue[] values) : MemberMatcher<T>
 {
-    /// <inheritdoc/>
     public override bool Matches(ref T message)
     {
         var value = getter(ref message);
@@ -28,7 +27,6 @@ internal sealed class RangeMatcher<T, TValue>(
     Getter<T, TValue> getter, (bool Exists, TValue Value) lowerBound, (bool Exists, TValue Value) upperBound, IComparer<TValue> comparer)
     : MemberMatcher<T>
 {
-    /// <inheritdoc/>
     public override bool Matches(ref T message)
     {
         var value = getter(ref message);

@@ -24,7 +24,6 @@ internal unsafe class AppleSocket : MessageSocket
         _shutdownReader = _shutdownWriter.ClientSafePipeHandle;
     }
 
-    /// <inheritdoc/>
     public override void Configure()
     {
         SetOptions(AppleOption.DontFragmentOptions);
@@ -35,7 +34,6 @@ internal unsafe class AppleSocket : MessageSocket
             (AppleOption.LevelIpv6, AppleOption.Ipv6ReceiveTrafficClass, 1));
     }
 
-    /// <inheritdoc/>
     public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
         if (canBlock)
@@ -46,7 +44,6 @@ internal unsafe class AppleSocket : MessageSocket
         return count;
     }
 
-    /// <inheritdoc/>
     public override SocketError Send(ReadOnlySpan<byte> payload)
     {
         fixed (byte* data = payload)
@@ -76,7 +73,6 @@ internal unsafe class AppleSocket : MessageSocket
         }
     }
 
-    /// <inheritdoc/>
     public override void Dispose()
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)

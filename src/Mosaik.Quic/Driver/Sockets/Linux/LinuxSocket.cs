@@ -20,10 +20,8 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     private Ecn _currentEcn;
     private bool _hasSegmentation;
 
-    /// <inheritdoc/>
     public override bool SupportsSegmentation => _hasSegmentation;
 
-    /// <inheritdoc/>
     public override void Configure()
     {
         _hasSegmentation = TrySetOption(LinuxOption.LevelUdp, LinuxOption.UdpSegment, 0);
@@ -36,19 +34,16 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             (LinuxOption.LevelIpv6, LinuxOption.Ipv6ReceivePacketInfo, 1));
     }
 
-    /// <inheritdoc/>
     public override void SetPortUnreachableHandler(Action<ReadOnlySpan<byte>> onPortUnreachable)
     {
         _onPortUnreachable = onPortUnreachable;
         SetOptions((LinuxOption.LevelIp, LinuxOption.ReceiveErrors, 1), (LinuxOption.LevelIpv6, LinuxOption.Ipv6ReceiveErrors, 1));
     }
 
-    /// <inheritdoc/>
     public override bool TryForceBufferSize(int size) =>
         TrySetOption(LinuxOption.LevelSocket, LinuxOption.ReceiveBufferForce, size)
         && TrySetOption(LinuxOption.LevelSocket, LinuxOption.SendBufferForce, size);
 
-    /// <inheritdoc/>
     public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
         var names = stackalloc byte[MessagesPerCall * SocketAddressLayout.MaxLength];
@@ -88,7 +83,6 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
         return messageCount;
     }
 
-    /// <inheritdoc/>
     public override SocketError Send(ReadOnlySpan<byte> payload)
     {
         fixed (byte* data = payload)
@@ -126,7 +120,6 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
         return SocketError.Success;
     }
 
-    /// <inheritdoc/>
     public override bool TrySetSegmentSize(int size) => TrySetOption(LinuxOption.LevelUdp, LinuxOption.UdpSegment, size);
 
     /// <summary>Sets the ECN mark as a socket option instead of a control message, because it rarely changes.</summary>

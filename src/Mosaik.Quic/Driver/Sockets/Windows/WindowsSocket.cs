@@ -22,10 +22,8 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     private bool _hasEcnIpv6;
     private nint _receiveMessageFunction;
 
-    /// <inheritdoc/>
     public override bool SupportsSegmentation => _hasSegmentation;
 
-    /// <inheritdoc/>
     public override void Configure()
     {
         // Prevents another process from binding the same port and stealing datagrams.
@@ -39,7 +37,6 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
         _hasEcnIpv6 = Socket.AddressFamily == AddressFamily.InterNetworkV6 && TrySetOption(WindowsOption.LevelIpv6, WindowsOption.Ecn, 1);
     }
 
-    /// <inheritdoc/>
     public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
         var count = 0;
@@ -49,7 +46,6 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
         return count;
     }
 
-    /// <inheritdoc/>
     public override SocketError Send(ReadOnlySpan<byte> payload)
     {
         fixed (byte* data = payload)
@@ -74,7 +70,6 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
         }
     }
 
-    /// <inheritdoc/>
     public override bool TrySetSegmentSize(int size) => TrySetOption(WindowsOption.LevelUdp, WindowsOption.SendMessageSize, size);
 
     protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn) =>

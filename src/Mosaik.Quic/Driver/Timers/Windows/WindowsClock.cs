@@ -7,7 +7,6 @@ internal sealed partial class WindowsClock : ICoarseClock
 {
     private const uint ResolutionMilliseconds = 1;
 
-    /// <inheritdoc/>
     public void RequestHighResolution(bool isRequested)
     {
         try

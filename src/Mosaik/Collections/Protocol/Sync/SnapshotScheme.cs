@@ -7,16 +7,13 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>Snapshot transfer for collections: a lagging member fetches ranges of items from all members in parallel.</summary>
 internal sealed class SnapshotScheme(Replica replica, SnapshotSyncOptions options) : ISyncScheme
 {
-    /// <inheritdoc/>
     public ISnapshotStore SnapshotStore { get; } = new ItemSnapshotStore(replica);
 
     /// <summary>Always false. Items are copied out of received messages, so that one item does not keep a whole message in memory.</summary>
     public bool RetainsMessages => false;
 
-    /// <inheritdoc/>
     public SyncProvider CreateProvider(ISyncHost host) => new SnapshotProvider(host, replica, options);
 
-    /// <inheritdoc/>
     public CatchUp CreateCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first) =>
         new SnapshotCatchUp(host, replica, options, leader, first);
 }

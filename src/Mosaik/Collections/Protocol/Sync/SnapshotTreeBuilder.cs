@@ -41,12 +41,10 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
     // The previous item. If it was packed, Item is null, and its bytes start at offset Start in _block.
     private (ulong Rank, StoredItem? Item, int Start) _previousItem;
 
-    /// <inheritdoc/>
     public override int Count => _items.Count;
 
     private ReadOnlySpan<byte> LastKey => (_previousItem.Item ?? new ArrayItem(_block[_previousItem.Start.._blockBytes])).KeyBytes;
 
-    /// <inheritdoc/>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public override bool TryRead(ref CommandReader reader)
     {
@@ -67,7 +65,6 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
     /// <summary>Appends an item. Returns false if it is out of order.</summary>
     public bool TryAdd(ulong rank, StoredItem item) => TryAddSlot(rank, item.KeyBytes, item);
 
-    /// <inheritdoc/>
     public override Tree<StoredItem>? Build()
     {
         FlushBlock();
@@ -116,10 +113,8 @@ internal sealed class RustSnapshotBuilder(CollectionCore core) : SnapshotTreeBui
 {
     private readonly List<(ulong Rank, StoredItem Item)> _items = [];
 
-    /// <inheritdoc/>
     public override int Count => _items.Count;
 
-    /// <inheritdoc/>
     public override bool TryRead(ref CommandReader reader)
     {
         if (core.ReadItem(ref reader, out var rank) is not { } item)
@@ -128,7 +123,6 @@ internal sealed class RustSnapshotBuilder(CollectionCore core) : SnapshotTreeBui
         return true;
     }
 
-    /// <inheritdoc/>
     public override Tree<StoredItem>? Build()
     {
         _items.Sort(Compare);

@@ -29,7 +29,6 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
     private readonly DhtPollBackoff _backoff = new(discovery.Options.DhtPollInterval, options.Random.NextDouble);
     private Publication? _lastPublication;
 
-    /// <inheritdoc/>
     protected override async Task SearchAsync(DhtNode dht)
     {
         while (true)

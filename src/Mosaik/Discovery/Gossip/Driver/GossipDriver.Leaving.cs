@@ -20,7 +20,6 @@ internal sealed partial class GossipDriver
 
     private bool _isLeaving;
 
-    /// <inheritdoc/>
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
         var waitFinished = new Completion(_context.Scheduler);

@@ -17,7 +17,6 @@ internal sealed partial class GossipDriver
     /// </summary>
     internal TopicCore? FindTopic(TopicId topic) => _core.FindTopic(topic);
 
-    /// <inheritdoc/>
     public async ValueTask<IGossipTopic> SubscribeAsync(
         TopicId topic, IReadOnlyCollection<PeerId> bootstrap, CancellationToken cancellationToken = default)
     {

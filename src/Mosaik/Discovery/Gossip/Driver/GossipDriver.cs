@@ -53,10 +53,8 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
 
     private TimeSpan Now => _context.TimeProvider.GetElapsedTime(_startTimestamp);
 
-    /// <inheritdoc/>
     public void Start() => _loop = _context.Scheduler.Start(RunAsync);
 
-    /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         var connection = inbound.Connection;
@@ -67,7 +65,6 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         }
     }
 
-    /// <inheritdoc/>
     public void OnAddressChanged(EndpointAddress address)
     {
         Volatile.Write(ref _changedAddress, address);
@@ -81,7 +78,6 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         _inbox.Wake();
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _isStopping = true;

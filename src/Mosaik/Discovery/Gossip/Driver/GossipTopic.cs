@@ -10,13 +10,10 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
 
     public TopicId Id => id;
 
-    /// <inheritdoc/>
     public IReadOnlyCollection<PeerId> Neighbors => State?.Neighbors ?? [];
 
-    /// <inheritdoc/>
     public int MaxContentBytes => GossipCodec.GetMaxContentLength(GossipScope.Swarm, driver.Options.MaxMessageSize);
 
-    /// <inheritdoc/>
     public GossipEvents Events => events;
 
     /// <summary>The topic's shared state. The gossip event loop sets it before the subscriber receives this handle.</summary>
@@ -24,7 +21,6 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
 
     public bool IsDisposed => Volatile.Read(ref _disposed) != 0;
 
-    /// <inheritdoc/>
     public ValueTask BroadcastAsync(ReadOnlyMemory<byte> content, GossipScope scope, CancellationToken cancellationToken = default)
     {
         var limit = GossipCodec.GetMaxContentLength(scope, driver.Options.MaxMessageSize);
@@ -34,21 +30,18 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
         return driver.BroadcastAsync(id, content.ToArray(), scope, cancellationToken);
     }
 
-    /// <inheritdoc/>
     public ValueTask JoinPeersAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default)
     {
         ObjectDisposedException.ThrowIf(IsDisposed, this);
         return driver.JoinAsync(id, [.. peers], cancellationToken);
     }
 
-    /// <inheritdoc/>
     public ValueTask CancelJoinsAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default)
     {
         ObjectDisposedException.ThrowIf(IsDisposed, this);
         return driver.CancelJoinsAsync(id, [.. peers], cancellationToken);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _disposed, 1) == 0)

@@ -22,6 +22,5 @@ internal readonly record struct GossipScope
     /// <summary>Returns the swarm scope with the given hop count.</summary>
     public static GossipScope FromSwarmRound(ushort round) => new(false, round);
 
-    /// <inheritdoc/>
     public override string ToString() => _isNeighbors ? "neighbors" : $"swarm, round {Round}";
 }

@@ -10,6 +10,5 @@ internal readonly record struct MessageId(UniqueId Value)
 
     public void Write(ref PostcardWriter writer) => writer.WriteRaw(Value.AsSpan());
 
-    /// <inheritdoc/>
     public override string ToString() => Value.ToAbbreviatedString(10);
 }

@@ -19,13 +19,10 @@ internal sealed class PeerData(byte[] bytes) : IEquatable<PeerData>
     /// </summary>
     public static int GetMaxLength(int maxMessageSize) => Math.Min(MaxStoredLength, maxMessageSize - 64);
 
-    /// <inheritdoc/>
     public bool Equals(PeerData? other) => other is not null && bytes.AsSpan().SequenceEqual(other.Span);
 
-    /// <inheritdoc/>
     public override bool Equals(object? obj) => Equals(obj as PeerData);
 
-    /// <inheritdoc/>
     public override int GetHashCode()
     {
         var hash = new HashCode();
@@ -33,6 +30,5 @@ internal sealed class PeerData(byte[] bytes) : IEquatable<PeerData>
         return hash.ToHashCode();
     }
 
-    /// <inheritdoc/>
     public override string ToString() => Convert.ToHexStringLower(bytes);
 }

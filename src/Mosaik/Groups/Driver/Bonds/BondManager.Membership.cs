@@ -69,7 +69,6 @@ internal sealed partial class BondManager
         _localTickets.StartValidation();
     }
 
-    /// <inheritdoc/>
     void IBondOwner.OnPeerEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate)
     {
         if (ParsedPeerEntry.TryRead(entry, out var parsed))

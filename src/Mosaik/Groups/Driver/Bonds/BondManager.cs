@@ -197,10 +197,8 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>Waits for all background tasks. The loop must either still process posted work or be closed.</summary>
     public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
 
-    /// <inheritdoc/>
     void IBondOwner.OnActivity() => _context.Loop.Wake();
 
-    /// <inheritdoc/>
     ValueTask<bool> IBondOwner.OnClosedAsync(BondConnection bond) => _context.Loop.InvokeAsync(() =>
     {
         OnClosed(bond);

@@ -61,6 +61,5 @@ internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
         _cancellation.Cancel();
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _cancellation.Dispose();
 }

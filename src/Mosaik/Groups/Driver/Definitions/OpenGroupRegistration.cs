@@ -45,9 +45,7 @@ internal sealed class OpenGroupRegistration(DefinitionRegistry registry, GroupDe
         Driver?.Loop.Wake();
     }
 
-    /// <inheritdoc/>
     public bool IsOpen(GroupId id) => registry.IsOpenByOther(this, id);
 
-    /// <inheritdoc/>
     public bool WasOpen(GroupId id) => registry.WasOpenByOther(this, id);
 }

@@ -11,7 +11,6 @@ internal sealed class TraceRecordHandler(GroupsContext context, NetworkGroups gr
 {
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
 
-    /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         using var initialDeadline = inbound.StartDeadline(termination);

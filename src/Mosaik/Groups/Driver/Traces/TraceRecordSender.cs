@@ -51,7 +51,6 @@ internal sealed class TraceRecordSender(LocalNode node, GroupsContext context) :
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         lock (_lock)

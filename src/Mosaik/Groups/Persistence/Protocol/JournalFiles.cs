@@ -147,7 +147,6 @@ internal sealed partial class JournalFiles : IDisposable
         return [.. FindObsoleteFiles()];
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _file?.Dispose();
 
     private void Advance(long size)

@@ -45,7 +45,6 @@ internal sealed class RestoredLog : IJournalReplayTarget
         return JournalBatch.TryReplay(body, this);
     }
 
-    /// <inheritdoc/>
     public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position)
     {
         if (index != _log.Last.Index.Next)
@@ -59,10 +58,8 @@ internal sealed class RestoredLog : IJournalReplayTarget
         EntryBytes += bytes.Length;
     }
 
-    /// <inheritdoc/>
     public void Truncate(LogIndex fromIndex) => _log.Truncate(fromIndex);
 
-    /// <inheritdoc/>
     public void StartAfterSnapshot(LogCursor cursor)
     {
         // If replay fell back to an older snapshot, it normally has reached the newer snapshot's last entry by now. If that entry is
@@ -75,12 +72,9 @@ internal sealed class RestoredLog : IJournalReplayTarget
         HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, CommitIndex = HardState.CommitIndex };
     }
 
-    /// <inheritdoc/>
     public void SetLineage(UniqueId? lineage, bool hasHadLegacyPeer) => HardState = HardState with { Lineage = lineage, HasHadLegacyPeer = hasHadLegacyPeer };
 
-    /// <inheritdoc/>
     public void SetKnownPeers(IReadOnlyList<PeerId> peers) => HardState = HardState with { KnownPeers = peers };
 
-    /// <inheritdoc/>
     public void SetWatermarks(IReadOnlyList<DurableWatermark> watermarks) => HardState = HardState with { Watermarks = watermarks };
 }

@@ -70,7 +70,6 @@ internal sealed class SnapshotWriter : IDisposable
         _file.Flush();
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _file.Dispose();
 
     private void WritePrefix(uint length, ulong checksum)

@@ -9,7 +9,6 @@ internal interface IStateStore : ISnapshotStore
     /// <inheritdoc cref="ISnapshotable.Consume"/>
     void Consume(Queue<ReadOnlyMemory<byte>> chunks) => Load([.. chunks]);
 
-    /// <inheritdoc/>
     void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor) => Consume(new(chunks));
 }
 

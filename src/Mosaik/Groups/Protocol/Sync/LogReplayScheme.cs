@@ -8,10 +8,8 @@ internal sealed class LogReplayScheme : ISyncScheme
 {
     public static LogReplayScheme Instance { get; } = new();
 
-    /// <inheritdoc/>
     public SyncProvider CreateProvider(ISyncHost host) => new LogReplayProvider(host);
 
-    /// <inheritdoc/>
     public CatchUp CreateCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first) =>
         new LogReplayCatchUp(host, leader, first);
 }

@@ -15,17 +15,14 @@ internal sealed class StateScheme(IStateStore store) : ISyncScheme
 
     public long MaxRetainedBytes { get; init; } = 64L * 1024 * 1024;
 
-    /// <inheritdoc/>
     public ISnapshotStore SnapshotStore => store;
 
-    /// <inheritdoc/>
     public SyncProvider CreateProvider(ISyncHost host)
     {
         _terms.ResetTo(TermHistory.Create(LogCursor.Zero));
         return new StateProvider(host, store, new RetainedTail(host, MaxRetainedEntries, MaxRetainedBytes, host.Settings.MaxBufferedBytes), _terms);
     }
 
-    /// <inheritdoc/>
     public CatchUp CreateCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first) =>
         new StateCatchUp(host, store, _terms, leader, first);
 }

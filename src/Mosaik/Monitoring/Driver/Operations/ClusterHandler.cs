@@ -26,7 +26,6 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
 
     private const int MaxBatchBytes = 256 * 1024;
 
-    /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         using var requestDeadline = inbound.StartDeadline(termination);

@@ -43,7 +43,6 @@ internal sealed class SharedConnections(
         return await Link.OpenAsync(node.Links, linkProtocol, connection, node.Termination, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         // Register the connection only when its first link arrives. Until then, the peer may still close it and use a connection that this

@@ -30,7 +30,6 @@ internal sealed class RelayEndPoint : IPEndPoint
     /// <summary>The local endpoint of all relayed paths.</summary>
     public static RelayEndPoint Local { get; } = new("", default);
 
-    /// <inheritdoc/>
     public override AddressFamily AddressFamily => AddressFamily.Unspecified;
 
     public string Url { get; }

@@ -49,7 +49,6 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
 
     public IEnumerable<PeerId> Senders => _consumer.Producers.Where(static channel => channel.IsConnected).Select(static channel => channel.ProducerId);
 
-    /// <inheritdoc/>
     public Type MessageType => typeof(T);
 
     /// <summary>Reads the next message or gap marker, if one is available.</summary>
@@ -75,23 +74,18 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
     /// <summary>Waits for input after <see cref="TryRead"/> returned false. Returns false once the broadcast is closed.</summary>
     public ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken) => _consumer.WaitToReadAsync(cancellationToken);
 
-    /// <inheritdoc/>
     public IDatumCodec<BroadcastEnvelope<T>> GetCodec(PeerId producer)
     {
         _participants.OnAdvertised(producer); // called once when a peer appears, and again if it restarts
         return new Decoder(this, producer, _codec);
     }
 
-    /// <inheritdoc/>
     public IBackChannel OnConnected(Link link, Signal wake) => _router.AddReceivingLink(link, wake);
 
-    /// <inheritdoc/>
     public BroadcastEnvelope<T> CreateDisconnectMarker(PeerId producer) => new(producer, null) { IsDisconnect = true };
 
-    /// <inheritdoc/>
     public BroadcastEnvelope<T> CreateLossMarker(PeerId producer) => new(producer, null);
 
-    /// <inheritdoc/>
     public ValueTask DisposeAsync()
     {
         _isDisposed = true;

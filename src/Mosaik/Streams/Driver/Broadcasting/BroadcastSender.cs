@@ -64,10 +64,8 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
 
     public Producer<ArraySegment<byte>> Producer { get; }
 
-    /// <inheritdoc/>
     public Type MessageType => typeof(T);
 
-    /// <inheritdoc/>
     public Layout? Layout => (_codec as ILayoutSource)?.Layout;
 
     /// <summary>Whether a message was sent recently enough to be replayed to a new listener.</summary>
@@ -102,7 +100,6 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         Producer.TryComplete();
     }
 
-    /// <inheritdoc/>
     public IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> preamble)
     {
         lock (_lock)
@@ -112,10 +109,8 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         }
     }
 
-    /// <inheritdoc/>
     public void Encode(ArraySegment<byte> datum, IBufferWriter<byte> writer) => writer.Write(datum.AsSpan());
 
-    /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, out ArraySegment<byte> datum)
     {
         datum = payload.ToArray();

@@ -30,10 +30,8 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
             static self => ((PingingHeartbeat)self!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <inheritdoc/>
     public SharedHeartbeat? SharedHeartbeat => null;
 
-    /// <inheritdoc/>
     public bool HasMissedHeartbeat
     {
         get
@@ -43,19 +41,15 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
         }
     }
 
-    /// <inheritdoc/>
     public void Start() => Tick(); // the first tick is immediate
 
-    /// <inheritdoc/>
     public void OnMessageQueued()
     {
         // Only completed writes count as activity.
     }
 
-    /// <inheritdoc/>
     public void OnWriteCompleted() => Volatile.Write(ref _lastWriteAt, _context.TimeProvider.GetTimestamp());
 
-    /// <inheritdoc/>
     public ValueTask StopAsync()
     {
         lock (_lock)

@@ -17,22 +17,17 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
 
     public BondConnection Bond => bond;
 
-    /// <inheritdoc/>
     public SharedHeartbeat? SharedHeartbeat => _heartbeat;
 
-    /// <inheritdoc/>
     public bool HasMissedHeartbeat => Volatile.Read(ref _hasMissedHeartbeat);
 
     /// <summary>The number of consecutive intervals in which the bond has queued no message.</summary>
     public long IdleIntervalCount { get; private set; }
 
-    /// <inheritdoc/>
     public void Start() => _heartbeat.Add(this);
 
-    /// <inheritdoc/>
     public void OnMessageQueued() => Volatile.Write(ref _wasUsed, true);
 
-    /// <inheritdoc/>
     public void OnWriteCompleted()
     {
         // Shared heartbeats are sent regardless of other traffic.
@@ -58,7 +53,6 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
 
     public void WakeGroup() => context.Loop.Wake();
 
-    /// <inheritdoc/>
     public ValueTask StopAsync()
     {
         _heartbeat.Remove(this);
