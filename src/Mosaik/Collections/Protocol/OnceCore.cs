@@ -25,8 +25,9 @@ internal sealed class OnceCore : CollectionCore
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         var item = ReadItem(ref command, out _);
+        // A single value needs no order, so its sort key is 0.
         if (item is not null && command.ShouldApply && Items.Count == 0)
-            Items.Add(0, item); // a single value needs no sort key
+            Items.Add(0, item);
         else
             command.FailCondition();
         return true; // the base class handles the only other command

@@ -30,7 +30,7 @@ internal sealed partial class DiscoveryCore
 
     /// <summary>
     /// Marks peers as missing if their keep-alives are overdue, and gives up on peers that have been missing for too long. The same timer
-    /// also drives <see cref="RustPeerPings"/>.
+    /// also drives <see cref="Rust.RustPeerPings"/>.
     /// </summary>
     private void ScanForMissingPeers(DiscoveryTime now)
     {
