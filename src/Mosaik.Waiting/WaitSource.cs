@@ -134,6 +134,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         if ((flags & Flow) == Flow)
             _context = ExecutionContext.Capture();
         _state = state;
+        // Node work is Mosaik's internal work. It may defer registration, so that it cannot resume before its callers have awaited it.
         _isNodeWork = UsesThreadPool && NodeWork.IsCurrent;
         if (_isNodeWork && NodeWork.CurrentDeferredRegistrations is { } deferredRegistrations)
             DeferRegistration(continuation, deferredRegistrations);

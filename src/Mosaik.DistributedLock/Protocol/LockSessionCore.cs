@@ -11,8 +11,6 @@ namespace Mosaik.DistributedLock.Protocol;
 /// Every command renews the session's lease (see <see cref="LeaseTracker"/>). The driver must set <see cref="Now"/> before each call. It
 /// executes one batch from <see cref="TakeCommands"/> at a time, and retries the batch until it is applied.
 /// </remarks>
-/// <param name="localSessionId">The session id.</param>
-/// <param name="lease">The lease duration.</param>
 internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lease) : ILockObserver
 {
     private readonly SortedDictionary<ulong, Claim> _claims = [];
@@ -40,7 +38,10 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
 
     private TimeSpan RenewalAt => _claims.Count > 0 ? _leases.RenewAt : TimeSpan.MaxValue;
 
-    /// <summary>Requests the exclusive lock <paramref name="name"/>, or the access in <paramref name="access"/> if that is not null.</summary>
+    /// <summary>
+    /// Requests the exclusive lock <paramref name="name"/> or, if <paramref name="access"/> is set, a semaphore or reader-writer lock. The
+    /// table grants those at once, but the claim then waits until the requests ahead of it allow it in (admission).
+    /// </summary>
     public Claim Open(string name, bool canWait, object caller, AccessRequest? access = null)
     {
         var number = ++_lastRequestNumber;
@@ -69,7 +70,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         _unsentRequests.Add(claim.RequestNumber);
     }
 
-    /// <summary>Reports held locks as lost if the lease has lapsed, and hands out granted locks if it was renewed recently.</summary>
+    /// <summary>Marks held locks as lost if the lease has lapsed. After a recent renewal, hands granted locks to their callers.</summary>
     public void Advance()
     {
         if (Now >= LossDeadline)

@@ -34,6 +34,7 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     public TableRow<TKey, TValue>? Find(TKey key)
     {
         var bound = _codec.EncodeBound(key);
+        // The position is in stored order and the index in key order. They differ only if keys contain enums with negative values.
         var position = _rows.FindPosition(RowProbe.FromSortKey(bound.SortKey), out var isFound);
         var index = bound.SignedEnumOffsets.Length == 0 ? position : _rows.IndexOf(bound);
         return isFound && index >= _start && index < _start + Count ? CreateRow(_rows[position]) : null;

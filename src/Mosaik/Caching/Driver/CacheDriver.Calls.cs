@@ -263,7 +263,7 @@ internal sealed partial class CacheDriver
             throw CreateClosedException();
     }
 
-    /// <summary>The wait of one write's only caller. It takes one object and no lock, whereas a <see cref="Completion"/> takes four objects.</summary>
+    /// <summary>Completes one write for its only caller. It needs one allocation and no lock; a <see cref="Completion"/> needs four.</summary>
     private sealed class PendingWrite(TaskScheduler scheduler) : WaitSource<bool>(scheduler)
     {
         private int _isCompleted;

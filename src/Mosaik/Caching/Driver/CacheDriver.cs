@@ -127,8 +127,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether this node is still connecting to peers or copying their entries. This can be true for a warm cache: a node that became warm
-    /// while it was isolated must still copy the entries of peers that it discovers later.
+    /// Whether this node is still connecting to peers or copying their entries. This can be true after the warm-up (the initial copy): a
+    /// node that finished its warm-up while it was isolated must still copy the entries of peers that it discovers later.
     /// </summary>
     private bool IsJoining()
     {

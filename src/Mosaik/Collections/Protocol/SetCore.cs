@@ -2,22 +2,19 @@ using Mosaik.Codecs.Protocol;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The deterministic state machine of a replicated set.</summary>
+/// <summary>The deterministic state machine of a replicated set. Each stored item has one part (encoded field): the element.</summary>
 internal sealed class SetCore(CanonicalCodec elementCodec) : KeyedCore(elementCodec)
 {
     /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
-        /// <summary>Removes everything.</summary>
         Clear = 0,
 
-        /// <summary>Adds an element.</summary>
         Add = 1,
 
         /// <summary>Removes a list of elements.</summary>
         Remove = 2,
 
-        /// <summary>Adds a list of elements.</summary>
         AddMany = 3,
 
         /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>

@@ -28,7 +28,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
     private readonly List<(int Offset, UniqueId Id)> _newCallIds = [];
 
-    // The commands of the current batch without their headers. The list is used only for an in-place state machine whose commands have headers.
+    // The current batch's commands without their headers (timestamp, deduplication id). Only for in-place state machines with headers.
     private readonly List<ReadOnlyMemory<byte>> _payloads = [];
     private GroupContext? _context;
     private StateMachineUsage _usage;

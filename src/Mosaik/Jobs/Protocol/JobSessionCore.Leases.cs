@@ -2,10 +2,9 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Decides when this process renews its lease, and when it expires the leases of others.
-//
-// An idle process first offers zero slots. Once its replica confirms that the process has no slots and no jobs, no job can be assigned to
-// the process, so a long lease cannot delay a job. The process offers its slots again when its replica shows work.
+// Decides when this process renews its lease, and when it expires the leases of others. An idle process switches to a long lease. It first
+// offers zero slots (capacity for concurrent jobs). Once its replica confirms that the process has no slots and no jobs, no job can be
+// assigned to the process, so the long lease cannot delay a job. The process offers its slots again when its replica shows work.
 internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan EarlyRenewalInterval = TimeSpan.FromSeconds(1);

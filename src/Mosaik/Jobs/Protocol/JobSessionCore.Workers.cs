@@ -1,7 +1,7 @@
 namespace Mosaik.Jobs.Protocol;
 
 // Manages the workers of this process. Job assignments are read from the local replica's state rather than from events, so installing a
-// snapshot needs no special handling.
+// snapshot needs no special handling. To settle an attempt is to report its result to the queue.
 internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);

@@ -7,8 +7,8 @@ namespace Mosaik.Jobs.Protocol;
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
-    /// How long the types of a departed worker stay subscribed. Without this delay, a group would miss a new type whenever the only
-    /// replica of the new release restarts during a rolling update.
+    /// How long a consumer group stays subscribed to the job types of a departed worker. Without this delay, the group would miss a new
+    /// type whenever the only replica of the new release restarts during a rolling update.
     /// </summary>
     public const long TypeRetentionMs = 10 * TimeSpan.MillisecondsPerMinute;
 
@@ -22,7 +22,7 @@ internal sealed partial class QueueReplicaCore
 
     public IEnumerable<ConsumerGroupState> SelectGroups(string? name) => _groups.Where(group => name is null || group.Name == name);
 
-    /// <summary>Returns the running attempts of the jobs that have an id, including replaced jobs.</summary>
+    /// <summary>Returns the running attempts of the jobs with the given id, including replaced jobs.</summary>
     public List<Assignment> FindRunning(string id)
     {
         var bytes = Encoding.UTF8.GetBytes(id);

@@ -10,7 +10,8 @@ namespace Mosaik.Groups.Backups.Driver;
 /// <summary>
 /// Drives the <see cref="UploadCore"/> for one term of leadership. The group's event loop only copies entries into the core, and never
 /// waits for the store. When the term ends, the uploader sends its remaining writes and exits. The entries are "linked" if they continue
-/// the stored backup without a gap; otherwise a snapshot is needed.
+/// the stored backup without a gap; otherwise a snapshot is needed. A history is the Raft log since a bootstrap, restore or recovery, and
+/// an epoch is the part of the backup that one history has written.
 /// </summary>
 internal sealed partial class Uploader
 {
@@ -170,7 +171,7 @@ internal sealed partial class Uploader
             || !await VerifyLastEntryAsync(_reader.Client, snapshot, chain, stopToken).ConfigureAwait(false))
             return;
 
-        // A null layout forces a snapshot, after which the latest restore point needs neither the previous key nor a lost chunk.
+        // A null layout (data schema) forces a snapshot, so the latest restore point will need neither the previous key nor a lost chunk.
         _lastSnapshot = (snapshot.Time, body.UsesCurrentKey && snapshot != _group.DamagedSnapshot ? manifest.Layout : null);
         await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, chain, _group.Components.Log, Now))).ConfigureAwait(false);
     }

@@ -7,8 +7,8 @@ internal sealed class LogChain
     public const int RequestCostBytes = 64 * 1024;
 
     /// <param name="snapshot">The snapshot.</param>
-    /// <param name="logs">The log objects of the snapshot's epoch, ordered by their last index.</param>
-    /// <param name="nextSnapshot">The epoch's next snapshot, at which the chain stops, or null.</param>
+    /// <param name="logs">The log objects from the same Raft log as the snapshot, ordered by their last index.</param>
+    /// <param name="nextSnapshot">The next snapshot of that log, at which the chain stops, or null.</param>
     public LogChain(SnapshotName snapshot, IEnumerable<LogObjectName> logs, SnapshotName? nextSnapshot = null)
     {
         (EndIndex, EndTime) = (snapshot.IndexRootPrefix, snapshot.Time);
@@ -32,6 +32,7 @@ internal sealed class LogChain
     /// <summary>The last restorable index.</summary>
     public ulong EndIndex { get; }
 
+    /// <summary>The last restorable time, in Unix milliseconds.</summary>
     public long EndTime { get; }
 
     /// <summary>Whether a later object proves that the entries after <see cref="EndIndex"/> were uploaded and are now missing.</summary>

@@ -83,7 +83,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
 
     private ConfigEntry ReplaceVoters(ReadOnlySpan<byte> bytes)
     {
-        // Activate and Seal entries include their voter count, so they can be parsed without knowing the group's original count.
+        // Activate (new feature level) and Seal (read-only) entries include their voter count, so parsing needs no original count.
         if (!ConfigEntry.TryRead(bytes, 0, out var entry) || entry is not { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal })
             return RecoveryEntry;
         SetLevel(entry.Level, entry.IsSealed);

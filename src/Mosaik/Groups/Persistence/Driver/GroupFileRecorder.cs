@@ -48,9 +48,6 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker job
     public void Initialize(LogCursor lastEntry, GroupHistory? history) => (_lastEntryAtOpen, _storedContent.History) = (lastEntry, history);
 
     /// <summary>Starts a write if the layout or the history has changed. Called after each iteration of the event loop.</summary>
-    /// <param name="layout">The member's layout record.</param>
-    /// <param name="history">The member's history.</param>
-    /// <param name="lastEntry">The position of the member's last log entry.</param>
     public void WriteIfChanged(LayoutRecord? layout, GroupHistory? history, LogCursor lastEntry)
     {
         if (lastEntry == _lastEntryAtOpen)

@@ -81,8 +81,8 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     }
 
     /// <summary>
-    /// Stores a new history id before a recovery, to distinguish the recovered log from the old log. Members that have the previous id will
-    /// discard their log and adopt the recovered log.
+    /// Stores a new history id (the log's identity) before a recovery, to distinguish the recovered log from the old log. Members that have
+    /// the previous id will discard their log and adopt the recovered log.
     /// </summary>
     public void StartHistory(OpenedJournal journal, bool isRestore, RandomSource random, DateTimeOffset time)
     {

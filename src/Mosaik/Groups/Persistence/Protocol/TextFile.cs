@@ -50,6 +50,7 @@ internal static class TextFile
 
         if (!uint.TryParse(values.GetValueOrDefault(FormatKey), provider: null, out var format))
             throw CreateInvalidLineError(name, FormatKey);
+        // A directory with a redo log has a newer format number only to keep older releases out, so that number is accepted.
         if (format != JournalBlock.FormatVersion && !text.StartsWith(RedoFence.Prefix, StringComparison.Ordinal))
             throw new JournalFormatException(format);
         foreach (var key in requiredKeys)

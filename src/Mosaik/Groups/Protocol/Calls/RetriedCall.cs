@@ -20,6 +20,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
 
     public RetryPolicy Policy { get; } = settings.Policy;
 
+    /// <inheritdoc cref="RetrySettings.IsCumulative"/>
     public bool IsCumulative { get; } = settings.IsCumulative;
 
     /// <summary>Whether the call must not be resubmitted, for example because its caller has canceled it.</summary>
@@ -94,6 +95,5 @@ internal enum RetryPhase : byte
     /// <summary>The leader failed, and it is unknown whether it appended the call's commands.</summary>
     InDoubt,
 
-    /// <summary>The call's outcome is final.</summary>
     Completed,
 }

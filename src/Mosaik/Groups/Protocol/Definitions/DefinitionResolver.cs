@@ -24,6 +24,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         var (id, safety) = progress == LocalProgress.HasEntries ? (Current.Id, Current.Safety) : ChooseGroup(diskGroups, peerGroups);
         var existsLocally = (id == Current.Id && progress != LocalProgress.None) || diskGroups.Any(s => s.Id == id && s.HasFlags(GroupStateFlags.Bootstrapped));
         var storedGroups = diskGroups.Where(s => s.Id != id && s.HasFlags(GroupStateFlags.Stored) && !localGroups.IsOpen(s.Id)).ToList();
+        // BaseId is the group's id in Available mode. A stored group with that id can seed the Majority group with its data.
         var seed = safety is Safety.MajorityProfile ? storedGroups.Find(s => s.Id == definition.BaseId) : null;
         var conflict = definition.AllowsEmptyStart
             ? null

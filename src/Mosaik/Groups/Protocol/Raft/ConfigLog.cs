@@ -40,7 +40,7 @@ internal sealed class ConfigLog
     /// <summary>Records an appended configuration entry. Returns false if it is not a valid transition from the current configuration.</summary>
     public bool TryAppend(ulong index, ConfigEntry entry)
     {
-        // Only the first entry of the log can be the bootstrap entry.
+        // Only the first entry can bootstrap. Only Activate changes (raises) the feature level, and only Seal toggles IsSealed.
         if (!entry.IsValidTransitionFrom(Current) || (entry.Change == ConfigChangeKind.Bootstrap && index != 1))
             return false;
         if (entry.Change == ConfigChangeKind.Activate ? entry.Level <= Level : entry.Level != Level)

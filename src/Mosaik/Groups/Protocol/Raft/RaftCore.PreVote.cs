@@ -55,7 +55,7 @@ internal sealed partial class RaftCore
 
     private void StartPreVote()
     {
-        // Drop the leader only from the second round onward, so that a single spurious timeout does not fail pending calls.
+        // Forget the current leader only from the second round onward, so that a single spurious timeout does not fail pending calls.
         if (_preVote is not null)
             BecomeFollower(_term);
         EndQuiescence();

@@ -71,6 +71,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override void OnResponse(BondView bond, Vote vote, ulong index, ulong round)
     {
+        // The fastest quorum consists of the voters that answer a ReadIndex round before that round is confirmed.
         if (round > _progress.GetRound(bond.Member))
             bond.IsInFastestQuorum = round > ConfirmedRound && GetMatchIndex(bond) is not null;
         _progress.RecordContact(bond.Member, _step.Now, round);

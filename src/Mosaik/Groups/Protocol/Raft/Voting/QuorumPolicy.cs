@@ -103,7 +103,6 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// <param name="isRecentlyJoined">Whether this node joined less than the bootstrap delay ago.</param>
     public abstract Vote DecideVote(bool areLogsEqual, bool isRecentlyJoined);
 
-    /// <summary>Whether the granted votes form a quorum.</summary>
     public abstract bool IsElected(Election election);
 
     /// <summary>Creates the progress tracker for this node as the new leader, from its election and the last entry of its log.</summary>

@@ -81,7 +81,6 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     public void DropTimedOut(PeerId source, TimeSpan now) =>
         _ranges.RemoveAll(r => r.Source == source && !r.HasArrived && GetDeadline(r) <= now);
 
-    /// <summary>Drops a member's requests and statistics.</summary>
     public void RemoveSource(PeerId source)
     {
         _sources.Remove(source);
