@@ -12,9 +12,9 @@ internal sealed class ContinuationBatch
     private readonly Queue<IChainableContinuation> _continuations = new();
 
     /// <summary>Adds a continuation. Returns false if the caller must schedule the continuation in another way.</summary>
-    /// <param name="work">The continuation. Application code is refused.</param>
+    /// <param name="work">The continuation. It is refused unless it is node work, that is, Mosaik's own code.</param>
     /// <param name="mayBeFirst">
-    /// Whether the batch may be empty. A running continuation must pass false, because the watchdog empties the batch only once.
+    /// Whether to add to an empty batch. A running continuation must pass false, because the watchdog empties the batch only once.
     /// </param>
     public bool TryAdd(IChainableContinuation work, bool mayBeFirst)
     {
@@ -34,7 +34,6 @@ internal sealed class ContinuationBatch
             return _continuations.TryDequeue(out var work) ? work : null;
     }
 
-    /// <summary>Moves all continuations to other threads.</summary>
     public void QueueAll()
     {
         while (TakeNext() is { } work)

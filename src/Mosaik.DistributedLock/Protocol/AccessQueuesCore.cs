@@ -52,7 +52,7 @@ internal sealed class AccessQueuesCore
         return true;
     }
 
-    /// <summary>Registers a local request as waiting. <see cref="Remove"/> returns its claim once it is admitted.</summary>
+    /// <summary>Registers a local request (a <see cref="Claim"/>) as waiting. <see cref="Remove"/> returns it once it is admitted.</summary>
     public void AddWaiter(AccessRequest access, Claim claim) => _queues[access.Resource].Waiters[claim.FencingToken] = (access, claim);
 
     /// <summary>Removes a request that has left the table, and returns the waiting claims that are now admitted.</summary>

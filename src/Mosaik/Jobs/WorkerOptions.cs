@@ -96,7 +96,7 @@ public sealed record WorkerOptions
         OptionCheck.Require(RetryDelay <= MaxRetryDelay, nameof(RetryDelay), $"must be at most {nameof(MaxRetryDelay)}");
     }
 
-    /// <summary>Returns null if the worker uses no setting that requires feature level 2.</summary>
+    /// <summary>Returns null if the worker uses no setting that requires feature level 2 (the newer command format).</summary>
     internal Subscription? CreateSubscription() => this is { Types.Count: 0, MaxBytes: null, DeadLetterRetention: null, DiscardsFailedJobs: false }
         ? null
         : new(ConsumerGroup, [.. Types], MaxBytes ?? 0, (long)(DeadLetterRetention?.TotalMilliseconds ?? 0));

@@ -1,12 +1,10 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <content>Builds outgoing messages. Messages are not queued: each is built from the current cache entries just before it is sent.</content>
+/// <remarks>A writer is the cache on another node. Extensions are message fields that early releases do not support.</remarks>
 internal sealed partial class CacheCore
 {
-    /// <summary>
-    /// Only this many of the most recent writes are resent with their values. Older writes are resent as keys, which the receiver
-    /// invalidates.
-    /// </summary>
+    /// <summary>Only this many of the latest writes are resent with their values. Older ones only invalidate their keys.</summary>
     private const int MaxResentValues = 1024;
 
     /// <summary>
@@ -80,7 +78,7 @@ internal sealed partial class CacheCore
         }
         else
         {
-            recipient = _replyQueue.TryDequeue(out var next) ? next : _refillServer.NextRecipient!; // without a queued reply, a node that copies this cache is waiting for a page
+            recipient = _replyQueue.TryDequeue(out var next) ? next : _refillServer.NextRecipient!; // without a queued reply, a node that refills (copies this cache) is waiting for a page
             (recipient.IsReplyQueued, recipient.NeedsAck) = (false, false);
             AddLookupResponses(message, recipient, now);
             message.Page = _refillServer.BuildRequestedPage(recipient, now);

@@ -6,7 +6,10 @@ namespace Mosaik.Caching.Protocol;
 /// The local entry of a key. An entry without a value is a tombstone, which causes older writes to be rejected. A tombstone means that the
 /// key was removed, or that this node does not have the key's latest value.
 /// </summary>
-/// <remarks>Readers call <see cref="IsLiveAt"/> and <see cref="RecordRead"/> without a lock. A race only undercounts the reads.</remarks>
+/// <remarks>
+/// Times are on the node's monotonic clock. Readers call <see cref="IsLiveAt"/> and <see cref="RecordRead"/> without a lock. A race only
+/// undercounts the reads.
+/// </remarks>
 internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : IIntrusiveNode<CacheEntry>
 {
     /// <summary>The bytes used by the entry object, its array headers and its dictionary node.</summary>

@@ -8,7 +8,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>The non-generic base of the codec for the values of one collection or cache. Replicas store the encoded bytes unchanged.</summary>
-/// <param name="format">The format.</param>
 internal abstract class ValueCodec(DatumFormat format)
 {
     public DatumFormat Format => format;
@@ -45,10 +44,7 @@ internal abstract class ValueCodec(DatumFormat format)
     public abstract bool CanDecode(ReadOnlySpan<byte> bytes);
 }
 
-/// <summary>Encodes, decodes and compares the values of one collection or cache.</summary>
-/// <param name="format">The format.</param>
-/// <param name="store">The collection, for error messages.</param>
-/// <typeparam name="T">The type of the values.</typeparam>
+/// <summary>Encodes, decodes and compares the values of one collection or cache. The store id is for error messages.</summary>
 internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : ValueCodec(format)
 {
     public sealed override Type Type => typeof(T);

@@ -8,13 +8,11 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
     /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
-        /// <summary>Replaces the value.</summary>
         Write = 0,
 
         /// <summary>Compare-and-swap. Fields: the optional expected value and the optional new value.</summary>
         CompareExchange = 1,
 
-        /// <summary>Removes the value.</summary>
         Clear = 2,
 
         /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>

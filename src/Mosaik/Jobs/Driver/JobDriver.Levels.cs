@@ -5,8 +5,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// Activates feature level 2 (the newer command format) when the application first needs it. The calls that need the level wait outside the
-// session, so that a failed activation does not fail other calls.
+// Activates feature level 2 (the newer command format) when the application first needs it. Calls that need the level are held back from
+// the session, which batches this node's calls into commands, so that a failed activation does not fail other calls.
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5);

@@ -36,6 +36,6 @@ internal sealed record ConsumerGroupCounters
     }
 }
 
-/// <summary>The counters of a consumer group at one point in time, measured on the queue's replicated clock.</summary>
+/// <summary>The counters of a consumer group at one point in time, in milliseconds on the queue's replicated clock.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CounterSnapshot(long TakenAt, long EnqueuedCount, long CompletedCount, long FailedCount);

@@ -42,6 +42,6 @@ internal enum ControlVerb : byte
     Pause,
     Resume,
     LimitConcurrency,
-    Forward,
+    Forward, // enqueues a batch of jobs from an outbox
     ChangeSchedule,
 }

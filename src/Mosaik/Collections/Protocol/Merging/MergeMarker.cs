@@ -39,7 +39,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionV
         };
     }
 
-    /// <summary>Appends the tag byte that distinguishes merge commands from application commands.</summary>
+    /// <summary>Tags a command that writes merged changes, to distinguish it from an application command.</summary>
     public static byte[] AppendMergeTag(byte[] command) => [.. command, MergeTag];
 
     public static bool HasMergeTag(CollectionCore core, ReadOnlySpan<byte> command) =>

@@ -35,8 +35,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private TimeSpan _nextRequestAt;
     private TimeSpan _retryDelay = InitialRetryDelay;
 
-    // Whether to wait for an offer that includes the log history needed to merge local changes. Other offers are not used until that offer
-    // arrives or the first request times out.
+    // Whether to wait for an offer with the log history needed to merge the changes that this node made during a partition. Other offers
+    // are not used until that offer arrives or the first request times out.
     private bool _isAwaitingOfferWithHistory;
 
     // The complete snapshot, while a merge compares it with the local items.

@@ -20,7 +20,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 
     public bool CanScheduleCheck => _nextSample is null;
 
-    /// <summary>The last probe's error, or null once the store has been read successfully. Thread-safe.</summary>
+    /// <summary>The error of the last read by <see cref="StartProbe"/>, or null once a read has succeeded. Thread-safe.</summary>
     public BackupException? ProbeError { get; private set; }
 
     /// <summary>
@@ -34,7 +34,10 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
         _hasStartedProbe = true;
     }
 
-    /// <summary>Schedules a check that the backup includes the entry at <paramref name="index"/>. Called on the event loop.</summary>
+    /// <summary>
+    /// Schedules a check that the backup includes an entry of a history (the log since a bootstrap, restore or recovery). The backup stores
+    /// each history as an epoch. Called on the event loop.
+    /// </summary>
     public void ScheduleCheck(GroupHistory history, ulong index)
     {
         _nextSample = new Sample(history, index, group.Context.Now);

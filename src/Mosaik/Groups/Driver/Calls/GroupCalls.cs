@@ -11,7 +11,10 @@ namespace Mosaik.Groups.Driver.Calls;
 /// Tracks a group's calls from the queue to their completion. This includes retries, and weak queries (local reads) that arrive before the
 /// node is online.
 /// </summary>
-/// <remarks>Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop.</remarks>
+/// <remarks>
+/// Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop. A feed is a call that
+/// completes when its commands are appended, but occupies queue capacity until they are committed.
+/// </remarks>
 internal sealed class GroupCalls(GroupContext context, RaftCore core)
 {
     // Large enough to fill a replication batch. Starting a call is cheap, whereas every additional step costs a network message.

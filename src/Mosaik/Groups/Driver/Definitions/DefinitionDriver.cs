@@ -7,9 +7,9 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Determines which group this node joins for a definition (a group's name and configuration). Passes the groups with the same name on disk
-/// and on peers to the <see cref="DefinitionResolver"/>, and announces the result in the local peer entry. Used only on the group's event
-/// loop.
+/// Determines which group this node joins for a definition (a group's name and configuration). Passes the groups with the same name (a
+/// family of siblings) on disk and on peers to the <see cref="DefinitionResolver"/>, and announces the result in the local peer entry. Used
+/// only on the group's event loop.
 /// </summary>
 internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistration registration)
 {
@@ -79,9 +79,10 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the seed (data stored under Safety.Available), and this node is receiving it
     }
 
-    /// <summary>Updates the local peer entry after a loop iteration, if the member's state has changed.</summary>
-    /// <param name="core">The Raft core.</param>
-    /// <param name="isStored">Whether the member keeps its log on disk.</param>
+    /// <summary>
+    /// Updates the local peer entry after a loop iteration, if the member's state has changed. Also reports whether the group can be the
+    /// anchor: the group whose quorum this node must reach before it bootstraps another group.
+    /// </summary>
     public void Announce(RaftCore core, bool isStored)
     {
         // Only a voter confirms the cluster id. A non-voter may be reading another service's group, which does not prove that this service

@@ -60,7 +60,7 @@ internal sealed class PeerDefinitions
         }
     }
 
-    /// <summary>Returns the peers' groups that have the same name as a definition, ordered by peer.</summary>
+    /// <summary>Returns the peers' groups in a definition's family (those with the same name), ordered by peer.</summary>
     /// <param name="definition">The definition.</param>
     /// <param name="includeInferred">Whether to also match the group ids that peers list without a definition.</param>
     public List<DiscoveredGroup> Find(GroupDefinition definition, bool includeInferred)

@@ -54,7 +54,6 @@ internal sealed class GroupMetrics(Meter meter, NetworkId network, GroupId group
         Bonds.Initialize();
     }
 
-    /// <summary>Records that the node has left the group. No metric is recorded afterwards.</summary>
     public void RecordLeft()
     {
         _activeGroups.Add(-1, _networkLabels);

@@ -25,7 +25,7 @@ internal sealed partial class JournalCore
     private readonly bool _isSynchronous;
     private readonly PendingLog _pendingLog;
 
-    // Raft's persistent state (term, vote and metadata) as of the last write request, the last started batch and the last fsynced batch.
+    // Raft's hard state (term, vote and metadata) as of the last write request, the last started batch and the last fsynced batch.
     private HardState _requestedState, _startedState, _durableState;
     private JournalUsage _usage;
     private TimeSpan _lastBatchAt;
@@ -39,7 +39,9 @@ internal sealed partial class JournalCore
     /// <param name="journal">The journal that was replayed from disk.</param>
     /// <param name="log">Raft's in-memory log. This class only reads it.</param>
     /// <param name="snapshotStore">Takes snapshots, or null if the state machine cannot.</param>
-    /// <param name="isSynchronous">Whether Raft waits for the fsync before it acknowledges entries, as in Majority mode.</param>
+    /// <param name="isSynchronous">
+    /// True in Majority mode, where Raft waits for the fsync before it acknowledges entries, and each entry starts with its kind.
+    /// </param>
     /// <param name="limits">The sizes and intervals.</param>
     public JournalCore(OpenedJournal journal, ILogStore log, ISnapshotStore? snapshotStore, bool isSynchronous, JournalLimits limits)
     {
@@ -55,7 +57,6 @@ internal sealed partial class JournalCore
     /// <inheritdoc cref="PendingLog.DurableIndex"/>
     public LogIndex DurableIndex => _pendingLog.DurableIndex;
 
-    /// <summary>Whether a batch is in flight.</summary>
     public bool IsWriting => _isWriting;
 
     /// <summary>
@@ -103,7 +104,7 @@ internal sealed partial class JournalCore
             _entryBytes += request.Entries[i].Bytes.Length;
     }
 
-    /// <summary>Adds the jobs that are due to <see cref="Jobs"/>.</summary>
+    /// <summary>Adds the due jobs to <see cref="Jobs"/>. A checkpoint job is a batch that also publishes a saved snapshot.</summary>
     /// <exception cref="IOException">A snapshot that the log depends on could not be saved.</exception>
     public void Plan(TimeSpan now)
     {

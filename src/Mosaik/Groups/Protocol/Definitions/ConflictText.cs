@@ -10,10 +10,10 @@ internal static class ConflictText
 {
     private const string ReplicasSetting = "Mosaik:Replicas (NetworkOptions.Replicas)";
 
-    /// <summary>Creates the suspension status that explains a conflict.</summary>
-    /// <param name="local">The settings with which this node opens the group.</param>
-    /// <param name="existing">The existing group.</param>
-    /// <param name="fix">The fix to suggest for changed settings, or null to suggest the default fix.</param>
+    /// <summary>
+    /// Creates the suspension status that explains why the local definition conflicts with an existing group. If <paramref name="fix"/> is
+    /// set, it replaces the default advice for changed settings.
+    /// </summary>
     public static GroupSuspension CreateSuspension(GroupDefinition local, DiscoveredGroup existing, string? fix = null)
     {
         var location = existing.Peer is { } peer ? $"on {peer:N}" : "in the data directory";

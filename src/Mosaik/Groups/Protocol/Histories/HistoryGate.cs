@@ -36,7 +36,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// <summary>The description of the local log that is sent to peers. The instance is replaced only when its content changes.</summary>
     public HistoryClaim Claim { get; private set; } = HistoryClaim.Empty;
 
-    /// <summary>The conflict that an operator has to resolve, or null.</summary>
+    /// <summary>
+    /// The conflict that an operator has to resolve, or null. Until then, the younger history is fenced: its members follow no leader and
+    /// start no election.
+    /// </summary>
     public HistoryConflict? Conflict { get; private set; }
 
     /// <summary>Set when the local history has lost to another history. The driver must then discard this member's state and rejoin.</summary>

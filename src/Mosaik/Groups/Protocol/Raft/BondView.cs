@@ -68,7 +68,6 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// </summary>
     public DeparturePhase Departure { get; set; }
 
-    /// <summary>When the peer announced that it is leaving.</summary>
     public TimeSpan DepartureAnnouncedAt { get; set; }
 
     /// <summary>Whether the leaving peer has reported that its shutdown timeout is about to expire.</summary>
@@ -83,7 +82,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// </summary>
     public ulong? ReportedIndex { get; set; }
 
-    /// <summary>On the leader, whether the peer is a voter that responded to its latest round before a quorum had confirmed that round.</summary>
+    /// <summary>On the leader, whether the peer is a voter that responded to its latest heartbeat round before a quorum had.</summary>
     public bool IsInFastestQuorum { get; set; }
 
     /// <summary>On the leader, the last time at which the peer confirmed that it receives the leader's messages.</summary>

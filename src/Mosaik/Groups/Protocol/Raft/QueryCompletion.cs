@@ -15,10 +15,8 @@ internal readonly record struct QueryCompletion(
     public static QueryCompletion Redirected(object token) => new(token, QueryOutcome.Redirected, default, default, null);
 }
 
-/// <summary>The outcome of a query.</summary>
 internal enum QueryOutcome
 {
-    /// <summary>The query has a result.</summary>
     Answered,
 
     /// <summary>No leader answered in time.</summary>

@@ -5,7 +5,7 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Handles calls: the commands and queries that the local application submits, or that a follower forwards over its bond (connection) to the
-// leader (docs/protocol/groups.md#calls).
+// leader (docs/protocol/groups.md#calls). The message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>When this follower last received a message from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>
@@ -27,10 +27,10 @@ internal sealed partial class RaftCore
         return new EntrySearch(_log.Store, _acceptedLeader is { } leader ? new LogIndex(leader.ReportedIndex) : _log.Last.Index, hasKindPrefix: false);
     }
 
-    /// <summary>Resumes waiting for uncommitted commands that an earlier leader appended.</summary>
-    /// <param name="token">Identifies the call. Calls must be registered in log order.</param>
-    /// <param name="assignedRange">The log indices of the commands.</param>
-    /// <param name="term">The term in which they were appended.</param>
+    /// <summary>
+    /// Resumes waiting for uncommitted commands that the leader of an earlier <paramref name="term"/> appended. Calls must be registered in
+    /// log order.
+    /// </summary>
     public void TrackAppendedCall(object token, LogRange assignedRange, Term term) => _pendingCalls.AddAppended(token, assignedRange, term);
 
     /// <summary>

@@ -4,7 +4,6 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// The leader's progress table in Majority mode. It holds each member's match index, time of last contact, and highest acknowledged
 /// heartbeat round.
 /// </summary>
-/// <param name="electedAt">When the leader was elected.</param>
 /// <remarks>
 /// The key is the peer id and incarnation. Members outside the voter set are included, so that they count as soon as they are added.
 /// </remarks>
@@ -56,8 +55,8 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     public TimeSpan? GetLastResponseTime(GroupMember member) => _entries.GetValueOrDefault(member)?.LastResponseAt;
 
     /// <summary>
-    /// Whether <paramref name="member"/> has acknowledged a round that started after <paramref name="standby"/> connected. This proves that
-    /// both were running at the same time.
+    /// Whether <paramref name="member"/> has acknowledged a round that started after <paramref name="standby"/> (a possible replacement
+    /// voter) connected. This proves that both were running at the same time.
     /// </summary>
     public bool HasRespondedSinceStandbyConnected(GroupMember member, GroupMember standby) => GetRound(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
 

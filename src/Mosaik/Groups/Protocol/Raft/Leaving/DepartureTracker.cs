@@ -20,7 +20,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     /// <summary>Whether the shutdown timeout of a leaving member is about to expire.</summary>
     public bool IsUrgent => _isUrgent || AnyBondMatches(static (_, bond) => bond is { Departure: DeparturePhase.Announced, IsDepartureUrgent: true });
 
-    /// <summary>The phase of this node's own departure.</summary>
+    /// <summary>The phase of this node's own departure. While Announced, it still votes; once Final, it may stop at any moment.</summary>
     public DeparturePhase Phase { get; private set; }
 
     /// <summary>When the grace period expires, so that <see cref="Evaluate"/> must run even without an input.</summary>
@@ -49,8 +49,8 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     }
 
     /// <summary>
-    /// Whether leaving voters should stay longer to preserve the quorum (<see cref="RaftSettings.PreservesQuorumOnShutdown"/>). This applies only while
-    /// at least one voter or standby is not leaving.
+    /// Whether leaving voters should stay longer to preserve the quorum (<see cref="RaftSettings.PreservesQuorumOnShutdown"/>). This
+    /// applies only while at least one voter or standby (a member that could replace a voter) is not leaving.
     /// </summary>
     public bool ShouldPreserveQuorum => settings.PreservesQuorumOnShutdown && !configs.IsBelowMajority
         && (Phase == DeparturePhase.None || AnyBondMatches(static (_, bond) => bond.IsStayingVoter));
