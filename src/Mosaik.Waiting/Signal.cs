@@ -20,8 +20,8 @@ public sealed class Signal
     private readonly Waiter _waiter;
     private ITimer? _timer;
     private bool _isSet;
-    private bool _isWaiting;
-    private bool _isWaiterInUse;
+    private bool _isWaiting; // until the wait is signaled, canceled or timed out
+    private bool _isWaiterInUse; // longer: until the caller has consumed the wait's result
     private bool _hasDeadline;
     private long _waitId;
     private long _startedAt;

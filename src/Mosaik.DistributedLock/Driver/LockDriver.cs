@@ -23,7 +23,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         (LeaseDuration, Logger) = (lease, logger);
         _session = new LockSessionCore(network.Random.NextUInt64(), lease);
         var group = network.Groups.Join(key, new Machine(this), options);
-        group.ExcludeFromRollback();
+        group.ExcludeFromRollback(); // restoring a backup must not roll back the locks
         Start(group);
     }
 
@@ -186,7 +186,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
             lock (driver.SyncRoot)
             {
                 driver._session.Now = driver.Context.Now;
-                _table.Apply(command, context.Time.ToUnixTimeMilliseconds() * 1000);
+                _table.Apply(command, context.Time.ToUnixTimeMilliseconds() * 1000); // microseconds
             }
 
             driver.Wake();

@@ -147,6 +147,7 @@ public sealed partial class Map<TKey, TValue>
     /// <summary>Returns the stored bytes of the value (part 1 of the item), because re-encoding a value may produce different bytes.</summary>
     private byte[]? FindEncodedValue(TKey key) => StoredItemReader.TryFind(Instance.State.Items, key, out var item) ? item.GetPart(1).ToArray() : null;
 
+    // If shouldCancelResend returns true before a retry, a no-op (the removal of no keys) is sent instead of the command.
     private ValueTask<bool> CompareExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? shouldCancelResend)
     {
         byte[] command = [];

@@ -1,8 +1,8 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Sends large values in chunks, one value at a time. A small window limits the number of unacknowledged chunks, so other messages never
-/// have to wait for a whole value to be sent.
+/// Sends large values in chunks, one value at a time, to the caches on other nodes (<see cref="RemoteWriter"/>). A small window limits the
+/// number of unacknowledged chunks, so other messages never have to wait for a whole value to be sent.
 /// </summary>
 internal sealed class ChunkSender(CacheSettings settings, CacheTable table, RemoteWriterSet writers)
 {
@@ -11,7 +11,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     private readonly Queue<Transfer> _queue = [];
     private readonly HashSet<(RemoteWriter? To, CacheVersion Version)> _queuedVersions = [];
     private readonly Queue<long> _writeSequences = [];
-    private readonly Queue<(RemoteWriter? To, long Clock, long Tick)> _inFlightChunks = []; // Clock is the send timestamp
+    private readonly Queue<(RemoteWriter? To, long Clock, long Tick)> _inFlightChunks = []; // Clock: the timestamp to acknowledge; Tick: for timeouts
     private int _offset;
 
     public bool IsIdle => _queue.Count == 0;

@@ -55,8 +55,8 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
     }
 
     /// <summary>
-    /// Whether this node's claim on a key has priority over another node's claim. A claim timestamp of 0 marks a read without a value
-    /// factory, which claims nothing.
+    /// Whether this node's claim on a key has priority over another node's claim, whose timestamp is <paramref name="claim"/>. A timestamp
+    /// of 0 marks a read without a value factory, which claims nothing.
     /// </summary>
     public bool HasPriority(byte[] key, long claim, ulong claimantId) =>
         claim != 0 && _claimsByKey.TryGetValue(key, out var localClaim)
@@ -117,7 +117,9 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         }
     }
 
-    /// <summary>Resends lookup requests, and times out unresponsive members and remote value factories.</summary>
+    /// <summary>
+    /// Resends requests, and times out remote value factories and the members that were silent for a round (one response timeout).
+    /// </summary>
     public void OnTick(long tick, TimeSpan now)
     {
         foreach (var lookup in _pendingById.Values)

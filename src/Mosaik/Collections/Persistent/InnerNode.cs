@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Collections.Persistent;
 
 /// <summary>
-/// An inner node of a copy-on-write B+tree. All its children have the same height. For each child, it stores the number of items in the
-/// subtree and the rank (64-bit sort key) of the first item.
+/// An inner node of a copy-on-write B+tree, which only its <paramref name="owner"/> may modify in place. Its children have equal height.
+/// For each child, it stores the number of items in the subtree and the rank (64-bit sort key) of the first item.
 /// </summary>
 internal sealed class InnerNode(object owner) : TreeNode(owner)
 {

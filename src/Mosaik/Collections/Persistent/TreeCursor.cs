@@ -6,7 +6,6 @@ namespace Mosaik.Collections.Persistent;
 /// A cursor over a tree. Its current element, the head, is an item or a whole subtree, so a comparison of two versions can skip the
 /// subtrees that they share.
 /// </summary>
-/// <typeparam name="T">The items.</typeparam>
 internal struct TreeCursor<T>
     where T : class
 {

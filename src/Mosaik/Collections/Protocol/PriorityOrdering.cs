@@ -23,7 +23,6 @@ internal abstract class PriorityOrdering
 }
 
 /// <summary>Orders priorities by their <c>IComparable</c> implementation.</summary>
-/// <typeparam name="T">The priorities.</typeparam>
 internal sealed class ComparerPriorityOrdering<T> : PriorityOrdering
 {
     public override CanonicalCodec Codec => CanonicalCodec<T>.Instance;

@@ -31,7 +31,6 @@ internal static class SmallItem
 }
 
 /// <summary>An item in an inline buffer, whose first byte is the length.</summary>
-/// <typeparam name="TBytes">An inline array of bytes.</typeparam>
 internal sealed class SmallItem<TBytes> : StoredItem
     where TBytes : struct
 {

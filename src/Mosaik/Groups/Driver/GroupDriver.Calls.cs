@@ -64,8 +64,8 @@ internal sealed partial class GroupDriver
     public bool IsOnline => _core.IsOnline;
 
     /// <summary>
-    /// Returns whether the log contains the original entry of a re-executed command. <paramref name="id"/> is the deduplication id that was
-    /// derived from that entry's log position.
+    /// For a command that is submitted again (re-executed), returns whether its original entry is still in the log. <paramref name="id"/>
+    /// is the deduplication id that was derived from that entry's log position.
     /// </summary>
     public bool ContainsOriginalEntry(UniqueId id)
     {

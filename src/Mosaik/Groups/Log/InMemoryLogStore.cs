@@ -90,7 +90,7 @@ public sealed class InMemoryLogStore : ILogStore
         if (lastKeptIndex >= _lastIndex)
             return;
         Size -= GetSize(lastKeptIndex + 1, _lastIndex);
-        var first = lastKeptIndex - _baseIndex;
+        var first = lastKeptIndex - _baseIndex; // the first slot to remove
         var segmentCount = (int)((first + SegmentLength - 1) / SegmentLength);
         if (segmentCount < _segments.Count)
             _segments.RemoveRange(segmentCount, _segments.Count - segmentCount);

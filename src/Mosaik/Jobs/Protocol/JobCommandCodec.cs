@@ -7,8 +7,8 @@ using PolyType;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Serializes commands in the Postcard format. Decoding also validates the command's limits, so that the leader rejects a command that the
-/// state machine could not apply.
+/// Serializes commands in the Postcard format. A marker prefix identifies the commands of feature level (state machine version) 2. Decoding
+/// also validates the command's limits, so that the leader rejects a command that the state machine could not apply.
 /// </summary>
 internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
 {

@@ -1,12 +1,12 @@
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Tracks job ids for deduplication and status queries. An id is retained while the job remains in any consumer group, and then for the
-/// duration of the deduplication window. Sizes count two bytes per character.
+/// Tracks job ids for deduplication and status queries. An id is retained while any consumer group still has its copy of the job, and then
+/// for the duration of the deduplication window. Sizes count two bytes per character, and times are Unix milliseconds.
 /// </summary>
 internal sealed class JobIds
 {
-    // These errors do not count against the queue's size limit, so they are truncated.
+    // The error text kept with an id does not count against the queue's size limit, so it is truncated.
     private const int MaxErrorLength = 200;
 
     private readonly Dictionary<string, IdEntry> _entries = new(StringComparer.Ordinal);
@@ -79,7 +79,10 @@ internal sealed class JobIds
     private static IdEntry MarkFinished(IdEntry entry, long now) => entry with { CopyCount = 0, WindowOrExpiresAt = now + entry.WindowOrExpiresAt, FinishedAt = now };
 }
 
-/// <summary>A retained job id. Snapshots of level 1 omit the outcome and the fields after it, so no command may depend on those fields.</summary>
+/// <summary>
+/// A retained job id. Snapshots of feature level (state machine version) 1 omit <paramref name="Outcome"/> and the fields after it, so no
+/// command may depend on those fields.
+/// </summary>
 /// <param name="Id">The id.</param>
 /// <param name="CopyCount">The number of jobs with this id in all consumer groups.</param>
 /// <param name="WindowOrExpiresAt">

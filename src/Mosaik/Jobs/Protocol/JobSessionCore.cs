@@ -5,9 +5,9 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// One process's client session with a work queue (docs/protocol/jobs.md#sessions). The session batches requests and job results into
-/// commands, renews its lease, and starts and cancels the jobs that the replicated state assigns to this process. All <c>TimeSpan</c> times
-/// are from the local monotonic clock.
+/// One process's client session with a work queue (docs/protocol/jobs.md#sessions). The session batches requests, job results (settlements)
+/// and its workers' capacity (offers) into commands, renews its lease, and starts and cancels the jobs that the replicated state assigns to
+/// this process. <c>TimeSpan</c> times are from the local monotonic clock; <c>time</c> is in Unix milliseconds.
 /// </summary>
 /// <remarks>
 /// The driver calls <see cref="Advance"/> after every input, and again at the deadline that the method returns. When
@@ -47,8 +47,8 @@ internal sealed partial class JobSessionCore
     public bool IsAwaitingLevelTwo => Replica.FeatureLevel == 1 && _workers.Exists(static worker => worker.Subscription is not null);
 
     /// <summary>
-    /// The time at which this process next has a command to send. Only the leader sends commands in order to expire leases or to make
-    /// delayed jobs ready.
+    /// The time at which this process next has a command to send. On the leader, an expiring lease or a delayed job that becomes due also
+    /// requires a command.
     /// </summary>
     public TimeSpan NextCommandAt
     {
@@ -112,7 +112,8 @@ internal sealed partial class JobSessionCore
         _lastRenewal = Math.Max(_lastRenewal + 1, now.Ticks);
         var maxBytes = _requests.StartBatch(Replica, now);
 
-        // The extension is built before the jobs, so that a concurrent cancellation can never leave a job without its details.
+        // The extension (the fields of feature level 2) is built before the jobs, so that a concurrent cancellation can never leave a job
+        // without the details that the extension holds for it.
         var extension = Replica.FeatureLevel > 1 || _requests.BatchRequiresLevelTwo ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
         return _inFlightCommand = new JobCommand(
             Replica.Sessions.CreateCommandNumber(_sessionId, ++_lastCommandNumber),
@@ -195,5 +196,4 @@ internal sealed partial class JobSessionCore
     }
 }
 
-/// <summary>The settings of one process's session.</summary>
 internal sealed record SessionSettings(string Node, TimeSpan Lease, TimeSpan Timeout, AdmissionSettings Admission);

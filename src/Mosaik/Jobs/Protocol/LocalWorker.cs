@@ -1,6 +1,6 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>A worker of this process.</summary>
+/// <summary>A worker of this process. Its <paramref name="offer"/> names its consumer group and how many jobs it can run at once.</summary>
 internal class LocalWorker(WorkerOffer offer)
 {
     public WorkerOffer Offer => offer;
@@ -18,9 +18,7 @@ internal class LocalWorker(WorkerOffer offer)
     /// <summary>Whether the queue could not create this worker's consumer group.</summary>
     public bool IsRejected { get; set; }
 
-    /// <summary>
-    /// The deadline for a stopping worker. Until then, the worker waits for the queue to confirm that the worker's jobs have been returned.
-    /// </summary>
+    /// <summary>The time at which a stopping worker gives up waiting for the queue to confirm that its jobs have been returned.</summary>
     public TimeSpan? LeaveDeadline { get; set; }
 }
 

@@ -12,8 +12,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Tables.Driver;
 
 /// <summary>
-/// The client session that submits this node's table transactions, in order and in batches. Every batch also renews the lease that keeps
-/// this process's ephemeral rows alive.
+/// The client session that submits this node's table transactions, in order and in batches. Each transaction is a <see cref="Proposal"/>:
+/// its read conditions and its writes. Every batch also renews the lease that keeps this process's ephemeral rows alive.
 /// </summary>
 internal sealed class TableWriter(TableDriver driver, CollectionInstance instance, GroupsContext context) : SessionDriver<byte[], Unit>(context)
 {
@@ -47,8 +47,10 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     /// <summary>Submits a transaction. Returns null if it was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     /// <remarks>
-    /// The caller must obtain <paramref name="historyDiscarded"/> from <see cref="TableDriver.HistoryDiscarded"/> before the transaction reads any row.
-    /// With a <paramref name="chain"/>, the chain's proposals are sent, and <paramref name="proposal"/> must list all their conditions and writes.
+    /// <paramref name="historyDiscarded"/> cancels the call if the table's log is replaced, which invalidates the revisions that were read.
+    /// Obtain it from <see cref="TableDriver.HistoryDiscarded"/> before reading any row. With a <paramref name="chain"/> (dependent
+    /// transactions that commit together), the chain's proposals are sent, and <paramref name="proposal"/> must list all their conditions
+    /// and writes.
     /// </remarks>
     public ValueTask<ulong?> SubmitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {

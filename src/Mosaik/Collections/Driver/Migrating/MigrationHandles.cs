@@ -28,7 +28,7 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
     /// <param name="context">The local node's context.</param>
     /// <param name="includesUnbonded">
     /// Whether to include peers that advertise the collection but have no bond (group connection) to this node. Such peers may have crashed
-    /// long ago.
+    /// long ago. Earlier releases and Rust nodes announce no role (<c>Inferred</c>), and are assumed to be writers.
     /// </param>
     public List<PeerId> FindWritersWithoutMigration(CollectionInstance collection, GroupsContext context, bool includesUnbonded)
     {

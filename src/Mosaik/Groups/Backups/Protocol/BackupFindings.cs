@@ -2,7 +2,7 @@ using Mosaik.Diagnostics;
 
 namespace Mosaik.Groups.Backups.Protocol;
 
-/// <summary>Turns the backup status of a node's groups into findings. Groups share a finding, because most causes affect all of them.</summary>
+/// <summary>Reports backup problems as findings (health diagnoses). Each finding lists all groups that have the problem.</summary>
 internal static class BackupFindings
 {
     private const int MaxNames = 8, MaxReasons = 3;

@@ -6,12 +6,12 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <summary>The names of the objects in a backup (docs/protocol/continuous-backup.md#objects). Times are Unix milliseconds.</summary>
 internal static class BackupNames
 {
-    public const string OwnerObject = "owner", ClustersPrefix = "clusters/", IndexRootPrefix = "index/";
+    public const string OwnerObject = "owner", ClustersPrefix = "clusters/", IndexRootPrefix = "index/"; // top-level names in the store
 
     /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const ulong MaxTime = 253_402_300_799_999;
 
-    /// <summary>Returns a group's directory. The base id excludes the voter count, so a cluster of any size finds the backup.</summary>
+    /// <summary>Returns a group's directory, given its id without the voter count, so that a cluster of any size finds the backup.</summary>
     public static string GetGroupDirectory(GroupId baseId) => Convert.ToHexStringLower(((UniqueId)baseId).AsSpan()[..16]);
 
     /// <summary>Returns the prefix that lists the directories of a family, which is all groups with one name.</summary>
@@ -42,7 +42,7 @@ internal static class BackupNames
     }
 }
 
-/// <summary>Names an epoch: the part of a group's backup that one history has written. A restore or recovery starts the next epoch.</summary>
+/// <summary>Names an epoch: the backup of one history (a group's log from one bootstrap, restore or recovery until the next).</summary>
 /// <param name="GroupDirectory">The group's directory in the store.</param>
 /// <param name="Number">The position among the group's epochs, from 1.</param>
 /// <param name="ShortHistoryId">The abbreviated history id, which keeps object names distinct even if two histories claim the same number.</param>

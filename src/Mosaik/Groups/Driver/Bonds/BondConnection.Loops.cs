@@ -8,7 +8,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The read loop and the write loop of a bond (the connection to another group member).
+// The read loop and the write loop of a bond (the connection to another group member). While a large message is in transit, both loops
+// report its chunks to _progress, and the receiver confirms them with ProgressAck, so that a slow transfer is not taken for a stall.
 internal sealed partial class BondConnection
 {
     /// <summary>Unblocks the reader and the writer when the connection closes.</summary>

@@ -17,7 +17,7 @@ internal interface IBondObserver
     /// <summary>This member's settings, such as the desired voter count and the zone.</summary>
     MemberProfile Profile { get; }
 
-    /// <summary>Identifies the history (the origin) of this member's log. Null with <c>Safety.Available</c>.</summary>
+    /// <summary>Identifies the bootstrap, restore or recovery that started this member's log. Null with <c>Safety.Available</c>.</summary>
     HistoryClaim? History { get; }
 
     /// <summary>Whether the local member has bootstrapped and has log entries.</summary>

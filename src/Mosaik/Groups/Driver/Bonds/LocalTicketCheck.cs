@@ -5,12 +5,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Checks whether the group's validators accept this node's tickets (credentials). The check runs whenever the local peer entry changes or
-/// a ticket expires.
+/// Checks whether the group's validators accept this node's tickets (credentials), whenever the local peer entry changes or a ticket
+/// expires. The validators run in the background, and <paramref name="onValidated"/> receives the result on the group's loop.
 /// </summary>
-/// <param name="context">The group's context.</param>
-/// <param name="tasks">The background tasks in which the validators run.</param>
-/// <param name="onValidated">Receives the result on the group's loop.</param>
 internal sealed class LocalTicketCheck(GroupContext context, TaskSet tasks, Action<bool> onValidated)
 {
     private SignedPeerEntry? _latestEntry;

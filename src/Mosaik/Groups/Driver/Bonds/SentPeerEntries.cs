@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Tracks which large peer entries have been sent on each shared connection. A peer entry grows with the number of groups, so sending it
-/// once per group would have quadratic cost. Thread-safe.
+/// Tracks which large peer entries (a node's signed discovery record) have been sent on each shared connection. An entry grows with the
+/// number of groups, so sending it once per group would have quadratic cost. Thread-safe.
 /// </summary>
 internal sealed class SentPeerEntries
 {
@@ -17,8 +17,8 @@ internal sealed class SentPeerEntries
     private readonly ConditionalWeakTable<SharedConnection, Dictionary<PeerId, PeerVersion>> _sentVersions = [];
 
     /// <summary>
-    /// Returns whether a peer entry must be sent on a link, and marks the entry as sent. If the message is lost, gossip delivers the entry
-    /// later.
+    /// Returns whether a peer entry must be sent on a link, and marks the entry as sent. Small entries and unshared connections are not
+    /// tracked, and always return true. If the message is lost, gossip delivers the entry later.
     /// </summary>
     public bool TryMarkSent(Link link, SignedPeerEntry entry)
     {

@@ -15,7 +15,6 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <summary>The data directory of a node: its lock, its identity, and its groups' directories (docs/protocol/storage.md). Thread-safe.</summary>
 internal sealed class NodeDataDirectory : IDisposable
 {
-    /// <summary>The name of the directory that has one subdirectory for each group.</summary>
     public const string GroupsDirectoryName = "groups";
 
     private const string OptionName = "NetworkOptions.DataDirectory";
@@ -41,7 +40,6 @@ internal sealed class NodeDataDirectory : IDisposable
 
     public required IDisk Root { get; init; }
 
-    /// <summary>The parent of the groups' directories.</summary>
     public IDisk GroupsDirectory { get; }
 
     public GroupFileIndex Index { get; }

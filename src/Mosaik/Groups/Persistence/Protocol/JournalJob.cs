@@ -12,7 +12,6 @@ internal abstract record JournalJob
     /// <param name="HardState">Raft's persistent state, which supplies the term, vote and commit index for the batch's header.</param>
     public abstract record Batch(JournalBatch Changes, HardState HardState) : JournalJob;
 
-    /// <summary>Writes one batch.</summary>
     public sealed record Append(JournalBatch Changes, HardState HardState) : Batch(Changes, HardState);
 
     /// <summary>

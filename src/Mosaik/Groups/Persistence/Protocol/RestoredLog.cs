@@ -68,7 +68,8 @@ internal sealed class RestoredLog : IJournalReplayTarget
             throw new JournalDamagedException($"the snapshot at entry {cursor.Index} cannot be read");
         _log.Truncate(cursor.Index.Next);
 
-        // Reset the hard state fields that are not in the batch header. The first batch after a snapshot records them again.
+        // Reset the hard state that is not in the batch header: the lineage (bootstrap id), the known peers, and the watermarks (the other
+        // voters' disk progress). The first batch after a snapshot records these fields again.
         HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, CommitIndex = HardState.CommitIndex };
     }
 

@@ -6,9 +6,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The first block of a segment, which identifies its owner and its position in the journal.</summary>
+/// <summary>The first block of a segment (one file of a group's write-ahead journal). It identifies the file's owner and position.</summary>
 /// <param name="Group">The group's id.</param>
-/// <param name="Incarnation">The incarnation of the member that the journal belongs to.</param>
+/// <param name="Incarnation">The random id of the owning member's Raft state. A member that loses its state gets a new incarnation.</param>
 /// <param name="Number">The segment number. Segments are numbered consecutively from 1.</param>
 /// <param name="FirstBatch">The number of the segment's first batch.</param>
 /// <param name="Salt">A random value that each batch header repeats, so that the bytes of a command cannot be mistaken for a batch.</param>

@@ -58,7 +58,7 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
             var length = BinaryPrimitives.ReadUInt32LittleEndian(prefix);
             var checksum = BinaryPrimitives.ReadUInt64LittleEndian(prefix[sizeof(uint)..]);
             if (length == SnapshotWriter.EndMarker)
-                return checksum == (ulong)_chunkRanges.Count;
+                return checksum == (ulong)_chunkRanges.Count; // the end marker stores the chunk count in its checksum field
             if (length > Math.Min(fileLength - offset, int.MaxValue))
                 return false;
             _chunkRanges.Add(new FileRange(name, offset, (int)length, checksum));

@@ -82,7 +82,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         call.SequenceNumber = ++_lastSequenceNumber;
         if (_core.IsSealed)
-            call.Failure = call.Failure with { Reason = OfflineReason.MigrationPending };
+            call.Failure = call.Failure with { Reason = OfflineReason.MigrationPending }; // sealed: read-only for a migration
         if (_commands.Count > 0 || (_inFlightCount > 0 && _core.Term != _submissionTerm))
             EnqueueForRetry(_commands, call, _stalledSince ??= now, now);
         else

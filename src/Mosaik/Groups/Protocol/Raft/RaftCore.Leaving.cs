@@ -3,7 +3,8 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Graceful departure: the node hands over its place in the voter set first, then leadership (docs/protocol/groups.md#leaving).
+// Graceful departure: the node hands over its place in the voter set first, then leadership (docs/protocol/groups.md#leaving). A departure
+// is final once the node may stop. _carriedCalls keeps pending calls alive across a leadership transfer (handover).
 internal sealed partial class RaftCore
 {
     public DeparturePhase Departure => _departure.Phase;
@@ -51,7 +52,7 @@ internal sealed partial class RaftCore
         EndInput();
     }
 
-    /// <summary>Makes the departure final, whether or not the leader has released this node.</summary>
+    /// <summary>Makes the departure final, even if the leader has not yet allowed this node to stop.</summary>
     public void FinishLeaving(TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);

@@ -5,7 +5,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 // Quiescence: an idle group sends no Raft messages, and relies on the connection-level heartbeat that all groups share
 // (docs/protocol/groups.md#idle-groups). A follower that becomes active notifies the leader, and the leader notifies all followers. No node
-// is therefore left waiting for a quiescent peer, or stays quiescent after its leader has stepped down.
+// is therefore left waiting for a quiescent peer, or stays quiescent after its leader has stepped down. On a follower, QuiescentAsVoter is
+// null while active; otherwise it records whether the follower counted toward the quorum when it became quiescent.
 internal sealed partial class RaftCore
 {
     /// <summary>
@@ -20,12 +21,9 @@ internal sealed partial class RaftCore
     /// </summary>
     public TimeSpan QuiescenceDeadline => !IsQuiescent ? TimeSpan.MaxValue : _leadership?.Quiescence.Deadline ?? LastLeaderContactAt + _settings.ElectionTimeout;
 
-    /// <summary>Reports the latest shared heartbeats on the connection to a peer.</summary>
-    /// <param name="peer">The peer.</param>
-    /// <param name="lastContactAt">When the last heartbeat arrived.</param>
-    /// <param name="acknowledgedAt">When a heartbeat last confirmed that the peer is receiving from this node.</param>
-    /// <param name="now">The current time.</param>
-    /// <param name="effects">Receives the effects.</param>
+    /// <summary>
+    /// Reports when a peer's last shared heartbeat arrived, and when one last confirmed that the peer receives from this node.
+    /// </summary>
     public void OnSharedHeartbeat(PeerId peer, TimeSpan lastContactAt, TimeSpan acknowledgedAt, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);

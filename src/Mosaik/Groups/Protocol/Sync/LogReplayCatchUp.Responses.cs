@@ -96,8 +96,8 @@ internal sealed partial class LogReplayCatchUp
     // An entry with a higher term than the catch-up target comes from a newer leader, which this node does not know yet.
     private bool HasNewerTerm(EntryBlock entries) => entries.MaxTerm > MessageBuffer.Target.Term;
 
-    // Whether the sender's log comes from the same bootstrap as the leader's log. Even the leader is checked, because it may have stepped
-    // down and adopted another log since its last AppendEntries.
+    // Whether the sender's log has the same lineage (bootstrap id) as the leader's log; every bootstrap uses term 1, so the term cannot
+    // tell. Even the leader is checked, because it may have stepped down and adopted another log since its last AppendEntries.
     private bool SharesBootstrap(BondView sender, UniqueId? lineage)
     {
         if (Host.Settings.IsMajority)

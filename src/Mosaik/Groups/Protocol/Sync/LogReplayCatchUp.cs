@@ -33,7 +33,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     // The index that is being probed, or 0 once the common prefix is known.
     private ulong _probeIndex;
     private ulong _lastIndexToCompare;
-    private ulong _startWithVerifiedOverlap;
+    private ulong _startWithVerifiedOverlap; // the start of a range whose preceding entry is known to match, or 0
     private bool _comparesBytes;
     private bool _usesOnlyLeader;
     private TimeSpan _nextAvailabilityRequestAt;
@@ -116,7 +116,8 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         _ranges.Restart(1, TargetIndex + 1);
     }
 
-    // Equal index and term do not imply equal entries in term 1, which every bootstrap uses, or in a group with Rust members.
+    // Equal index and term do not imply equal entries in term 1, which every bootstrap uses, or in a group with legacy (Rust) members. The
+    // lineage identifies the bootstrap that a log comes from.
     private bool NeedsByteComparison => !Host.Settings.IsMajority && !Host.Log.Last.Index.IsZero
         && (Host.HasHadLegacyPeer || Host.Log.TermAt(LogIndex.One) == Term.One) && !Host.AgreesOnBootstrap(Leader, LeaderLineage);
 

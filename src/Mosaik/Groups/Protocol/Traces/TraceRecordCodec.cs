@@ -11,11 +11,10 @@ namespace Mosaik.Groups.Protocol.Traces;
 /// </summary>
 internal static class TraceRecordCodec
 {
-    /// <summary>The maximum number of records in one message.</summary>
     public const int MaxRecords = 512;
 
     private const int TraceIdLength = 16, SpanIdLength = 8;
-    private const int MinRecordBytes = UniqueId.Length + 3 + TraceIdLength + SpanIdLength;
+    private const int MinRecordBytes = UniqueId.Length + 3 + TraceIdLength + SpanIdLength; // 3 varints of at least one byte
 
     /// <summary>Encodes up to <see cref="MaxRecords"/> records.</summary>
     public static byte[] Encode(ReadOnlySpan<TraceRecord> records)
