@@ -32,8 +32,8 @@ internal static class ContinuationChain
     private static ContinuationBatch? Batch;
 
     /// <summary>
-    /// Whether this thread's latest chain has run a step of a built-in data type's group or of the QUIC event loop. A receive thread grants
-    /// such a chain more time than application code.
+    /// Whether this thread's latest chain has run the event loop of QUIC or of a built-in data type, such as a replicated map. A receive
+    /// thread grants such a chain more time than application code.
     /// </summary>
     [field: ThreadStatic]
     public static bool HasRunBuiltInStep { get; set; }
@@ -76,7 +76,8 @@ internal static class ContinuationChain
     /// </summary>
     public static bool TrySetSuccessor(IChainableContinuation work)
     {
-        // A group that runs after all readers of the batch handles the messages of all its peers in one step.
+        // Prefer the end of the batch: a Raft group's event loop then runs after all connection readers, and handles their messages at
+        // once.
         if (AcceptsSuccessor && TryAppendToBatch(work))
             return true;
         if (!AcceptsSuccessor || Successor is not null)

@@ -32,7 +32,10 @@ public sealed partial class Table<TKey, TValue>
         };
     }
 
-    /// <summary>Commits the first transaction in a queue, together with as many of the following transactions as possible.</summary>
+    /// <summary>
+    /// Commits the first transaction in a queue, together with as many of the following transactions as possible. Returns its revision, or
+    /// null after a conflict. Each chained caller receives its own revision through <c>Waiter.Turn</c>.
+    /// </summary>
     private ValueTask<ulong?> CommitQueuedAsync(
         ContentionManager.Waiter headWaiter, TableState state, Proposal proposal, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {

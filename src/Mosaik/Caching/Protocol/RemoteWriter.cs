@@ -44,7 +44,7 @@ internal sealed class RemoteWriter(ulong id)
     /// <summary>How many of this node's writes the writer has acknowledged.</summary>
     public long AckedWriteCount { get; set; }
 
-    public int ValidValueCount { get; set; }
+    public int ValidValueCount { get; set; } // as reported by the writer; excludes values that may be stale
 
     public bool WasMember { get; set; }
 
@@ -62,10 +62,10 @@ internal sealed class RemoteWriter(ulong id)
 
     public bool SupportsExtensions { get; set; } // false for early releases; see CacheMessage.SupportsExtensions
 
-    /// <summary>The send time of the latest message from the writer.</summary>
+    /// <summary>The send time of the latest message from the writer, on the writer's <see cref="CacheClock"/>.</summary>
     public long LastMessageTimestamp { get; set; }
 
-    /// <summary>The send time of the latest message from this node that the writer has acknowledged.</summary>
+    /// <summary>The send time, on the local <see cref="CacheClock"/>, of the latest message that the writer has acknowledged.</summary>
     public long AckedTimestamp { get; set; }
 
     /// <summary>

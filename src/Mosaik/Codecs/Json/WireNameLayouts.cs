@@ -9,8 +9,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Json;
 
 /// <summary>
-/// Derives the layout (schema) of a built-in type from its wire name. This is needed because collections do not store layouts for built-in
-/// types.
+/// Derives the layout (schema) of a built-in type from its wire name, the Rust-style name that identifies the type to other nodes. This is
+/// needed because collections do not store layouts for built-in types.
 /// </summary>
 internal static class WireNameLayouts
 {
@@ -37,7 +37,7 @@ internal static class WireNameLayouts
     /// <summary>Returns a layout that describes the named type, or null if the type or one of its type arguments is not built in.</summary>
     public static Layout? Parse(string name)
     {
-        List<LayoutNode> nodes = [new(NodeKind.Roles, "", [])];
+        List<LayoutNode> nodes = [new(NodeKind.Roles, "", [])]; // reserves the root node, which lists the top-level types
         if (AddNode(name, nodes, depth: 0) is not { } type)
             return null;
         nodes[0] = new LayoutNode(NodeKind.Roles, "", [new LayoutMember("value", type)]);

@@ -12,7 +12,7 @@ namespace Mosaik.Codecs.Protocol;
 /// <param name="includesCustomConverters">Whether to also copy properties inside the JSON that custom converters have written.</param>
 internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
 {
-    private readonly Dictionary<JsonView, JsonView> _origins = [];
+    private readonly Dictionary<JsonView, JsonView> _origins = []; // maps each node of the replacement to its stored counterpart
 
     /// <summary>Returns the replacement's JSON with the stored value's unknown properties added.</summary>
     /// <exception cref="InvalidDataException">The unknown properties cannot be preserved.</exception>

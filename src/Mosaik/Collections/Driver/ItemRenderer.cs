@@ -30,10 +30,10 @@ internal sealed class ItemRenderer(IReadOnlyList<(string Role, string TypeName, 
 
     public IEnumerable<string> Columns => parts.Select(static part => part.Role);
 
-    /// <summary>Returns the next page of rows that contain the search string in any column, ignoring case.</summary>
-    /// <param name="state">The collection.</param>
-    /// <param name="start">The position of the first item to examine.</param>
-    /// <param name="search">The search string. An empty string matches all rows.</param>
+    /// <summary>
+    /// Returns the next page of rows, from item position <paramref name="start"/>, that contain <paramref name="search"/> in any column,
+    /// ignoring case.
+    /// </summary>
     /// <returns>The rows with their positions, and the position at which the next page starts, or null at the end.</returns>
     public (List<(int Position, string[] Cells)> Rows, int? Next) ReadPage(CollectionState state, int start, string search)
     {

@@ -35,9 +35,7 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
         }
     }
 
-    /// <summary>Starts timing a batch of commands.</summary>
-    /// <param name="commandType">The type of the first command.</param>
-    /// <param name="count">The number of commands.</param>
+    /// <summary>Starts timing a batch of commands. <paramref name="commandType"/> is the type of the first command.</summary>
     public void Begin(Type commandType, int count)
     {
         lock (_lock)

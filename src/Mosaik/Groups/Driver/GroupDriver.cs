@@ -55,11 +55,6 @@ internal sealed partial class GroupDriver : IBondObserver
     // Whether the effects of the last step are held back until the term and the vote are durable.
     private bool _isAwaitingFsync;
 
-    /// <param name="context">The group's context.</param>
-    /// <param name="components">The settings, log, state machine and catch-up scheme for the Raft core.</param>
-    /// <param name="registration">The group's registration on this node.</param>
-    /// <param name="dataDirectory">The node's data directory, or null if the group is in memory.</param>
-    /// <param name="onFailed">Called when the group has stopped because of a failure.</param>
     public GroupDriver(GroupContext context, RaftCoreComponents components, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory, Action<GroupDriver> onFailed)
     {
         var (settings, log, machine, sync) = _components = components;
@@ -157,6 +152,7 @@ internal sealed partial class GroupDriver : IBondObserver
         Invariant.Holds(_loop.IsCurrent);
         _context.ClockSampler?.OnBondUp(bond);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.AllowsVoter(bond.PeerId);
+        // The gate hides members with a different history (an independent Raft log) from the core. Members announce theirs in claims.
         if (Gate?.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _effects.Current) == false)
             return;
         var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.SharedHeartbeat is null ? BondTraits.None : BondTraits.SharedHeartbeat);
@@ -233,6 +229,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
         CallQueue.SetPeerCount(_bonds.All.Length);
         _calls.StartCalls(this, _calls.MustPauseCommands(_core, _promotion), _effects.Current);
+        // A migration seals a group (makes it read-only). Request unsealing when no migration on this node holds the seal.
         if (SealHolders.UnsealCoordinator.TryStartRequest(_core.IsSealed, SealHolders.HasHolders, _context.Now))
             RequestSeal(isSealed: false);
         PollLeaderActivity();
@@ -297,8 +294,8 @@ internal sealed partial class GroupDriver : IBondObserver
     }
 
     /// <summary>
-    /// Reports shared heartbeats to the core of an idle group. Shared heartbeats do not wake the loop, so they are polled whenever another
-    /// event wakes it.
+    /// Reports shared heartbeats to the core of a quiescent (idle) group, which has paused its Raft heartbeats and relies on one heartbeat
+    /// per connection for all groups. Shared heartbeats do not wake the loop, so they are polled whenever another event wakes it.
     /// </summary>
     private void PollSharedHeartbeats()
     {

@@ -21,10 +21,6 @@ namespace Mosaik.Groups.Driver;
 /// <c>Safety.Available</c> (a seed) is converted to <c>Safety.Majority</c>. Or the local history (the log since the last bootstrap, restore
 /// or recovery) is discarded in favor of a different history.</para>
 /// </remarks>
-/// <param name="context">The group's context.</param>
-/// <param name="registration">The group's registration on this node.</param>
-/// <param name="dataDirectory">The node's data directory, or null if the group is in memory.</param>
-/// <param name="isLeaving">Whether the application is leaving the group.</param>
 internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory, Func<bool> isLeaving)
 {
     private static readonly GroupSuspension HistoryReplacedSuspension = new(
@@ -33,6 +29,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         LacksState = true,
     };
 
+    // A history is fenced (rejects all calls) when it conflicts with an older history.
     private static readonly GroupSuspension FencedSuspension = new(
         SuspensionKind.HistoryConflict,
         "it has two histories with writes, and the one on this node has stopped serving",
@@ -41,7 +38,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         LacksState = true,
     };
 
-    private readonly DefinitionDriver _definitionDriver = new(context, registration);
+    private readonly DefinitionDriver _definitionDriver = new(context, registration); // resolves the group id and decides on bootstrapping
     private readonly RejoinTimer _rejoinTimer = new(context);
     private DiskJobTracker? _diskJobs;
 
@@ -200,7 +197,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         if (gate.PendingDiscard is not { } discard || ReferenceEquals(discard, _discard))
             return;
         (MustRestart, _discard, _mustArchiveFiles) = (true, discard, true);
-        if (discard.Peer == context.LocalId)
+        if (discard.Peer == context.LocalId) // this node has requested the discard itself
             return;
         if (discard.HasWrites)
             HistoriesLog.Replaced(context.Logger, context.GroupId, discard.Peer, discard.DiscardedHistoryId);

@@ -87,6 +87,7 @@ internal sealed partial class TransferStore(
         var watchTask = fetch.CancelWhenAbandonedAsync(cancellation);
         try
         {
+            // The last chunk is the offer, which the fetched state replaces. Earlier chunks hold the state that the group maintains.
             if (chunks.Length == 0)
                 throw new MosaikDecodeException("the state transfer contains no offer", 0);
             var fetchedChunks = await Deadline.RunAsync<IReadOnlyList<ReadOnlyMemory<byte>>>(

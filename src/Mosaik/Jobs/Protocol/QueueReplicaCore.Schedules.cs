@@ -3,8 +3,9 @@ using Mosaik.Jobs.Protocol.Schedules;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Stores the schedules of feature level 2 (docs/protocol/schedules.md). The nodes evaluate the cron expressions and propose changes. A
-// declared schedule is defined in application code, and has no stored Job. RunAt is 0 if a change enqueues no job.
+// Stores the schedules (docs/protocol/schedules.md). At feature level 1 (the first version of the queue's commands), a schedule is a series
+// of records; level 2 replaces them with one StoredSchedule. The nodes evaluate the cron expressions and propose changes. A declared
+// schedule is defined in application code, and has no stored Job. RunAt is 0 if a change enqueues no job.
 internal sealed partial class QueueReplicaCore
 {
     private ImmutableSortedDictionary<string, StoredSchedule> _storedSchedules = ImmutableSortedDictionary.Create<string, StoredSchedule>(StringComparer.Ordinal);

@@ -24,7 +24,7 @@ internal abstract class ServiceInstance(ServiceDefinition definition)
     /// </summary>
     public virtual ExportedState? Export() => null;
 
-    /// <summary>If this instance is the collection with the given base id, waits until the local replica has all acknowledged writes.</summary>
+    /// <summary>If <paramref name="baseId"/> identifies this collection, waits until the local replica has all acknowledged writes.</summary>
     public virtual ValueTask CatchUpAsync(GroupId baseId, CancellationToken cancellationToken) => default;
 
     /// <summary>Performs any final writes before the node leaves the Raft group. May be called more than once.</summary>

@@ -72,7 +72,7 @@ internal enum WriteKind
 {
     Set = 0,
     Remove = 1,
-    Touch = 2,
+    Touch = 2, // changes only the row's lifetime
 
     /// <summary>Adds a job to the outbox. The sort key is the queue's address, and the content is a random id followed by the job.</summary>
     Enqueue = 3,
@@ -84,6 +84,6 @@ internal enum LifetimeKind
     Unlimited = 0,
     Duration = 1,
     Until = 2,
-    Process = 3,
+    Process = 3, // the row lives as long as the process that wrote it
     Unchanged = 4,
 }

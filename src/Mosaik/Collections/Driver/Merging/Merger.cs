@@ -40,7 +40,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         try
         {
             await group.When.Online().WaitAsync().ConfigureAwait(false);
-            if (group.Bonds.Count == 0 && group.Options.Safety.Digest is null)
+            if (group.Bonds.Count == 0 && group.Options.Safety.Digest is null) // no connected member, and Safety.Available
                 CollectionsLog.BootstrappedAlone(logger, instance.StoreId);
             await GroupCondition.Create(group.When.Status, static _ => false).WaitAsync().ConfigureAwait(false);
         }

@@ -24,7 +24,10 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     /// </summary>
     public bool CanTargetReceiveCopy => target.State.Items.Count == 0 && !(IsTargetRestored && MigrationSource.WasWritten(target));
 
-    /// <summary>Converts the current items of the source into commands for the target.</summary>
+    /// <summary>
+    /// Converts the source's items into commands for the target, and checks them on a scratch replica: a function that applies a command to
+    /// a temporary state and returns the item count.
+    /// </summary>
     /// <exception cref="MigrationFailedException">The conversion has failed.</exception>
     public List<byte[]> Convert(CollectionReader source)
     {

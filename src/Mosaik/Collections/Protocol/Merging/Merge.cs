@@ -76,8 +76,8 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
             yield return cost;
         Report.HasAllChanges &= replay.IsBaseExact;
 
-        // Even entries that cancel each other out need a done marker. Otherwise, a member that has only the earlier entries would merge
-        // them.
+        // MissingEntries are the local log entries that the winning log lacks. They need a done marker even if they cancel each other out.
+        // Otherwise, a member that has only the earlier entries would merge them.
         IsFinished = !HasPendingChanges && scope.MissingEntries.IsEmpty;
     }
 
@@ -98,7 +98,7 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     {
         switch (marker.Kind)
         {
-            case MergeMarkerKind.Versions when marker.Sender == _proposer:
+            case MergeMarkerKind.Versions when marker.Sender == _proposer: // key versions from the proposer prove progress
                 PostponeTakeover();
                 break;
             case MergeMarkerKind.Done:

@@ -165,7 +165,10 @@ internal abstract record SnapshotMessage
     /// </summary>
     internal sealed record Request(LogCursor? LastCommitted, UniqueId? Lineage, CausalHistory? CausalHistory = null) : SnapshotMessage;
 
-    /// <summary>Announces that the sender has a snapshot ready to be fetched.</summary>
+    /// <summary>
+    /// Announces a snapshot of <c>Count</c> items. For merging after a partition, <c>CausalHistory</c> summarizes the log entries that the
+    /// snapshot reflects, and <c>Suffix</c> holds the sender's entries since the two logs diverged.
+    /// </summary>
     internal sealed record Offer(LogCursor LastIncluded, int Count, SnapshotVoters? VoterSet, CausalHistory? CausalHistory = null, LogSuffix? Suffix = null) : SnapshotMessage;
 
     /// <summary>Requests a range of items. The end is exclusive.</summary>

@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Claims the backup store for this cluster, assigns an epoch (a numbered section of the backup) to each history of a group, and deletes
-/// expired restore points.
+/// Claims the backup store for this cluster, and deletes expired restore points. Assigns an epoch (a numbered section of the backup) to
+/// each history of a group (its Raft log since a bootstrap, restore or recovery).
 /// </summary>
 internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 {
@@ -23,6 +23,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         if (index.CanStartEpoch(history, group.IsStateless))
         {
             var record = new EpochRecord(history, group.NodeBackup.UnixTimeMs, group.Name, group.Context.Definition.Description, group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero);
+            // An empty object lets readers find the directory by the group's name.
             await _client.WriteAsync(group.NamePrefix + group.GroupDirectory, default, stopToken).ConfigureAwait(false);
             await _client.CreateIfAbsentAsync(BackupNames.GetEpochRecordName(group.GroupDirectory, index.EpochNumbers.LastOrDefault(0UL) + 1), record.Encode(), stopToken).ConfigureAwait(false);
             index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);

@@ -9,8 +9,8 @@ namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
 /// Returns a running group to a point in its backup (docs/protocol/cluster.md#point-in-time-restore). The leader discards its own copy and
-/// loads the point, while the other voters keep serving. The restored history then replaces the history of the other members. Methods
-/// that are not asynchronous run on the group's event loop.
+/// loads the point, while the other voters keep serving. This starts a new history (an independent Raft log), which replaces the history of
+/// the other members. Methods that are not asynchronous run on the group's event loop.
 /// </summary>
 internal sealed partial class GroupRollback(GroupBackup group)
 {

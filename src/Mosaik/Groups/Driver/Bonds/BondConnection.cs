@@ -82,10 +82,10 @@ internal sealed partial class BondConnection
 
     public Bond Handle { get; }
 
-    /// <summary>The timestamp of the last read, on the node's clock.</summary>
+    /// <summary>The raw <see cref="TimeProvider"/> timestamp of the last read on this bond.</summary>
     public long LastReadAt => _link.Receiver.LastReadAt;
 
-    /// <summary>When this node last received data on this bond or a shared heartbeat on the underlying connection.</summary>
+    /// <summary>When this node last received data on this bond or a shared heartbeat (one heartbeat for all groups on a connection).</summary>
     public TimeSpan LastReceivedAt => _context.NodeContext.ToElapsedTime(LastReadAt) is var readAt && SharedHeartbeat?.LastReceivedAt > readAt ? SharedHeartbeat.LastReceivedAt : readAt;
 
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
@@ -103,7 +103,6 @@ internal sealed partial class BondConnection
     /// </summary>
     public GroupMember Member => new(PeerId, Extension?.Incarnation ?? Incarnation.None);
 
-    /// <summary>The latest known peer entry.</summary>
     public SignedPeerEntry Peer
     {
         get => Volatile.Read(ref _peer);

@@ -75,7 +75,7 @@ internal sealed partial class BondManager
             ImportEntries(bond.PeerId, [parsed], isHint: !isUpdate);
     }
 
-    /// <summary>Verifies peer entries that a member has sent, and passes them to discovery. It may be called from any thread.</summary>
+    /// <summary>Verifies peer entries from a member, passes them to discovery, and optionally records them as hints. Thread-safe.</summary>
     private void ImportEntries(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries, bool isHint = true)
     {
         if (entries.Count == 0)

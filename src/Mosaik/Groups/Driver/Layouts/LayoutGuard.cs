@@ -115,7 +115,7 @@ internal sealed class LayoutGuard
     {
         if (extension?.Layouts is not { } claim)
         {
-            Members.Set(peer.Id, null, null);
+            Members.Set(peer.Id, null, null); // clears the peer's recorded incompatibilities
             return true;
         }
 
@@ -128,8 +128,9 @@ internal sealed class LayoutGuard
 
         if (local.LosesConflictWith(claim, _context.RequiresQuorum) && Conflict is null)
         {
-            // If the peer has persisted data and this node has none, keep the conflict after the peer exits. The peer will restart with its
-            // data, so bootstrapping an empty group in the meantime would cause a split brain.
+            // If the peer has persisted data (only peers with a data directory send a StartId) and this node has none, keep the conflict
+            // after the peer exits. The peer will restart with its data, so bootstrapping an empty group in the meantime would cause a
+            // split brain.
             var isPermanent = extension.StartId is not null && claim.Progress == LocalProgress.HasEntries && local.Progress != LocalProgress.HasEntries;
             (Conflict, _conflictingProcess) = (CreateSuspension($"it exists on {peer.Id:N}, which runs a release", conflict), isPermanent ? null : (peer.Id, peer.Version.Start));
         }

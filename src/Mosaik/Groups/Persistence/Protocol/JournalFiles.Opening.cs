@@ -14,7 +14,7 @@ internal sealed partial class JournalFiles
     /// <summary>Replays the journal and opens it for appending. An empty directory yields an empty log and an empty hard state.</summary>
     /// <param name="disk">The group's directory.</param>
     /// <param name="group">The group's id.</param>
-    /// <param name="incarnation">The incarnation to use if the directory is empty.</param>
+    /// <param name="incarnation">The incarnation (the id of this member's stored state) to use if the directory is empty.</param>
     /// <param name="random">The source of the segments' salts.</param>
     /// <param name="log">Receives the entries.</param>
     /// <param name="restored">The hard state and the snapshot that were read.</param>

@@ -22,7 +22,6 @@ internal sealed class HeartbeatCore(ConsensusOptions options, RandomSource rando
     private readonly uint _maxMissed = options.MaxMissedHeartbeats;
     private TimeSpan _lastReceivedAt = createdAt;
 
-    /// <summary>The action that a tick requests.</summary>
     internal enum Action
     {
         None,
@@ -39,15 +38,10 @@ internal sealed class HeartbeatCore(ConsensusOptions options, RandomSource rando
     /// <summary>The number of missed heartbeats since data was last received.</summary>
     public uint MissedCount { get; private set; }
 
-    /// <summary>Runs a tick if one is due.</summary>
-    /// <param name="now">The current time.</param>
-    /// <param name="lastReceivedAt">When data was last received.</param>
-    /// <param name="lastSentAt">When data was last written.</param>
-    /// <param name="isSendQueueEmpty">Whether the send queue is empty.</param>
-    /// <param name="hasRaftTraffic">
-    /// Whether the last received message was a Raft message from a peer with the .NET extensions. If so, another message is expected within
-    /// one interval.
-    /// </param>
+    /// <summary>
+    /// Runs a tick if one is due. <paramref name="hasRaftTraffic"/> means that the last received message was a Raft message from a peer
+    /// with the .NET extensions, so another message is expected within one interval.
+    /// </summary>
     public Action Tick(TimeSpan now, TimeSpan lastReceivedAt, TimeSpan lastSentAt, bool isSendQueueEmpty, bool hasRaftTraffic = false)
     {
         if (lastReceivedAt > _lastReceivedAt)

@@ -23,7 +23,7 @@ internal static class DefinitionCodec
     private const int ClusterIdBytes = 16;
     private const byte ConfirmedCluster = 0, UnconfirmedCluster = 1;
     private const int AnnouncedFlagsMask = 63 | (int)GroupStateFlags.Closed;
-    private const int HasSeedFlag = 64;
+    private const int HasSeedFlag = 64; // a seed is a log from Available mode that can become the group's initial state
     private const int IsStrictFlag = 128;
     private const uint MaxVoters = 1 << 20;
 

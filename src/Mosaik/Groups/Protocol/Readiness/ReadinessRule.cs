@@ -47,7 +47,7 @@ internal static class ReadinessRule
             return EvaluateRollingUpdate(group, node) ?? offlineResult with { AffectsAllReplicas = IsLeaderlessEverywhere(group) };
         }
 
-        if (!group.HasSettled)
+        if (!group.HasSettled) // settled: this node is a voter, or is not needed to replace a missing voter
             return ComponentReadiness.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(status.VoterRecords)}");
         return group.RequiresQuorum || group.WasReady ? ComponentReadiness.Ready : node.EvaluateJoining(group.Age, group.HasUnreachedMembers);
     }
@@ -68,7 +68,7 @@ internal static class ReadinessRule
         var (status, quorum) = (group.Status, group.Status.QuorumStatus);
 
         // Having been online briefly does not rule out this case, because a node can follow a leader whose other voters have already closed
-        // the group. Only a group whose membership has become stable is excluded.
+        // the group. Only a group that has settled is excluded.
         if (group.HasSettled || quorum.QuorumSize == 0)
             return null;
 

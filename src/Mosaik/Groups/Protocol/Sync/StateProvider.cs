@@ -80,11 +80,12 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             EndTransfer(peer);
     }
 
+    // Answers whether this log contains the member's entry, so that the member can catch up from log entries instead of a snapshot.
     private void OnCompareRequest(BondView sender, StateMessage.CompareRequest compare)
     {
         var canServe = CanServeEntries(sender, compare);
         if (canServe)
-            host.AdoptCommit(compare.Cursor);
+            host.AdoptCommit(compare.Cursor); // a new leader may not know yet that the member's entry is committed
 
         // Send the divergence point first. The member could not otherwise tell that it loses committed entries, because the snapshot may
         // have a higher index.

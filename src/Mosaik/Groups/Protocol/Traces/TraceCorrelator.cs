@@ -27,7 +27,6 @@ internal sealed class TraceCorrelator
     // Ordered by time.
     private readonly List<(TraceRecord Record, TimeSpan ExpiresAt)> _records = [];
 
-    /// <summary>The spans that are ready to be emitted.</summary>
     public List<ApplySpan> Spans { get; } = [];
 
     /// <summary>The number of records that expired, were evicted or arrived too late to match.</summary>

@@ -13,7 +13,7 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
     /// <summary>A hash of the name of the application that declares the schedule, or zero if that application is unknown.</summary>
     public ulong ApplicationHash { get; init; }
 
-    /// <summary>A hash of the id of the node that has recorded the declaration.</summary>
+    /// <summary>A hash of the id of the node that has recorded the declaration (the schedule's definition in application code).</summary>
     public ulong DeclarerHash { get; init; }
 
     /// <summary>All occurrences up to this time have been enqueued or skipped.</summary>
@@ -57,14 +57,15 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
     }
 }
 
-/// <summary>The expression, the time zone id and the policies of a schedule.</summary>
 internal sealed record ScheduleRule(string Cron, string TimeZoneId, MissedRuns Missed, OverlappingRuns Overlap)
 {
     public bool IsValid() => JobText.IsValid(Cron, JobLimits.MaxTextLength) && JobText.IsValid(TimeZoneId, JobLimits.MaxTextLength) && Enum.IsDefined(Missed) && Enum.IsDefined(Overlap);
 }
 
 /// <summary>Identifies one state of a schedule for compare-and-swap. The default value means that the schedule does not exist.</summary>
-/// <param name="Token">A random value that every write at feature level 2 replaces. The other fields are then zero.</param>
+/// <param name="Token">
+/// A random value that every write replaces at feature level 2 (version 2 of the queue's commands). The other fields are then zero.
+/// </param>
 /// <param name="LastOccurrenceAt">At level 1, the time of the schedule's last occurrence record.</param>
 /// <param name="DeclarationNumber">At level 1, the number of the schedule's last declaration record.</param>
 [StructLayout(LayoutKind.Auto)]

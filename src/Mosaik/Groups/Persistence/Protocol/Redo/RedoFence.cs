@@ -3,8 +3,8 @@ using Mosaik.FileSystem;
 namespace Mosaik.Groups.Persistence.Protocol.Redo;
 
 /// <summary>
-/// Marks a data directory whose journals may be incomplete without the <see cref="RedoLog"/>. The mark is a newer format number in the file
-/// <c>node</c>, so releases that cannot replay the redo log refuse the directory. Without the mark, the redo log is ignored.
+/// Sets a fence on a data directory whose journals may be incomplete without the <see cref="RedoLog"/>. The fence is a newer format number
+/// in the file <c>node</c>, so releases that cannot replay the redo log refuse the directory. Without the fence, the redo log is ignored.
 /// </summary>
 internal static class RedoFence
 {

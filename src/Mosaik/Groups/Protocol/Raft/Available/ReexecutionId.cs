@@ -11,12 +11,10 @@ internal static class ReexecutionId
 {
     private const int CursorLength = 2 * sizeof(ulong);
 
-    /// <summary>Returns the id of a log entry.</summary>
-    /// <param name="group">The group id.</param>
-    /// <param name="entry">The entry's log position.</param>
-    /// <param name="lineage">
-    /// The id of the bootstrap that started the log. It is needed for entries of term 1, because every bootstrap uses that term.
-    /// </param>
+    /// <summary>
+    /// Returns the id of a log entry. <paramref name="lineage"/> identifies the bootstrap that started the log. It is needed for entries of
+    /// term 1, because every bootstrap uses that term.
+    /// </summary>
     public static UniqueId Create(GroupId group, LogCursor entry, UniqueId? lineage)
     {
         Span<byte> id = stackalloc byte[UniqueId.Length];

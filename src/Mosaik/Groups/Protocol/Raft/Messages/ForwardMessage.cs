@@ -10,7 +10,6 @@ internal abstract record ForwardMessage
     {
     }
 
-    /// <summary>The wire tags of the variants.</summary>
     internal enum Kind : uint
     {
         Command = 0,

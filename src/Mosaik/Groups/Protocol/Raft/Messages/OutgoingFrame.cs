@@ -19,7 +19,6 @@ internal readonly record struct OutgoingFrame(long BondNumber, bool IsBroadcast,
     public bool IsAddressedTo(long bondNumber) => IsBroadcast ? bondNumber <= BondNumber : bondNumber == BondNumber;
 }
 
-/// <summary>Classifies a frame for the send queue.</summary>
 internal enum FrameKind
 {
     /// <summary>A request, a response or a forwarded call. It is never dropped.</summary>
@@ -33,11 +32,10 @@ internal enum FrameKind
     /// </summary>
     Entries,
 
-    /// <summary>A response that repeats a recent response, and whose round the leader does not wait for. The driver drops it.</summary>
+    /// <summary>A repeat of a recent response, which the leader needs for no read or membership change. The driver drops it.</summary>
     RedundantResponse,
 }
 
-/// <summary>The rules that depend on a <see cref="FrameKind"/>.</summary>
 internal static class FrameKinds
 {
     /// <summary>

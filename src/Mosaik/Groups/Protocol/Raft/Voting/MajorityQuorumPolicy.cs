@@ -17,7 +17,7 @@ internal sealed class MajorityQuorumPolicy(
     private readonly LostVoters _lostVoters = new(settings, step, configs);
     private readonly BootstrapQuorum _bootstrapRule = new(settings, configs);
     private bool _isVoter = settings.IsVoter;
-    private Term _termToExceed;
+    private Term _termToExceed; // the highest term of a candidate that cannot win; this node campaigns above it
     private TimeSpan _nextSurplusReportAt;
     private TimeSpan _nextNoQuorumReportAt;
 
@@ -47,8 +47,8 @@ internal sealed class MajorityQuorumPolicy(
 
     /// <inheritdoc/>
     /// <remarks>
-    /// A replacement in progress is not settled: the voter set then has an extra member, so a single further failure can cause a loss of
-    /// quorum.
+    /// Settled means that this node's membership is stable. That is not so during a voter replacement: the voter set then has an extra
+    /// member, so a single further failure can cause a loss of quorum.
     /// </remarks>
     public override bool IsSettled => !_bootstrapRule.IsActive
         && (!_isVoter || configs.Committed is not { } voterSet || IsVoterSetComplete || (IsCommittedVoter && voterSet.Count <= settings.GetTargetSize(voterSet)));
