@@ -248,6 +248,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
         CommitAsync(proposal, chain: null, timeout, _driver.HistoryDiscarded, cancellationToken);
 
+    // The token "discarded" is canceled when the history of the table is replaced, which invalidates the revisions read earlier.
     private ValueTask<ulong?> CommitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
     {
         ThrowIfDisposed();

@@ -48,6 +48,7 @@ internal sealed record CacheSettings
     /// <summary>The target size of a message. The last entry that is added may take the message over this size.</summary>
     public int TargetMessageBytes { get; init; } = 32 * 1024;
 
+    /// <summary>Larger values are sent in chunks of this size.</summary>
     public int ChunkBytes { get; init; } = 64 * 1024;
 
     /// <summary>How long to wait for a silent node or for missing writes.</summary>

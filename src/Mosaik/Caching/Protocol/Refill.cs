@@ -14,7 +14,7 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
     private const int MaxExtraCopies = 2;
 
     private bool _isScheduled;
-    private RemoteWriter? _source;
+    private RemoteWriter? _source; // a writer is the instance of this cache on another node
     private int _initialSourceValueCount, _extraCopyCount;
     private bool _hasSourceShrunk;
     private long _pageNumber;
@@ -32,7 +32,7 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
     public void StartIfNeeded(long tick)
     {
         if (_source is { IsTransferring: true })
-            _lastRequestTick = tick;
+            _lastRequestTick = tick; // the source is sending large values, which may delay the page
         if (_source is not null && (!_source.IsMember || tick - _lastRequestTick > settings.SilenceTimeoutTicks))
             (_source, _isScheduled) = (null, true);
         if (_source is not null || !(_isScheduled || _hasSourceShrunk))

@@ -4,7 +4,6 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Collections.Persistent;
 
 /// <summary>A range of consecutive items in a tree, enumerated forward (step 1) or backward (step -1).</summary>
-/// <typeparam name="T">The items.</typeparam>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct TreeRange<T>(Tree<T> tree, int start, int length, int step)
     where T : class

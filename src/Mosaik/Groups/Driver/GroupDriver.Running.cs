@@ -31,8 +31,8 @@ internal sealed partial class GroupDriver
     private bool IsWaitingForDisk => Journal is { Outage: null } journal && (_isAwaitingFsync || journal.IsBacklogged);
 
     /// <summary>
-    /// Compacts the journal to free the disk space of removed data. Does nothing for an application-defined state machine, because its
-    /// snapshot size is unknown.
+    /// Compacts the journal to free the disk space of removed data. Does nothing for an application-defined state machine (which has no
+    /// <c>LargeState</c>), because its snapshot size is unknown.
     /// </summary>
     public void ReclaimDisk()
     {
@@ -107,6 +107,7 @@ internal sealed partial class GroupDriver
                 _core.Start(_context.Now, _effects.Current);
             else
                 _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _effects.Current);
+            // The gate hides members with an independent log (history) from Raft. Members describe their histories in claims.
             _localMember.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History) : null;
             Gate?.SkipDiscardedNumbers(_context.Now, _effects.Current); // after a restore, avoids reusing log indexes and revisions
             Gate?.RefreshClaim(_context.Now, _effects.Current);
@@ -131,8 +132,8 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>
-    /// Suspends the member if necessary, and retires its Raft core if a restart is pending. Runs before the step's messages are sent,
-    /// because a suspended or retired member must not send them.
+    /// Suspends the member if necessary, and retires its Raft core (fails its calls) if a restart is pending. Runs before the step's
+    /// messages are sent, because a suspended or retired member must not send them.
     /// </summary>
     private void SuspendOrRetireIfNeeded()
     {

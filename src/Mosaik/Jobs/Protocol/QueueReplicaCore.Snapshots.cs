@@ -5,7 +5,8 @@ using PolyType;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Snapshots (docs/protocol/jobs.md#snapshots).
+// Snapshots (docs/protocol/jobs.md#snapshots): the sessions, then SavedChunks, then SavedExtensions with the state that feature level 2
+// adds.
 internal sealed partial class QueueReplicaCore
 {
     private const int TargetChunkBytes = 256 * 1024;

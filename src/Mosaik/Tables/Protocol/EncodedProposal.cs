@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// A <see cref="Proposal"/> that is read directly from a batch's bytes. Replicas validate and apply batches in this form, so that they
-/// allocate only the rows that they store. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.
+/// A <see cref="Proposal"/> (a transaction) that is read directly from a batch's bytes. Replicas validate and apply batches in this form,
+/// so that they allocate only the rows that they store. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly ref struct EncodedProposal

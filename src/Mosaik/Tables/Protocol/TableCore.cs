@@ -19,6 +19,7 @@ internal sealed partial class TableCore(TableLimits limits)
     private const int MinSharedUpdateBytes = 512;
 
     private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
+    // Each lambda returns the rank by which the index orders a row, or null to omit the row.
     private readonly RowIndex _byExpiry = new(static row => row.ExpiresAt == 0 ? null : (ulong)row.ExpiresAt);
     private readonly RowIndex _byOwner = new(GetOwner);
     private readonly Dictionary<byte[], TableItem> _tombstones = new(EncodedKeyComparer.Instance);

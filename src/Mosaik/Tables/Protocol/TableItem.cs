@@ -5,7 +5,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>A table row, or the tombstone of a removed row. Part 0 is the encoded key, and part 1 is the encoded value.</summary>
+/// <summary>A table row, or the tombstone of a removed row. <c>GetPart(0)</c> is the encoded key, and <c>GetPart(1)</c> the value.</summary>
 /// <remarks>
 /// A single array holds the sort key's length, the sort key, the key and the value. To save memory, the expiration time, owner and change
 /// kind are stored in a subclass, which most rows do not need.

@@ -42,6 +42,7 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     /// <param name="checkpointState">The state at the checkpoint if the reader has it, which avoids a scan of all rows.</param>
     public IEnumerable<(TableItem? Row, TableCheckpoint Checkpoint)> GetChangesAfter(TableCheckpoint checkpoint, TableState? checkpointState)
     {
+        // ScanStart is the revision of a reset whose rows the reader is still receiving, or 0. Earlier removals are irrelevant.
         var removalCutoff = Math.Max(checkpoint.DeliveredRevision, checkpoint.ScanStart);
         var isReset = removalCutoff < lastTrimmedRevision || !DescendsFrom(checkpoint);
         var deliveredRevision = isReset ? 0 : checkpoint.DeliveredRevision;
@@ -56,6 +57,7 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
         {
             foreach (var tombstone in tombstones.GetRange(tombstones.FindPosition(new RowProbe(removalCutoff + 1, []), out _), tombstones.Count))
             {
+                // The guard key belongs to an internal, temporary row.
                 if (!tombstone.KeyBytes.SequenceEqual(TransactionChain.GuardKey))
                     changes.Add((TableItem)tombstone);
             }

@@ -42,7 +42,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     /// <summary>The merge that still has changes to propose, if there is one.</summary>
     public Merge? ActiveMerge => _merge is { IsFinished: false } ? _merge : null;
 
-    /// <summary>Records a command that the replica's core has just applied.</summary>
+    /// <summary>Records a command that the replica's core has just applied. Merge markers are encoded as snapshot requests.</summary>
     public void OnCommandApplied(ReadOnlyMemory<byte> command, LogCursor entry, SnapshotRequest? request, CollectionCore core)
     {
         _appliedBytes += command.Length;
@@ -59,7 +59,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         }
     }
 
-    /// <summary>Records the state after a batch of commands. Returns the state that readers see.</summary>
+    /// <summary>Records the state after a batch. Returns the state that readers see, which includes a keyed merge's pending changes.</summary>
     public CollectionState OnBatchApplied(CollectionState state, Term term)
     {
         Invariant.Always(state.Revision > _state.Revision, "only a snapshot rolls a collection back");
@@ -74,6 +74,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         Estimator.OnCommitted(host);
     }
 
+    /// <summary>Called when time advances.</summary>
     public void OnAdvance(ISyncHost host)
     {
         Estimator.OnAdvance(host);
@@ -127,7 +128,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
 
     /// <summary>
     /// Returns the log entries to send with a snapshot offer: those after the requester's fork point. A joining member has no fork point,
-    /// so it receives the entries since the oldest checkpoint that a future merge may need.
+    /// so it receives the entries since the oldest checkpoint (retained past state) that a future merge may need.
     /// </summary>
     public LogSuffix? GetSuffixToSend(ISyncHost host, PeerId requester, LogIndex? fork, LogIndex lastIncluded, Tree<StoredItem> items) =>
         fork is { } index ? Checkpoints.GetSuffix(index.Value, lastIncluded.Value, host.Log)

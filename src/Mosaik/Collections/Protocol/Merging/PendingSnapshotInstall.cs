@@ -30,7 +30,7 @@ internal sealed class PendingSnapshotInstall(Tree<StoredItem> items, IEnumerable
     /// <summary>The merge of the rolled-back changes; null if there are none.</summary>
     public Merge? Merge { get; init; }
 
-    /// <summary>Runs one slice of the comparison. Returns true when it is complete.</summary>
+    /// <summary>Runs one slice of the comparison. Each <c>MoveNext</c> runs a step and yields its cost. Returns true when done.</summary>
     public bool TryFinish()
     {
         var cost = 0;

@@ -36,7 +36,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
     {
         foreach (var cost in Replay.ReplayLocalLog().TakeWhile(entry => entry.Id.Index <= Scope.BaseIndex).Select(static entry => entry.ReplayCost).Concat(DetectActiveProposer()))
             yield return cost;
-        var baseItems = Replay.BaseItems;
+        var baseItems = Replay.BaseItems; // the list at the fork point, plus any local entries that are already merged
         var firstAppendedIndex = FindFirstDifference(baseItems, local.Items);
         if (firstAppendedIndex < baseItems.Count || FindFirstDifference(Replay.ForkItems, baseItems) < Replay.ForkItems.Count)
             Report.UnmergeableVecState = local;

@@ -15,6 +15,7 @@ internal sealed class ValueMerge(CollectionCore core, PeerId localPeer, MergeSco
     protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge) =>
         ReplayLocal(unfinishedMerge, static _ => []).Concat(ReplayRemote()).Concat(ResolveAll(local, unfinishedMerge, []));
 
+    /// <summary>Chooses the value of a key, which is passed as any item that has that key.</summary>
     protected override StoredItem? Resolve(StoredItem key, StoredItem? local, StoredItem? remote)
     {
         // Check the remote log, because the final states look the same whether a change was never merged, or was merged and then undone by

@@ -4,8 +4,9 @@ using Mosaik.Groups.Backups.Protocol;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Finds and reads restore points (docs/protocol/continuous-backup.md#restoring). The reader never writes to the store. Thread-safe. A
-/// group's backup consists of epochs, each written by one history (the Raft log since a bootstrap, restore or recovery).
+/// Finds and reads restore points (docs/protocol/continuous-backup.md#restoring). Read-only and thread-safe. Times are Unix milliseconds. A
+/// group's backup consists of epochs, each written by one history (the Raft log since a bootstrap, restore or recovery). A
+/// <see cref="BackupIndex"/> lists the epochs and their snapshots.
 /// </summary>
 internal sealed partial class BackupReader(BackupClient client)
 {
@@ -161,6 +162,7 @@ internal sealed partial class BackupReader(BackupClient client)
         foreach (var laterEpoch in index.Epochs.Where(epoch => epoch.Name.Number > snapshot.Epoch.Number && epoch.Record.CreatedAt <= maxTime))
         {
             var logs = await ListLogsAsync(laterEpoch.Name, 0, cancellationToken).ConfigureAwait(false);
+            // A linked log object was written when all earlier entries were restorable, so a snapshot must precede it.
             if (logs.Exists(log => log.IsLinked && log.FirstTime <= maxTime && !index.Snapshots.Any(s => s.Epoch == laterEpoch.Name && s.IndexRootPrefix < log.FirstIndex)))
                 throw BackupException.Damaged($"a snapshot below {laterEpoch.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(laterEpoch.Record.CreatedAt));
         }

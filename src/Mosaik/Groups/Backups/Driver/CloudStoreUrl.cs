@@ -5,10 +5,7 @@ internal sealed class CloudStoreUrl
 {
     private readonly Dictionary<string, string> _options = new(StringComparer.Ordinal);
 
-    /// <param name="url">The URL.</param>
-    /// <param name="expectedFormat">The expected form, for error messages.</param>
-    /// <param name="allowedOptions">The names that the query may contain.</param>
-    /// <exception cref="FormatException">The URL does not have the expected form.</exception>
+    /// <exception cref="FormatException">The URL does not have the expected form, or its query has other options than allowed.</exception>
     public CloudStoreUrl(Uri url, string expectedFormat, params string[] allowedOptions)
     {
         if (url.Host.Length == 0 || !url.IsDefaultPort || url.UserInfo.Length > 0 || url.Fragment.Length > 0)

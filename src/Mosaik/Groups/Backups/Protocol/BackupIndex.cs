@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>
 /// The epochs and snapshots in the backup of one group, and the rules for choosing among them (docs/protocol/continuous-backup.md#epochs).
-/// An epoch is the part that one history (the Raft log since a bootstrap, restore or recovery) has written.
+/// An epoch is the part that one history (the Raft log since a bootstrap, restore or recovery) has written. Times are Unix milliseconds.
 /// </summary>
 internal sealed class BackupIndex
 {

@@ -106,8 +106,8 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     }
 
     /// <summary>
-    /// Returns the index after the last command that has already been re-executed. Another member has processed all earlier commands, even
-    /// if their ids have since been evicted from the deduplication table.
+    /// Returns the offset in the rolled-back entries after the last command that has already been re-executed. Another member has processed
+    /// all earlier commands, even if their ids have since been evicted from the deduplication table.
     /// </summary>
     private int FindFirstPendingIndex()
     {
@@ -150,7 +150,6 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     }
 }
 
-/// <summary>Log messages about re-execution.</summary>
 internal static partial class ReexecutionLog
 {
     [LoggerMessage(4070, LogLevel.Warning,

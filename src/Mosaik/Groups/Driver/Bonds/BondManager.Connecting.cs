@@ -6,7 +6,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The initiating side of the handshake that creates a bond (a connection between two group members).
+// The initiating side of the handshake that creates a bond (a connection between two group members). An entry is a node's signed discovery
+// record. _evidence holds the reasons to believe that a peer is a member. Dials and bonds are numbered to tell them apart.
 internal sealed partial class BondManager
 {
     /// <summary>The maximum number of consecutive retries after the peer responds with UnknownPeer.</summary>
@@ -196,9 +197,6 @@ internal sealed partial class BondManager
         Register(new BondConnection(_context, this, link, number, entry!, response.Extension), response.Entries); // isAccepted implies an entry
     }
 
-    /// <param name="Link">The link, or null if the attempt failed.</param>
-    /// <param name="Response">The peer's handshake response.</param>
-    /// <param name="Code">The close code of a failed attempt, if any.</param>
-    /// <param name="FailureReason">A description of the failure, for the log.</param>
+    /// <summary>The link and handshake response of a dial or, if the link is null, why the dial failed.</summary>
     private sealed record DialResult(Link? Link, BondHandshake.Response Response, CloseCode? Code, string? FailureReason);
 }

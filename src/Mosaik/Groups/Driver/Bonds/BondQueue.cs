@@ -24,7 +24,6 @@ internal sealed class BondQueue(bool canRepairGaps = true)
     private long _bytes;
     private bool _isClosed;
 
-    /// <summary>The result of adding a frame.</summary>
     internal enum Result
     {
         Queued,

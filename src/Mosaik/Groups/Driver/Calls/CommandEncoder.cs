@@ -22,10 +22,6 @@ internal static class CommandEncoder
 
     private static ReadOnlySpan<byte> TimestampPlaceholder => [0, 0, 0, 0, 0, 0, 0, 0];
 
-    /// <param name="codec">The codec of the commands.</param>
-    /// <param name="commands">At least one command.</param>
-    /// <param name="options">The group's options.</param>
-    /// <param name="id">The deduplication id of the call, if it has one.</param>
     /// <returns>The encoded commands, and their total size.</returns>
     public static (ReadOnlyMemory<byte>[] Commands, long Bytes) Encode<T>(
         IDatumCodec<T> codec, ReadOnlySpan<T> commands, GroupOptions options, UniqueId? id)
@@ -42,7 +38,7 @@ internal static class CommandEncoder
                 writer.Write(TimestampPlaceholder);
             if (options.RepeatableCalls)
                 CallEnvelope.Write(id, writer);
-            var command = writer.WrittenCount;
+            var command = writer.WrittenCount; // the offset of the command's payload
             Encode(codec, commands[i], writer);
             ThrowIfTooLarge(writer.WrittenCount - command, options.MaxCommandBytes);
             encodedCommands[i] = writer.WrittenMemory[start..]; // records the length; MoveToBlock sets the final location

@@ -66,6 +66,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         var decision = check.Evaluate();
         if (decision.ShouldRestore && FindReasonToWait(peerGroups, bonds) is { } silenceDescription)
             decision = decision with { ShouldRestore = false, Reason = silenceDescription };
+        // Both of these permits allow a bootstrap.
         if (decision.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous && context.Options.AllowBootstrap && FindReasonToWait(peerGroups, bonds) is { } waitReason)
             decision = new BootstrapDecision(BootstrapPermit.Wait, waitReason);
         if (decision.ConvertsSeed && (!context.Options.AllowBootstrap || (elapsed < context.Options.Consensus.BootstrapDelay && !bonds.AreAllMembersBonded())))
@@ -101,7 +102,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         var readiness = configuredPeers.GetReadinessContext();
         if (readiness.Uptime < ReadinessContext.IsolationTimeout)
         {
-            context.Loop.TimeoutsStartAt = context.Now;
+            context.Loop.TimeoutsStartAt = context.Now; // calls must not time out during this wait
         }
         else if (!readiness.IsAwaitingFirstSync)
         {

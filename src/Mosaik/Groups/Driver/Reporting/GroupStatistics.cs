@@ -6,9 +6,6 @@ namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>Records a member's events and write latency for monitoring tools.</summary>
 /// <remarks>The group's loop writes the statistics, and any thread may read them.</remarks>
-/// <param name="context">Provides the clock and the event history.</param>
-/// <param name="group">The group.</param>
-/// <param name="name">The group name that may be shared with other nodes, or null if it is private.</param>
 internal sealed class GroupStatistics(GroupsContext context, GroupId group, string? name)
 {
     private const long NothingPending = -1;
@@ -21,7 +18,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     private TimeSpan _sampleStartedAt;
     private long _pendingSinceTicks = NothingPending;
 
-    public string? Name => name;
+    public string? Name => name; // null if the name is private to this node
 
     /// <summary>The name that other nodes may see. For a group with a private name, this is the start of its id.</summary>
     public string SharedName => name ?? $"{Group:S}";

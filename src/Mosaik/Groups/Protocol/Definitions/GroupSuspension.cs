@@ -24,7 +24,6 @@ internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string
     public string Reason => Fix is null ? Cause : $"{Cause}; {Fix}";
 }
 
-/// <summary>The kinds of cause for a <see cref="GroupSuspension"/>.</summary>
 internal enum SuspensionKind
 {
     /// <summary>A group with the same name but different settings exists. An operator has to correct the configuration.</summary>

@@ -60,7 +60,7 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>Queues <see cref="DeferredResponse"/> again after more entries have become durable.</summary>
     public void RequeueDeferredResponse() => PendingResponse ??= DeferredResponse;
 
-    /// <summary>Queues a response, replacing any unsent response. This is safe because responses are cumulative.</summary>
+    /// <summary>Queues a cumulative AppendEntries response, replacing any unsent one. A granted vote acknowledges the index.</summary>
     public void QueueResponse(BondView bond, ulong index, Vote vote) => PendingResponse = new Response(bond, ReportedIndex = index, vote);
 
     public void OnResponseSent() => PendingResponse = null;

@@ -4,7 +4,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Persistence: restart from the hard state, write requests and durable acknowledgements (docs/protocol/groups.md#members-with-a-disk).
+// Persistence: restart from the hard state, write requests and durable acknowledgements (docs/protocol/groups.md#members-with-a-disk). The
+// lineage is the log's bootstrap id, a legacy peer is a Rust member, and a watermark is the durable position that a peer has reported.
 internal sealed partial class RaftCore
 {
     /// <summary>The last durable index, which is the highest index that this node may acknowledge.</summary>
@@ -30,12 +31,11 @@ internal sealed partial class RaftCore
         }
     }
 
-    /// <summary>Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.</summary>
-    /// <param name="state">The hard state from the disk. The state machine has loaded the snapshot already.</param>
-    /// <param name="log">The entries after the snapshot.</param>
-    /// <param name="voterSet">In Majority mode, the configuration entry of the restored snapshot, and its index.</param>
-    /// <param name="now">The current time.</param>
-    /// <param name="effects">Receives the effects.</param>
+    /// <summary>
+    /// Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.
+    /// The state machine has already loaded the snapshot; <paramref name="log"/> follows it, and <paramref name="voterSet"/> is its
+    /// configuration entry in Majority mode.
+    /// </summary>
     public void Start(in HardState state, ILogStore log, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
@@ -58,13 +58,10 @@ internal sealed partial class RaftCore
     /// <inheritdoc cref="RaftLog.CommitObserver"/>
     public void ObserveCommits(Action<ulong, ulong> observer) => _log.CommitObserver = observer;
 
-    /// <summary>Fills an empty log from a backup, and commits the entry that makes this member the only voter.</summary>
-    /// <param name="appliedPosition">The last entry that the state machine has loaded, or zero.</param>
-    /// <param name="entries">The entries after <paramref name="appliedPosition"/>.</param>
-    /// <param name="recovery">The entry that makes this member the only voter.</param>
-    /// <param name="term">The term of that entry.</param>
-    /// <param name="now">The current time.</param>
-    /// <param name="effects">Receives the effects.</param>
+    /// <summary>
+    /// Fills an empty log from a backup, and commits <paramref name="recovery"/> in <paramref name="term"/>, which makes this member the
+    /// only voter. The entries follow <paramref name="appliedPosition"/>: the last entry that the state machine has loaded, or zero.
+    /// </summary>
     public void StartRestored(LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry recovery, Term term, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);

@@ -15,7 +15,6 @@ internal abstract record RaftEvent
     /// <summary>A new leader is known, which may be this node.</summary>
     public sealed record LeaderElected(PeerId Leader, Term Term) : RaftEvent;
 
-    /// <summary>This node no longer has a leader.</summary>
     public sealed record LeaderLost(PeerId Leader, Term Term) : RaftEvent;
 
     /// <summary>A second leader has appeared in the same term.</summary>

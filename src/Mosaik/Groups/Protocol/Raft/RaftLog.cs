@@ -130,7 +130,7 @@ internal sealed partial class RaftLog
         }
 
         if (_store.TermAt(new LogIndex(index)) == Term.One)
-            _history.InvalidateComparisons();
+            _history.InvalidateComparisons(); // term 1 is not unique across bootstraps, so its entries had to be compared
         _pendingCalls.FailTruncated(index, _store, _step.Effects);
         var oldLast = Last.Index;
         _store.Truncate(new LogIndex(index));

@@ -104,9 +104,11 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
     private static ScheduleChange CreateUpdate(StoredSchedule value) => new(value.Name, value.Version, value);
 
+    // The version token is 0 for a schedule of feature level 1.
     private static ScheduleChange? PlanDeletion(StoredSchedule schedule, ScheduleInput input) =>
         schedule.Version.Token != 0 && input.WallTime - schedule.RetiredAt > RetiredRetentionMs ? new(schedule.Name, schedule.Version, null) : null;
 
+    // A schedule that is declared in code has no stored Job, because the declaring nodes create its payloads.
     private bool IsOwnedByLocalApplication(StoredSchedule schedule) => schedule is { Job: null, RetiredAt: 0 } && schedule.ApplicationHash == _applicationHash;
 
     private bool CanPropose(string name, ScheduleInput input) =>
@@ -233,11 +235,11 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         return timers?.PendingRestart is { } restart && input.Now - restart.At >= RestartDelay ? restart.Wall : null;
     }
 
-    /// <summary>The local timers of one schedule.</summary>
     private sealed class ScheduleTimers
     {
         public TimeSpan RetryAt { get; set; }
 
+        /// <summary>The schedule's <c>ProcessedUntil</c>, the wall time and the monotonic time when a clock rewind was noticed.</summary>
         public (long After, long Wall, TimeSpan At)? PendingRestart { get; set; }
 
         public (ulong Declarer, TimeSpan Since, TimeSpan Delay, bool IsCounted)? PendingTakeover { get; set; }

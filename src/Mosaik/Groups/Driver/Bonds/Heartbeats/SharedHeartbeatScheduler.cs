@@ -5,8 +5,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// Sends the shared heartbeats of all connections from a single timer, so that the node wakes only once per interval. All followers also
-/// receive their heartbeats at the same time, as in standard Raft, and so detect a failure of this node together. Thread-safe.
+/// Sends the shared heartbeats (one for all groups on a connection) from a single timer, so that the node wakes only once per interval. All
+/// followers also receive their heartbeats at the same time, as in standard Raft, and so detect a failure of this node together.
+/// Thread-safe.
 /// </summary>
 internal sealed class SharedHeartbeatScheduler(GroupsContext context)
 {
