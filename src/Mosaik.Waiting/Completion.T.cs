@@ -81,7 +81,6 @@ public sealed class Completion<T>
         return _error is null ? new ValueTask<T>(_result!) : new ValueTask<T>(GetFaultedTask(_error)); // set, because there is no error
     }
 
-    /// <summary>Like <see cref="WaitAsync"/>, but discards the result.</summary>
     internal ValueTask WaitUntypedAsync(CancellationToken cancellationToken)
     {
         if (!_completed && cancellationToken.IsCancellationRequested)
@@ -141,7 +140,6 @@ public sealed class Completion<T>
         return true;
     }
 
-    /// <summary>A pending call to <see cref="WaitAsync"/>.</summary>
     private sealed class Waiter(Completion<T> owner, TaskScheduler scheduler) : QueuedWait<Waiter, T>(scheduler)
     {
         protected override void TryCancel(CancellationToken token)

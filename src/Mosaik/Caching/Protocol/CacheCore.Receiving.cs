@@ -5,6 +5,7 @@ namespace Mosaik.Caching.Protocol;
 /// <content>
 /// Handles incoming messages. A writer is one instance of the cache on a node, and numbers its writes sequentially. A write is announced
 /// once this node learns that it exists, and known once this node has applied or skipped it.
+/// A watermark covers a writer's writes up to a sequence number. A member is a writer with which messages flow in both directions.
 /// </content>
 internal sealed partial class CacheCore
 {
@@ -180,6 +181,7 @@ internal sealed partial class CacheCore
             UsedAt = usedAt,
             AnnouncedUsedAt = usedAt,
         };
+        // An entry that was dropped here may have superseded an old value, so accept such a value only if the sender knew the dropped writes.
         if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // a live entry has a value
             && (version.Timestamp > _writers.LatestDroppedTimestamp || IsSenderUpToDate(incoming)))
         {

@@ -23,9 +23,7 @@ internal sealed class CacheTable
     private long _tombstoneBytes, _currentMaxBytes;
     private long _staleUpToTimestamp = -1; // -1 if no scan for stale values is pending
 
-    /// <summary>Creates an empty table.</summary>
-    /// <param name="maxBytes">The memory limit.</param>
-    /// <param name="onDropped">Called for each entry that is removed without a tombstone.</param>
+    /// <summary>Creates an empty table. <paramref name="onDropped"/> is called for each entry removed without a tombstone.</summary>
     public CacheTable(long maxBytes, Action<CacheVersion> onDropped) =>
         (_spanLookup, _maxBytes, _currentMaxBytes, _onDropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, maxBytes, onDropped);
 

@@ -6,7 +6,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Caching.Protocol;
 
-/// <summary>Encodes and decodes a <see cref="CacheMessage"/> (docs/protocol/cache.md).</summary>
+/// <summary>Encodes and decodes cache messages (docs/protocol/cache.md). A watermark is a position in a node's sequence of writes.</summary>
 internal static class CacheWire
 {
     /// <summary>The limit on the length of one list in a message. Senders stay far below it.</summary>
@@ -86,14 +86,10 @@ internal static class CacheWire
         }
     }
 
-    /// <summary>Decodes a message. Trailing bytes are ignored, for forward compatibility.</summary>
-    /// <param name="bytes">The received bytes.</param>
-    /// <param name="valueCodec">
-    /// The codec that validates values. A value that fails validation is omitted from its record. If the codec is null, all values are
-    /// omitted.
-    /// </param>
-    /// <param name="message">The message.</param>
-    /// <param name="rejectedValueCount">The number of values that were omitted.</param>
+    /// <summary>
+    /// Decodes a message. Trailing bytes are ignored, for forward compatibility. Values that <paramref name="valueCodec"/> rejects (all
+    /// values, if it is null) are omitted from their records and counted in <paramref name="rejectedValueCount"/>.
+    /// </summary>
     public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec? valueCodec, [NotNullWhen(true)] out CacheMessage? message, out int rejectedValueCount)
     {
         var input = new CacheFieldReader(bytes, valueCodec);

@@ -29,11 +29,10 @@ internal sealed class KeyUpdateBatcher<TKey>(GroupsContext context, Func<TKey, b
     private readonly Dictionary<byte[], List<PendingUpdate>> _queuedUpdates = new(EncodedKeyComparer.Instance);
     private readonly Dictionary<byte[], (TimeSpan Since, TimeSpan Last)> _streaks = new(EncodedKeyComparer.Instance);
 
-    /// <summary>Changes the value of a key.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="transform">Maps the old encoded value to the new one, where null means absent. It may be called several times.</param>
-    /// <param name="cancellationToken">Cancels the update, unless it is already in flight.</param>
-    /// <returns>The value that <paramref name="transform"/> produced.</returns>
+    /// <summary>
+    /// Changes the value of a key, and returns the new value. <paramref name="transform"/> maps the old encoded value to the new one, where
+    /// null means absent, and may be called several times. An update that is already in flight cannot be canceled.
+    /// </summary>
     public ValueTask<byte[]?> UpdateAsync(TKey key, Func<byte[]?, byte[]?> transform, CancellationToken cancellationToken)
     {
         var (keyBytes, update) = (CanonicalCodec<TKey>.Instance.Converter.Encode(in key), new PendingUpdate(transform, context.Scheduler, cancellationToken));

@@ -7,7 +7,6 @@ namespace Mosaik.Collections.Persistent;
 /// adding an item is almost as cheap as appending to a list.
 /// </summary>
 /// <remarks>Not thread-safe. An instance builds one tree.</remarks>
-/// <typeparam name="T">The items.</typeparam>
 internal sealed class TreeBuilder<T>
     where T : class
 {

@@ -33,16 +33,13 @@ internal class TreeNode(object? owner)
     /// <summary>The serialized items of a leaf that has not been unpacked, or null.</summary>
     public IPackedItems? PackedItems => _isPacked ? (IPackedItems?)Owner : null;
 
-    /// <summary>The number of used slots.</summary>
     public int Length { get; private set; }
 
     /// <summary>The number of items in this subtree.</summary>
     public virtual int Count => Length;
 
-    /// <summary>The ranks of the slots in use.</summary>
     public ReadOnlySpan<ulong> Ranks => ((ReadOnlySpan<ulong>)_ranks)[..Length];
 
-    /// <summary>The slots in use.</summary>
     public ReadOnlySpan<object?> Slots => ((ReadOnlySpan<object?>)EnsureUnpacked()._slots)[..Length];
 
     /// <summary>The item or child in a used slot.</summary>

@@ -6,12 +6,7 @@ namespace Mosaik.Collections.Persistent;
 internal static class TreeSearch<T>
     where T : class
 {
-    /// <summary>Returns the leaf that contains the matching item or its insertion point.</summary>
-    /// <param name="node">The root.</param>
-    /// <param name="probe">The search key.</param>
-    /// <param name="path">Receives the path, including the slot in the leaf.</param>
-    /// <param name="slotIndex">The slot in the leaf.</param>
-    /// <param name="isFound">Whether the item exists.</param>
+    /// <summary>Returns the leaf and slot of the matching item or of its insertion point, and records the path from the root.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static TreeNode FindLeaf<TProbe>(
         TreeNode node, scoped in TProbe probe, scoped ref TreePath path, out int slotIndex, out bool isFound)

@@ -2,7 +2,7 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>A tree probe that finds an entry in priority order. Entries of equal priority are ordered by key.</summary>
+/// <summary>A search key that finds a queue entry by priority, then by key. The tree first compares the 64-bit sort key <c>Rank</c>.</summary>
 internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 {
     public ulong Rank => entry.Rank;
@@ -22,8 +22,8 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 }
 
 /// <summary>A tree probe for the boundary before or after all entries of one priority. It never matches an entry.</summary>
-/// <param name="rank">The priority's rank (its 64-bit primary sort key).</param>
-/// <param name="order">The priority's tie-breaker for equal ranks, or null if the rank alone determines the order.</param>
+/// <param name="rank">The first eight bytes of the priority's order-preserving encoding.</param>
+/// <param name="order">Orders priorities that have equal prefixes. Null if the prefix alone determines the order.</param>
 /// <param name="isAfter">Whether the boundary is after the entries of this priority.</param>
 internal readonly struct PriorityBoundaryProbe(ulong rank, object? order, bool isAfter) : ITreeProbe<StoredItem>
 {

@@ -50,6 +50,7 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     {
         EnsureCapacity(count);
         RetainAwaitedReplies(_replies.AsSpan(0, count), firstIndex, awaitedRange);
+        // A conditional write may be applied before this node recognizes it as its own, so keep its outcome for a later lookup.
         if (RecentReplies is { } recentReplies && _replies is bool[] outcomes)
             recentReplies.Add(firstIndex, outcomes.AsSpan(0, count));
         Array.Clear(_replies, 0, count);

@@ -33,7 +33,8 @@ internal sealed class AgreedClock
     // How long this clock must be ahead before it pauses or rewinds. The delays filter out brief backward jumps of the voters' wall clocks.
     private static readonly TimeSpan PauseDelay = TimeSpan.FromSeconds(5), RewindDelay = TimeSpan.FromSeconds(30);
 
-    // A lower bound for the agreed time, and the local monotonic time at which it was observed.
+    // A lower bound for the agreed time. The other fields are local monotonic times: when the bound was observed, since when this clock has
+    // been ahead of the voters' wall clocks, and since when it has been ahead by more than MaxPauseMs.
     private long _lowerBound;
     private TimeSpan? _lowerBoundAt, _aheadSince, _farAheadSince;
 
@@ -56,7 +57,6 @@ internal sealed class AgreedClock
 
     public static long ClearRewindFlag(long timestamp) => timestamp & ~RewindFlag;
 
-    /// <summary>Reads the timestamp at the start of an entry, and advances past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> entry, out long timestamp)
     {
         if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out timestamp) || ClearRewindFlag(timestamp) is < 0 or > MaxTimestamp)

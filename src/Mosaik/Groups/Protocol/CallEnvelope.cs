@@ -21,7 +21,6 @@ internal static class CallEnvelope
             writer.Write(callId.AsSpan());
     }
 
-    /// <summary>Reads the prefix at the start of an entry, and advances past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> entry, out UniqueId? id)
     {
         id = null;

@@ -12,8 +12,8 @@ internal sealed partial class JobDriver
     private readonly IDisposable _findingsRegistration;
 
     /// <summary>
-    /// Appends the application's name to this process's name, so that two services notice when they share the default consumer group. The
-    /// name is the only field that carries text between workers at feature level 1.
+    /// Appends the application's name to this process's name, as "node (id) [application]", so that two services notice when they share the
+    /// default consumer group. In version 1 of the queue's state machine, no other field carries text between workers.
     /// </summary>
     public void AnnounceApplication(string application)
     {

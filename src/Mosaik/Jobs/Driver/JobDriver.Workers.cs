@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// Starts, suspends and stops the local workers, and receives the results of their handlers.
+// Starts, suspends and stops the local workers, and receives their results. Group is the Raft group; Offer.Group is a consumer group.
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2), ReadinessInterval = TimeSpan.FromMilliseconds(100);

@@ -6,7 +6,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>Runs the handler for one attempt of a job, and settles the attempt by reporting the outcome to the queue.</summary>
+/// <summary>
+/// Runs the handler for one attempt of a job, and settles the attempt by reporting the outcome to the queue. The outcome <c>Returned</c>
+/// gives the job back to the queue without counting a failure.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer, and may be canceled after the handler has returned")]
 internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWorker worker)
 {
@@ -109,6 +112,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             var (error, hasFailed) = _hasTimedOut ? (CreateTimeoutError(exception), true) : (exception, !attempt.IsHandlerCanceled);
             if (hasFailed || attempt.IsLeaseLost)
                 _failure ??= (error.GetType().FullName, error.Message);
+            // Without handler options, the job failed before its handler started, for example during deserialization.
             if (hasFailed && TryClaimResult())
                 result = _policy is null ? Decline(error) : IsBackpressure(exception) ? Postpone(exception) : Fail(error);
             else if (exception is not OperationCanceledException)

@@ -3,11 +3,13 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>The state of one consumer group: its settings, the jobs that are not assigned to a worker, and the ordering keys in use.</summary>
 /// <remarks>
 /// Jobs with the same ordering key run one at a time. When a job becomes due, it acquires its key, or is blocked if another job owns the
-/// key. A job keeps its key across retries, so a pending job with a <c>History</c> of attempts already owns its key.
+/// key. A job keeps its key across retries, so a pending job with a <c>History</c> of attempts already owns its key. Times are Unix
+/// milliseconds on the queue's replicated clock.
 /// </remarks>
 internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 {
     private readonly SortedSet<StoredJob>[] _lists = [.. Enum.GetValues<JobListKind>().Select(static _ => new SortedSet<StoredJob>(StoredJob.DueTimeComparer))];
+    // In these two collections, a job's body stands for its ordering key: the comparer reads only the key inside the body.
     private readonly HashSet<byte[]> _ownedKeys = new(JobBody.OrderingKeyComparer);
     private readonly Dictionary<byte[], Queue<StoredJob>> _blockedByKey = new(JobBody.OrderingKeyComparer);
 

@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>Finds and lists the jobs of a replica.</summary>
+/// <summary>Finds and lists a replica's jobs. A job has a number, an optional id, and one copy per consumer group that holds it.</summary>
 internal static class JobQueries
 {
     /// <summary>
@@ -40,6 +40,7 @@ internal static class JobQueries
     public static JobPage GetPage(QueueReplicaCore replica, JobState state, string? group, int limit, string? continuationToken)
     {
         var previousKey = continuationToken is null ? new SortKey(long.MinValue, 0, "") : SortKey.Parse(continuationToken);
+        // The states after DeadLetter are those of finished jobs, which remain only in the table of ids.
         IEnumerable<IEnumerable<(SortKey Key, JobStatus Status)>> sources = state switch
         {
             JobState.Running =>
@@ -75,7 +76,7 @@ internal static class JobQueries
     private static JobStatus CreateStatus(QueueReplicaCore replica, Assignment attempt) =>
         CreateStatus(replica, attempt.Group, attempt.Job with { DueAt = attempt.StartedAt }, JobState.Running, replica.FindProcess(attempt.Session)?.Heartbeat.Node);
 
-    // Level 1 does not store the error of a retry with the job, so the error is taken from the job's id in that case.
+    // Version 1 of the state machine does not store the error of a retry with the job, so the error then comes from the table of ids.
     private static JobStatus CreateStatus(QueueReplicaCore replica, string group, StoredJob job, JobState state, string? node = null) =>
         new(state, group, job, node, job.History is { Error: "", FailureCount: > 0 } ? replica.Ids.Find(job.ReadId())?.Error : job.History?.Error);
 

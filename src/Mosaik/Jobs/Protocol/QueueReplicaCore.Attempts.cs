@@ -2,7 +2,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Assigns jobs to workers, and handles reported job results (settlements) and expired leases.
+// Assigns jobs to workers, and handles reported job results (settlements) and expired leases. A session id identifies a worker process,
+// whose offers state how many jobs it can run per consumer group. A withdrawn job was canceled or replaced while running, and is not
+// retried.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
@@ -79,7 +81,7 @@ internal sealed partial class QueueReplicaCore
         }
     }
 
-    /// <summary>Counts a failed attempt, and returns the part of the error that is stored with the job.</summary>
+    /// <summary>Counts a failure, and returns the error to store with the job (in state machine version 1, only for dead letters).</summary>
     private string RecordFailure(ConsumerGroupState group, StoredJob job, string error, bool isDeadLetter, AdmissionSettings admission)
     {
         group.Counters.FailedCount++;
@@ -118,6 +120,7 @@ internal sealed partial class QueueReplicaCore
         if (!group.HasReadyJobs)
             return;
         var candidates = new Queue<(WorkerProcess Process, WorkerOffer Offer, int FreeSlots)>();
+        // Round robin: start after the process that received the last job.
         foreach (var process in Processes.OrderBy(process => process.Session <= group.Counters.LastAssignedSession))
         {
             var isResponsive = Time - process.LastSeenAt <= process.Heartbeat.LeaseMs / 4;

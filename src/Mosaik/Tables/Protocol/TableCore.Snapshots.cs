@@ -92,10 +92,12 @@ internal sealed partial class TableCore
     }
 }
 
-/// <summary>The snapshot header, which precedes the rows and the tombstones.</summary>
+/// <summary>
+/// The snapshot header. <c>Horizon</c> is the last trimmed revision, <c>Items</c> counts the rows and tombstones that follow, and an epoch
+/// is a range of revisions written in one leader's term.
+/// </summary>
 [GenerateShape]
 internal sealed partial record SavedTable(ulong Revision, ulong Horizon, long Time, uint Items, Epoch[] Epochs, (ulong Owner, ulong Renewal)[] Leases);
 
-/// <summary>A chunk of rows or tombstones.</summary>
 [GenerateShape]
 internal sealed partial record SavedRows(SavedRow[] Rows);

@@ -12,7 +12,8 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// <summary>
 /// Runs the migration of one collection on this node. It polls the old collection (source), the new collection (target) and the register
 /// that records progress, lets <see cref="MigrationRule"/> choose the next step, and executes that step. A <see cref="MigrationGate"/>
-/// blocks calls to the target meanwhile. Late writes are writes to the source after it was copied.
+/// blocks calls to the target meanwhile. Late writes are writes to the source after it was copied. To prevent them, the source is sealed
+/// (made read-only) if it supports that.
 /// </summary>
 internal sealed class Migrator : IAsyncDisposable
 {
@@ -101,6 +102,7 @@ internal sealed class Migrator : IAsyncDisposable
             {
                 await AdvanceAndHandleErrorsAsync().ConfigureAwait(false);
                 _source.HoldsSeal = _readiness.Step != MigrationStep.RejectCalls && !AllowsSourceWrites; // a failed migration must let the old release write again
+                // RejectCalls and Open are the two final steps.
                 await pollDelay.WaitAsync(_readiness.Step >= MigrationStep.RejectCalls ? IdlePollInterval : BusyPollInterval, _stopSource.Token).ConfigureAwait(false);
             }
         }
@@ -236,7 +238,7 @@ internal sealed class Migrator : IAsyncDisposable
                 break;
             case MigrationStep.Seal:
                 if (handles.ReadRecord() is null)
-                    DryRun(handles.Source); // test the conversion first, because sealing raises the feature level irreversibly
+                    DryRun(handles.Source); // test the conversion first, because sealing irreversibly raises the source's state machine version
                 var blocker = await _source.RequestSealAsync().ConfigureAwait(false);
                 var sealReason = $"its source {SourceId:N} has to be sealed first, {(blocker is null ? "which needs a leader and a complete voter set" : $"but {blocker}")}";
                 if (Gate.ClosedReason != sealReason)

@@ -15,7 +15,6 @@ internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler)
     private T _current = initialValue;
     private Exception? _error;
 
-    /// <summary>The clock for waits that have a timeout.</summary>
     public TimeProvider Clock { get; init; } = TimeProvider.System;
 
     public T Current => Volatile.Read(ref _current);

@@ -8,12 +8,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>
-/// Tracks the disk jobs that a group's event loop has started. A hung disk keeps the group offline, but never prevents the application from
-/// leaving the group.
+/// Tracks the disk jobs that a group's event loop has started. A hung disk keeps the group offline, but never blocks shutdown: waits time
+/// out once the application leaves the group (<c>isLeaving</c>) or the caller closes its files (<c>isClosing</c>).
 /// </summary>
-/// <param name="context">The group's context.</param>
-/// <param name="workers">The threads that run the jobs.</param>
-/// <param name="isLeaving">Whether the application is leaving the group.</param>
 internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, Func<bool> isLeaving)
 {
     /// <summary>How long shutdown waits for the next job to complete before it treats the disk as hung.</summary>
@@ -21,13 +18,13 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
 
     private readonly ConcurrentQueue<DiskJob> _completedJobs = new();
     private readonly Signal _completionSignal = new(context.Scheduler, context.TimeProvider);
+    // Passed with each batch to the disk threads, which use it to serialize this group's fsyncs.
     private readonly Lock _flushLock = new();
     private TimeSpan? _waitingSince;
     private int _runningCount;
 
     public bool IsIdle => _runningCount == 0;
 
-    /// <summary>The callback that the event loop invokes for each completed job.</summary>
     public Action<DiskJob>? CompletionCallback { get; set; }
 
     /// <summary>Starts a job. The event loop is woken when the job completes.</summary>

@@ -87,7 +87,6 @@ internal sealed class JournalDriver
     /// <remarks>False during an outage, because a suspended member sends no messages anyway.</remarks>
     public bool MustSync => Outage is null && Journal.MustSync;
 
-    /// <summary>When the loop has to call <see cref="Advance"/> again.</summary>
     public TimeSpan NextDeadline
     {
         get
@@ -198,6 +197,7 @@ internal sealed class JournalDriver
         _groupFileRecorder?.WriteIfChanged(_context.Layouts?.Record, History, _log.Last);
         if (Journal.TakeSnapshotError() is { } failure)
             StorageLog.SnapshotNotSaved(_context.Logger, failure, _groupId, Path);
+        // Jobs wait for the group's metadata file. Restarting with the history id from before a recovery would discard acknowledged writes.
         while (_groupFileRecorder is not ({ IsWriting: true } or { HasUnsavedRecoveryId: true }) && Journal.Jobs.TryDequeue(out var job))
             StartJob(job);
     }

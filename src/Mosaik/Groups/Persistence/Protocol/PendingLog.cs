@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Buffers log changes until the next batch is written to disk, and tracks how much of the log is durable.</summary>
 /// <param name="lastIndex">The index of the last entry on disk when the journal was opened.</param>
-/// <param name="hasEntryKinds">The value for <see cref="JournalBatch.HasEntryKinds"/>.</param>
+/// <param name="hasEntryKinds">Whether each entry starts with a byte that gives its kind, as in Majority mode.</param>
 internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
 {
     private LogIndex _lastIndex = lastIndex;

@@ -93,6 +93,5 @@ internal static class BondHandshake
     /// <param name="Extension">The extension block, or null if the peer does not support the .NET extensions.</param>
     internal readonly record struct Response(UniqueId Proof, IReadOnlyList<ParsedPeerEntry> Entries, BondExtension? Extension);
 
-    /// <summary>The initiator's message.</summary>
     internal readonly record struct Request(NetworkId Network, GroupId Group, Response Body);
 }

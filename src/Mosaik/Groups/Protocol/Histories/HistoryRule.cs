@@ -57,6 +57,7 @@ internal static class HistoryRule
             return false;
 
         // Restoring a backup while the original cluster is still serving, for example to test the backup, must not roll that cluster back.
+        // FencedBy is the older history that has already forced the restored history to stop serving.
         if (history.IsUnconfirmedRestore && (history.FencedBy == other.Id || (other.ServingSince > 0 && other.ServingSince < history.StartedAt)))
             return false;
 

@@ -98,7 +98,6 @@ internal readonly struct EntryBlock
         return isTermFirst || Term.TryRead(ref reader, out term);
     }
 
-    /// <summary>Enumerates the entries in order.</summary>
     internal struct Enumerator(EntryBlock block)
     {
         private int _position;

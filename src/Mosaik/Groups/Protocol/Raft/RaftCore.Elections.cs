@@ -7,8 +7,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Terms, votes and candidacy (docs/protocol/groups.md#elections). A bond is the connection to another member. Message handlers return false
-// on a protocol violation.
+// Terms, votes and candidacy (docs/protocol/groups.md#elections). A bond is the connection to another member. A lineage is the id of the
+// bootstrap that started a log. Pending calls are carried over an announced leadership transfer, and fail on any other leader change.
+// Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>
@@ -268,6 +269,7 @@ internal sealed partial class RaftCore
 
     private Vote DecideVote(GroupMember candidate, in RequestVote request)
     {
+        // If the logs conflict after a partition, the larger side wins, whichever log is newer. Larger and Smaller describe the candidate's side.
         var (last, side) = (request.Last, _tieBreak.Compare(request.Side, request.Lineage));
         if (!_quorum.IsVoter)
             return Vote.Abstained;

@@ -25,7 +25,6 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
 
     private readonly SortedDictionary<PeerId, PeerState> _peers = [];
 
-    /// <summary>When <see cref="Advance"/> must be called next.</summary>
     public TimeSpan NextDeadline
     {
         get

@@ -35,7 +35,7 @@ internal interface ICatchUpHost : ISyncHost
     /// <summary>Appends an entry from the leader's log. Returns false if the entry is invalid at that position.</summary>
     bool TryAppend(LogEntry entry);
 
-    /// <summary>Records that the local entries of term 1 come from the same bootstrap as the leader's entries.</summary>
+    /// <summary>Records that the local entries of term 1 have the leader's lineage (the id of the bootstrap that started a log).</summary>
     void AdoptLineage(BondView leader, UniqueId? lineage);
 
     /// <summary>

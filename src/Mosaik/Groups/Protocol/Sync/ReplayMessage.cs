@@ -6,7 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>The messages of log replay, carried as the Raft message StateSync.</summary>
+/// <summary>
+/// The messages with which a lagging member fetches log entries (log replay), carried as the Raft message StateSync. Between .NET members,
+/// responses end with extension fields (<see cref="MessageTail"/>) that hold the lineage: the id of the bootstrap that started the log.
+/// </summary>
 internal abstract record ReplayMessage
 {
     private const int MaxFixedFieldBytes = 64 + MessageTail.MaxLength;
@@ -104,7 +107,6 @@ internal abstract record ReplayMessage
     /// <summary>The entries that a member can serve. The range's start is exclusive: it is the last compacted index.</summary>
     internal sealed record AvailabilityResponse(LogRange Range, UniqueId? Lineage) : ReplayMessage;
 
-    /// <summary>Requests a range of entries.</summary>
     internal sealed record FetchRequest(LogRange Range) : ReplayMessage;
 
     /// <summary>The available part of the requested range. If no entry is available, both bounds of the range are 0.</summary>

@@ -3,7 +3,8 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Jobs.Protocol.Outbox;
 
 /// <summary>
-/// The oldest rows that an outbox has for one queue, and the forwarder's decisions about those rows (docs/protocol/outbox.md).
+/// The oldest rows that a transactional outbox has for one queue (docs/protocol/outbox.md). Rows are forwarded in batches, each identified
+/// by a random token. The outbox's cursor holds the token of the last batch that was enqueued and then deleted from the outbox.
 /// </summary>
 /// <param name="Queue">The address of the queue.</param>
 /// <param name="Cursor">The cursor at the time when the rows were read. A stale page is harmless.</param>

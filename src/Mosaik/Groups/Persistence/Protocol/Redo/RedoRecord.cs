@@ -44,7 +44,6 @@ internal readonly record struct RedoRecord(GroupId Group, ulong Segment, ulong S
         return records.Where(record => record.SegmentChecksum == checksum && record.Position <= length - record.Batch.Length);
     }
 
-    /// <summary>Writes the fields that precede <see cref="Batch"/>.</summary>
     public void WriteHeader(Span<byte> bytes)
     {
         Group.CopyTo(bytes);

@@ -7,7 +7,8 @@ namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
 /// In Available mode, the quorum is a majority of the connected members, so every side of a partition stays available
-/// (docs/protocol/groups.md#elections).
+/// (docs/protocol/groups.md#elections). Members that abstain are not counted. The restart barrier keeps a restarted member out of elections
+/// until enough of its former peers have reconnected.
 /// </summary>
 internal sealed class AvailableQuorumPolicy(
     RaftSettings settings, BondTable bonds, IRaftMachine machine, RandomSource random, RestartBarrier restartBarrier)

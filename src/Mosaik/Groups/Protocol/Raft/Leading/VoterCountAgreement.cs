@@ -13,7 +13,7 @@ internal sealed class VoterCountAgreement(RaftSettings settings, BondTable bonds
     /// </summary>
     public int GetTargetCount(int current)
     {
-        // Boyer-Moore majority vote: only the count that survives this pass can have a majority.
+        // Boyer-Moore majority vote: only the count that survives this pass can have a majority. A bond is the connection to a member.
         var (candidate, margin) = (settings.DesiredVoters, 1);
         foreach (var bond in bonds)
         {

@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// Chooses the leader's next membership change in Majority mode. A voter is replaced if it is lost or leaving, or if a standby (a member
 /// that can become a voter) is a better choice. Each replacement takes two log entries: the first adds the standby, and the second removes
-/// the voter (docs/protocol/groups.md#replacing-voters).
+/// the voter (docs/protocol/groups.md#replacing-voters). A bond is the connection to a member, and a durable member has a disk. A voter's
+/// departure phase is None if it is staying, and null if it is not connected. A lower rank is better.
 /// </summary>
 internal sealed class VoterReplacement(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters lostVoters, VoterProgress progress, DepartureTracker departure,
@@ -83,7 +84,7 @@ internal sealed class VoterReplacement(
         return voterSet.TargetSize is null ? CreateResizeEntry(voterSet, size) : new ConfigEntry(ConfigChangeKind.Remove, voterToDrop, voterSet.Without(voterToDrop));
     }
 
-    /// <summary>Adds a caught-up standby to a voter set that is below its target size after a recovery, a resize or a reduction.</summary>
+    /// <summary>Adds a caught-up standby to an undersized voter set: by Add after a reduction, by Rebuild after a recovery or resize.</summary>
     private ConfigEntry? ProposeFillVacancy(VoterSet voterSet, ulong commitIndex)
     {
         BondView? choice = null;

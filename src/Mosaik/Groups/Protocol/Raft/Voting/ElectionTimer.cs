@@ -39,7 +39,8 @@ internal sealed class ElectionTimer(
 
     private bool IsOutsider => quorumPolicy.IsOutsider(settings.Member);
 
-    // With pre-vote, a spurious timeout is harmless and split votes are rare, so the default timeout and its jitter can be short.
+    // With pre-vote, a spurious timeout is harmless and split votes are rare, so ElectionTimeout and its jitter can be short. Otherwise the
+    // longer FallbackElectionTimeout applies.
     private bool UsesShortTimeout => settings.ElectionTimeout < settings.FallbackElectionTimeout && bonds.AllSupportPreVote
         && (bonds.Count > 0 || (settings.IsMajority && _firstCandidacyDelay == TimeSpan.Zero)) && quorumPolicy is { IsVoter: true, IsWillingToCampaign: true };
 
@@ -55,7 +56,6 @@ internal sealed class ElectionTimer(
         Restart();
     }
 
-    /// <summary>Restarts the timer with a new random timeout.</summary>
     public void Restart()
     {
         // An outsider that wins an election has to step down again. It therefore backs off exponentially, until even a voter with a low
