@@ -77,6 +77,7 @@ internal static class BackupRestoreCommand
             await stderr.WriteLineAsync($"to undo the restore of {leader.DisplayName}, restore that group to {await DescribeUndoTimeAsync(session.Client, leader, cancellation)}");
         return ExitCode.Success;
 
+        // A restore starts a new history of the group's log, which supersedes the history that the leader had before.
         bool HasRestoredData(MemberReport member) => member.HasFlag(MemberReportFlags.HasLeader) && !member.HasFlag(MemberReportFlags.IsSuspended)
             && leaders.Exists(leaderBeforeRestore => leaderBeforeRestore.Group == member.Group && member.Supersedes(leaderBeforeRestore.HistoryId));
     }
@@ -118,7 +119,7 @@ internal static class BackupRestoreCommand
         yield return "Each group is unavailable while its members copy the restored data. Do not restart or deploy replicas before the command has finished.";
     }
 
-    /// <summary>The plan for one group, or the reason why the group cannot be restored.</summary>
+    /// <summary>The plan for one group. A rejected group has no plan and fails the command; an excluded group is only skipped.</summary>
     private sealed record RestoreStep(MemberReport Member, ClusterReply.RestorePlan? Plan, string? RejectionReason)
     {
         public string Action => Plan switch

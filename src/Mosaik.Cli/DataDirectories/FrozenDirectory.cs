@@ -147,8 +147,8 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
     }
 
     /// <summary>
-    /// Whether a node reads this file at startup. Besides segments and snapshots, the node uses the marker file and the preallocated next
-    /// segment to detect a missing or truncated last segment.
+    /// Whether a node reads this file at startup. Besides segments and snapshots, the node uses an empty marker file named after the newest
+    /// segment, and the preallocated next segment, to detect a missing or truncated last segment.
     /// </summary>
     private static bool IsReadAtStart(string name) =>
         IsJournalFile(name) || name == JournalFiles.PreallocatedName || name.EndsWith(JournalFiles.MarkerExtension, StringComparison.Ordinal);

@@ -12,7 +12,8 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 
 /// <summary>
 /// Reads and deletes the rows of an outbox through the application's context, with a new service scope for each call. A forwarder moves the
-/// rows to work queues. A row's address identifies its queue, and each queue has a cursor that changes with every acknowledged batch.
+/// rows to work queues. The column Queue, like a string parameter <c>queue</c>, holds the queue's address. Each queue has a cursor: a
+/// random outbox id (column Source) and the token of the last acknowledged batch.
 /// </summary>
 internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext groupsContext) : IOutboxStore
 {
@@ -87,6 +88,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         return rows.Length == 0 ? null : new OutboxPage(queue, cursor, rows);
     });
 
+    // The result does not report success. True means that the outbox or the queue was restored, recreated or copied.
     public ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken) =>
         RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
 

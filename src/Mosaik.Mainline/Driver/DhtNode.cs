@@ -76,10 +76,10 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         return await CallAsync(now => _core.StartLookup(lookup, now), result, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Publishes an item.</summary>
-    /// <param name="item">The item.</param>
-    /// <param name="cas">The expected sequence number of the stored item (compare-and-swap), or null to replace any older item.</param>
-    /// <param name="cancellationToken">Cancels the wait. The item may still be published.</param>
+    /// <summary>
+    /// Publishes an item. <paramref name="cas"/> is the expected sequence number of the stored item (compare-and-swap), or null to replace
+    /// any older item. After a cancellation, the item may still be published.
+    /// </summary>
     /// <exception cref="ObjectDisposedException">The node has stopped.</exception>
     public async ValueTask<PutResult> PutAsync(MutableItem item, long? cas, CancellationToken cancellationToken = default)
     {

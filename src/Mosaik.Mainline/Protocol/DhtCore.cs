@@ -257,6 +257,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         var node = new DhtContact(id, request.To);
         if (!message.IsReadOnly)
             _table.Add(node, now);
+        // Each responder reports this node's public address. The local id must be valid for the address that wins the vote (BEP 42).
         if (DhtContact.ReadEndPoint(message.RequesterEndPoint) is { Address: var observedAddress } && _addressVotes.Add(request.To.Address, observedAddress) is { } address
             && !_table.LocalId.IsSecureFor(address))
             _table = _table.WithLocalId(NodeId.CreateSecure(address, random));

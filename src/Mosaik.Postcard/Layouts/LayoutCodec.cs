@@ -56,6 +56,7 @@ internal static class LayoutCodec
         var nodes = ImmutableArray.CreateBuilder<LayoutNode>(count);
         while (nodes.Count < count)
         {
+            // Node 0 is the root, which lists the top-level types (roles). No other node may be a root or refer to the root.
             if (ReadNode(ref reader, count) is not { } node || (node.Kind == NodeKind.Roles) != (nodes.Count == 0))
                 return null;
             nodes.Add(node);

@@ -63,7 +63,6 @@ internal sealed class PacketKeys : IDisposable
         return keys;
     }
 
-    /// <summary>The header protection of this level and direction, the same for every generation.</summary>
     internal HeaderProtection HeaderProtection => _sharedProtection.Protection;
 
     /// <summary>How many packets may be sealed with this key (RFC 9001 §6.6).</summary>
@@ -124,7 +123,6 @@ internal sealed class PacketKeys : IDisposable
         BinaryPrimitives.WriteUInt64BigEndian(lowBytes, BinaryPrimitives.ReadUInt64BigEndian(lowBytes) ^ packetNumber);
     }
 
-    /// <summary>A reference-counted header protection instance that all key generations share.</summary>
     private sealed class SharedHeaderProtection(HeaderProtection protection)
     {
         internal HeaderProtection Protection { get; } = protection;

@@ -19,8 +19,8 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
     public int DedicatedSocketId => dedicatedSocketId;
 
     /// <summary>
-    /// Whether the socket is used instead of a shared socket for one remote address (see <see cref="SideSockets"/>). If so,
-    /// <see cref="SharedSocketId"/> identifies that shared socket.
+    /// Whether the socket replaces the shared socket <see cref="SharedSocketId"/> for one remote address, because the local NAT forwards
+    /// that address's packets only to this socket's port (see <see cref="SideSockets"/>).
     /// </summary>
     public bool IsSideSocket { get; init; }
 

@@ -76,8 +76,6 @@ internal sealed class PathState(
     }
 
     /// <summary>Starts validation by challenge, unless it is already in progress.</summary>
-    /// <param name="now">The current time.</param>
-    /// <param name="probeTimeout">The connection's probe timeout.</param>
     public void BeginValidation(TimeSpan now, TimeSpan probeTimeout)
     {
         if (IsValidating)

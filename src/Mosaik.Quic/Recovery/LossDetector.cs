@@ -104,7 +104,6 @@ internal sealed partial class LossDetector
     /// <summary>The number of consecutive probe timeouts.</summary>
     public int ProbeTimeoutCount { get; private set; }
 
-    /// <summary>Whether the handshake is confirmed (RFC 9001 §4.1.2).</summary>
     public bool IsHandshakeConfirmed { get; private set; }
 
     /// <summary>Whether the packets that are sent now are marked as ECN-capable.</summary>

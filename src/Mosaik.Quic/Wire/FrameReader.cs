@@ -24,7 +24,6 @@ internal ref struct FrameReader
     // A field, because ref safety rules prevent using an out parameter.
     private Frame _frame;   // filled by the Read methods; see Frame for the meaning of Field1 to Field3
 
-    /// <summary>Reads a payload that arrived in a packet of type <paramref name="packetType"/>.</summary>
     public FrameReader(ReadOnlySpan<byte> payload, PacketType packetType, bool receiverIsServer, FrameExtensions extensions = default)
     {
         _extensions = extensions;

@@ -147,7 +147,7 @@ public sealed partial class LocalNode
     /// <summary>Opens a link for one exchange: connects and opens the stream. The caller must send first.</summary>
     /// <param name="protocol">The protocol, which is offered under its primary name.</param>
     /// <param name="address">The peer. These addresses are tried in addition to the known ones.</param>
-    /// <param name="ownerToken">Closes the link with code 102 when cancelled.</param>
+    /// <param name="ownerToken">Closes the link with <see cref="CloseCode.Cancelled"/> when cancelled.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
     internal ValueTask<Link> OpenLinkAsync(WireProtocol protocol, EndpointAddress address, CancellationToken ownerToken, CancellationToken cancellationToken) =>
         OpenLinkAsync(protocol, address, null, ownerToken, cancellationToken);

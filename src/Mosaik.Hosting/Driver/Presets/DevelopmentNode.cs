@@ -25,8 +25,9 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     private string? _generatedKey, _localDirectory, _temporaryDirectory, _addressFile;
 
     /// <summary>
-    /// Whether a test runs the application. <c>WebApplicationFactory</c> uses the Development environment and the project's content root,
-    /// but tests must not share data with each other or with the developer's own node.
+    /// Whether a test runs the application: the clock is fake, or another executable has loaded the application's assembly.
+    /// <c>WebApplicationFactory</c> uses the Development environment and the project's content root, but tests must not share data with
+    /// each other or with the developer's own node.
     /// </summary>
     private bool IsTest => ClusterPreset.IsFakeClock(provider.Clock.GetType()) || AppDomain.CurrentDomain.GetAssemblies()
         .Any(assembly => assembly != Assembly.GetEntryAssembly() && assembly.GetName().Name == _environment.ApplicationName && assembly.EntryPoint is not null);

@@ -29,8 +29,8 @@ internal sealed class ClockSkewDetector(DiscoveryDriver driver, TimeSpan toleran
     public Func<PeerId, CancellationToken, Task>? SkewDetected { get; set; }
 
     /// <summary>
-    /// Whether a version's timestamp differs from the local time by more than <see cref="Tolerance"/>. The version must come from an entry
-    /// that was just received directly from its author.
+    /// Whether a peer entry's update time (<see cref="PeerVersion.Update"/>) differs from the local time by more than
+    /// <see cref="Tolerance"/>. The version must come from an entry that was just received directly from its author.
     /// </summary>
     public bool ExceedsTolerance(PeerVersion version) =>
         !Saturating.IsWithin(version.Update, driver.WallMs, (long)tolerance.TotalMilliseconds);

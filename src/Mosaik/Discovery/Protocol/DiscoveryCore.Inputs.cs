@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Protocol;
 
-// This part of the core contains the processing that runs before and after every input to the state machine.
+// The processing before and after every input to the state machine. A missing peer is a lost peer that the node tries to reconnect to.
 internal sealed partial class DiscoveryCore
 {
     private DiscoveryTime _now; // the time of the current input
@@ -45,6 +45,7 @@ internal sealed partial class DiscoveryCore
             return;
         var firstNewSync = Effects.Syncs.Count;
         _syncs.CollectDue(now.Monotonic, _isFresh, Effects.Syncs);
+        // A missing peer's address may have expired, so put it back into the address book before the sync.
         for (var i = firstNewSync; i < Effects.Syncs.Count; i++)
             RestoreAddress(Effects.Syncs[i].Peer);
         _rttProber.CollectDue(now.Monotonic, _getSignedPeers, _isFreshSigned, Effects.RttProbes);

@@ -38,7 +38,7 @@ internal sealed partial class DiscoveryCore
     private bool _isOnline;
     private bool _hasLeft;
 
-    // Cached delegates, because they are used after every input.
+    // Cached delegates, because they are used after every input. An entry is fresh until it expires.
     private readonly Predicate<PeerId> _isFresh;
     private readonly Predicate<PeerId> _isFreshSigned;
     private readonly Func<IEnumerable<PeerId>> _getSignedPeers;
@@ -93,9 +93,6 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>Submits verified entries to the catalog, and returns one result per entry.</summary>
-    /// <param name="entries">The entries.</param>
-    /// <param name="source">The origin of the entries.</param>
-    /// <param name="now">The current time.</param>
     public UpsertResult[] Offer(
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, DiscoveryTime now)
     {

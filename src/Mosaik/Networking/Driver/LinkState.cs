@@ -106,8 +106,8 @@ internal sealed class LinkState
     }
 
     /// <summary>
-    /// Converts an operation's failure into the exception for its caller. Closes the link with code 102 on cancellation, with the timeout
-    /// code if the deadline expired, and with 103 if the peer aborted the stream.
+    /// Converts an operation's failure into the exception for its caller. Also closes the link if the operation was cancelled, the deadline
+    /// expired, or the peer aborted the stream.
     /// </summary>
     public Exception TranslateException(LinkPhase phase, Exception error, Deadline? deadline, CancellationToken callerToken)
     {

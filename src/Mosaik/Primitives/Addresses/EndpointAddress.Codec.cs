@@ -113,6 +113,7 @@ public sealed partial class EndpointAddress
                 break;
             case TransportAddress.Custom custom:
                 writer.WriteUInt64(custom.Transport);
+                // Short addresses use the inline encoding, which is padded to a fixed length.
                 writer.WriteVariant(custom.IsInline ? 0u : 1u);
                 if (custom.IsInline)
                 {

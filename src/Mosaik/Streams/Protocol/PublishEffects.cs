@@ -3,9 +3,9 @@ using System.Buffers;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// The side effects of publishing a message, deferred until the producer's lock is released: writer loops to wake, subscriptions to
-/// disconnect and missed messages to count. To avoid allocations, the first writer is stored in a field and the others in a pooled array.
-/// Use each instance once, and never copy it.
+/// The side effects of publishing a message, deferred until the producer's lock is released: writers to wake, subscriptions to disconnect
+/// and missed messages to count. Each subscription has a backlog of unsent messages, owned by a writer loop. To avoid allocations, the
+/// first backlog is stored in a field and the other writers in a pooled array. Use each instance once, and never copy it.
 /// </summary>
 internal struct PublishEffects
 {

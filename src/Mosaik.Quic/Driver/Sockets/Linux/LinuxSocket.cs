@@ -104,6 +104,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
                     var errno = Marshal.GetLastPInvokeError();
                     if (errno == LinuxError.NoBuffers)
                         break; // the interface's queue has dropped the datagram, which is ordinary packet loss
+                    // An ICMP error refers to an earlier datagram, so this send is retried.
                     var mayBeIcmp = LinuxError.MayBeIcmp(errno);
                     if (mayBeIcmp)
                         DrainErrors();

@@ -73,7 +73,7 @@ internal sealed class SharedRecord
     /// <summary>Returns the other nodes' unexpired entries, with their TTLs reduced by the time since the last write.</summary>
     /// <param name="entries">The entries.</param>
     /// <param name="localId">This node, whose entry is left out.</param>
-    /// <param name="nowMicroseconds">The time in microseconds.</param>
+    /// <param name="nowMicroseconds">The local wall-clock time.</param>
     /// <param name="writtenAtMicroseconds">The time of the last write in microseconds, by the writer's clock.</param>
     public static List<RecordEntry> ReduceTimeToLive(IEnumerable<RecordEntry> entries, PeerId localId, long nowMicroseconds, long writtenAtMicroseconds)
     {

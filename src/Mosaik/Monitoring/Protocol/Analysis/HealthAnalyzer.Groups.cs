@@ -6,8 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for groups that cannot accept writes, or are close to losing their quorum. An unexplained group is not part of an earlier rule's
-// problem.
+// Rules for groups that cannot accept writes, or are close to losing their quorum. UnexplainedGroups omits groups already reported.
 internal sealed partial class HealthAnalyzer
 {
     private const int MaxLeaderChanges = 5;
@@ -283,8 +282,8 @@ internal sealed partial class HealthAnalyzer
     private GroupView? FindGroup(EventView item) => _overview.Groups.FirstOrDefault(group => (UniqueId)group.Id == item.Data.Subject);
 
     /// <summary>
-    /// Finds groups with conflicting histories (split brain). Groups that are split across the same sets of nodes share a root cause, so
-    /// they are reported as one problem.
+    /// Finds groups with conflicting histories (split brain). A fenced member has stopped serving because of the conflict. Groups that are
+    /// split across the same sets of nodes share a root cause, so they are reported as one problem.
     /// </summary>
     private void FindHistoryConflicts()
     {

@@ -5,7 +5,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>Collects the recent events of a whole network. Reports of the same event from several nodes are merged.</summary>
-/// <param name="localId">The local node.</param>
 internal sealed class EventAggregator(PeerId localId)
 {
     private const int MaxReporters = 256;
@@ -15,7 +14,7 @@ internal sealed class EventAggregator(PeerId localId)
     /// <summary>The merge window for outages is longer, because some nodes detect an outage only when their connection times out.</summary>
     private static readonly TimeSpan OutageMergeWindow = TimeSpan.FromSeconds(40);
 
-    private readonly List<Entry> _entries = []; // the oldest first
+    private readonly List<Entry> _entries = []; // oldest first; all TimeSpan times are the local node's uptime
     private long _lastNumber;
 
     public void Add(PeerId reporter, NodeEvent item, TimeSpan time)
@@ -51,6 +50,7 @@ internal sealed class EventAggregator(PeerId localId)
         var events = _entries.Where(entry => includesLocalNode || entry.Data.Peer != localId).Reverse()
             .Select(entry => new EventView(entry.Number, epoch + entry.At, entry.Data, [.. entry.Reporters])).ToList();
         var (formatter, departures) = (new EventFormatter(overview, events, localId), events.Where(static item => NodeEventLog.IsTransientDeparture(item.Data)).ToLookup(static item => item.Data.Peer));
+        // Mark the presence events (the kinds Joined to Back) of nodes that stayed for only seconds, such as CLI commands.
         return events.ConvertAll(item => formatter.Format([item]) with
         {
             IsTransient = item.Data.Kind <= NodeEventKind.Back && departures[item.Data.Peer].Any(departure => (departure.At - item.At).Duration() < OutageMergeWindow),

@@ -37,7 +37,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
 
     public DateTimeOffset ToWallClock(TimeSpan time) => epoch + time;
 
-    /// <summary>Returns the first reported name, or else the name that the user has supplied, or else an empty string.</summary>
+    /// <summary>Returns the first non-empty name in <paramref name="report"/>, else the user-supplied name, else "".</summary>
     public string ResolveName(UniqueId? id, IEnumerable<string?> report) =>
         report.FirstOrDefault(static name => name?.Length > 0) ?? (id is { } knownId ? userSuppliedNames.GetValueOrDefault(knownId) : null) ?? "";
 
