@@ -1,8 +1,8 @@
 namespace Mosaik.DistributedLock.Protocol;
 
-// Builds the command batches. A request whose caller has stopped waiting blocks the lock until the request's release is committed. Under
-// overload, a steady flow of such requests could block the lock permanently. The session prevents this locally, because changing the rules
-// of the replicated table would make it impossible to roll back an upgrade (docs/protocol/locks.md#overload).
+// Builds the command batches from the claims (this session's lock requests). A request whose caller has stopped waiting blocks the lock
+// until its release is committed. Under overload, a steady flow of such requests could block the lock permanently. The session prevents
+// this locally, because changing the replicated table's rules would prevent rolling back an upgrade (docs/protocol/locks.md#overload).
 internal sealed partial class LockSessionCore
 {
     private const int MaxBatchSize = 1024;

@@ -141,7 +141,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         return State;
     }
 
-    /// <summary>Encodes and submits a write synchronously, and returns a task for its commit.</summary>
+    /// <summary>Encodes and submits a write for a read-write subclass, synchronously. Returns a task for the commit.</summary>
     private protected ValueTask<Revision> SubmitAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, arguments), arguments, cancellationToken);
@@ -150,12 +150,12 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, codec, arguments), arguments, cancellationToken);
 
-    /// <summary>Submits a write whose encoder uses <see cref="CommandWriter.EncodeInEntry"/>.</summary>
+    /// <summary>Submits a write that is already encoded inside a log entry, which the leader can append without copying.</summary>
     private protected ValueTask<Revision> SubmitInEntryAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, ReadOnlyMemory<byte>> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(EncodeAndValidate(encode, codec, arguments), arguments, cancellationToken);
 
-    /// <summary>Submits a conditional write and returns whether it took effect.</summary>
+    /// <summary>Submits a conditional write and returns whether it took effect. <paramref name="rebuild"/> re-encodes a retry.</summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
         GetReplyAsync(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));

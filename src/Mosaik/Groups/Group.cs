@@ -371,7 +371,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
 
     private ValueTask<QueryResultAt<TResult>> QueryLeaderAsync(TQuery query, RetrySettings? retry, CancellationToken cancellationToken)
     {
-        if (GetQueryConflictError() is { } conflict)
+        if (GetQueryConflictError() is { } conflict) // the leader's serialized types are incompatible
             return ValueTask.FromException<QueryResultAt<TResult>>(conflict);
         var bytes = new ArrayBufferWriter<byte>();
         CommandEncoder.Encode(_instance.Machine.QueryCodec, query, bytes);

@@ -55,7 +55,7 @@ public sealed partial class Table<TKey, TValue>
                     var outcome = !NeedsLogEntry(state, proposal, rejectedProposal) ? 0
                         : waiter is null ? await CommitAsync(proposal, chain: null, GetRemainingTime(), historyDiscarded, cancellationToken).ConfigureAwait(false)
                         : await CommitQueuedAsync(waiter, state, proposal, GetRemainingTime(), historyDiscarded, cancellationToken).ConfigureAwait(false);
-                    if (outcome is { } revision)
+                    if (outcome is { } revision) // null means a conflict, and 0 means that nothing changed
                     {
                         error?.Throw();
                         if (hasJobs)
@@ -74,7 +74,7 @@ public sealed partial class Table<TKey, TValue>
                 waiter ??= _driver.Contention.JoinQueue(
                     contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From, CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
                 if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chainedRevision)
-                    return new Revision(chainedRevision);
+                    return new Revision(chainedRevision); // an earlier waiter has committed this transaction together with its own
             }
         }
         finally

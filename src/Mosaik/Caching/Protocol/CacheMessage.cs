@@ -131,7 +131,8 @@ internal sealed record CacheChunk(CacheRecord Record, int Offset, int TotalLengt
 internal readonly record struct CacheRenewal(byte[] Key, CacheVersion Version);
 
 /// <summary>
-/// Asks the other nodes for the value of a key (a "question" in docs/protocol/cache.md). See <see cref="Lookup"/> for the fields.
+/// Asks the other nodes for the value of a key (a "question" in docs/protocol/cache.md). If no node has the value, the node with the
+/// earliest <c>ClaimTimestamp</c> computes it. The timestamp is 0 for a read without a value factory.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct LookupRequest(long Id, byte[] Key, long ClaimTimestamp);

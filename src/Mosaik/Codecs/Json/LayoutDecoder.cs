@@ -6,10 +6,9 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Codecs.Json;
 
 /// <summary>
-/// Converts one postcard value to JSON, using a layout (schema) instead of a .NET type. The bytes and the layout are untrusted.
+/// Converts one postcard value to JSON, using a layout (schema) instead of a .NET type. The bytes and the layout are untrusted. A type
+/// index is a position in the layout's list of nodes. Only the outermost record may omit trailing fields.
 /// </summary>
-/// <param name="layout">The layout. A type index is a position in its list of nodes.</param>
-/// <param name="json">The destination.</param>
 internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
 {
     /// <summary>The encoding of a null string inside a sequence or map.</summary>

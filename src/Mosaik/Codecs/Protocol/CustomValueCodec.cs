@@ -6,9 +6,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>The value codec for a custom format, whose encoding need not be canonical or even deterministic.</summary>
-/// <param name="format">The format.</param>
-/// <param name="codec">The format's codec for the value type.</param>
-/// <param name="store">The collection, for error messages.</param>
 internal sealed class CustomValueCodec<T>(DatumFormat format, IDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
 {
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) => DecodeOrGetError(bytes, out value) is null;
@@ -25,7 +22,7 @@ internal sealed class CustomValueCodec<T>(DatumFormat format, IDatumCodec<T> cod
         var expected = Decode(encoded);
         if (codec is IEqualityComparer<T> comparer)
             return comparer.Equals(value, expected);
-        var bytes = Serialize(expected);
+        var bytes = Serialize(expected); // re-serialize both values, so that their bytes are comparable
         if (bytes.AsSpan().SequenceEqual(Serialize(value)))
             return true;
 

@@ -53,7 +53,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>Whether local reads are rejected because the replica may not have all of its data yet.</summary>
     public bool IsLoading => RejectsEarlyReads && !Group.HasBeenOnline;
 
-    /// <summary>The latest state, which may be <see cref="CollectionState.Unloaded"/>.</summary>
+    /// <summary>The latest state, or <see cref="CollectionState.Unloaded"/> if the items were dropped to free memory.</summary>
     public CollectionState PublishedState => Volatile.Read(ref _state);
 
     /// <exception cref="CollectionOfflineException">The state is unloaded.</exception>

@@ -20,7 +20,7 @@ internal sealed class CollectionMachine(
 {
     public UniqueId Signature => signature;
 
-    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = [];
+    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = []; // the log references these copies to save memory
 
     public long StateBytes => replica.Core.HeapBytes;
 
@@ -54,6 +54,7 @@ internal sealed class CollectionMachine(
 
     public bool TryUnload() => replica.TryUnload();
 
+    // A snapshot request is not application data, so a log with only such commands may be discarded in a conflict.
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var tag, ..] && tag == replica.Core.SnapshotCommandTag;
 
     public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => 1; // level 2 adds a read-only mode, but no commands

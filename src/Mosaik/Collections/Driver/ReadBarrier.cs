@@ -15,8 +15,6 @@ namespace Mosaik.Collections.Driver;
 /// Only one query (a round) is in flight at a time, and callers that arrive during that query share the next query. They cannot use the
 /// query in flight, because its result may predate a write that was acknowledged before their call.
 /// </remarks>
-/// <param name="instance">The collection.</param>
-/// <param name="context">The node's clock and scheduler.</param>
 internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext context)
 {
     // Each caller has its own timeout, so the shared query waits for a leader until the collection is closed.
@@ -87,7 +85,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
 
     private ValueTask<QueryResultAt<Unit>> QueryAsync()
     {
-        using var handOff = ContinuationChain.BeginHandOff();
+        using var handOff = ContinuationChain.BeginHandOff(); // avoids waking another pool thread for the query
 #pragma warning disable MA0100 // The scope covers only the submission of the query, and must end on this thread.
         return instance.Group.QueryAsync(default, Consistency.Strong, NoTimeoutOptions);
 #pragma warning restore MA0100

@@ -12,7 +12,6 @@ namespace Mosaik.Collections.Protocol;
 internal static class KeyRules
 {
     /// <summary>Returns why a type cannot be a key, or null if it can.</summary>
-    /// <typeparam name="T">The type.</typeparam>
     public static string? FindProblem<T>()
     {
         if (FindProblem(typeof(T)) is { } reason)
@@ -33,7 +32,6 @@ internal static class KeyRules
             : shape.Properties.FirstOrDefault(static p => IsMutable(p.MemberInfo))?.Name;
 
     /// <summary>Whether values of a type can be compared with each other.</summary>
-    /// <typeparam name="T">The type.</typeparam>
     public static bool IsComparable<T>() => typeof(T).IsAssignableTo(typeof(IComparable<T>)) || typeof(T).IsAssignableTo(typeof(IComparable));
 
     public static bool HasCultureSensitiveComparer(Type type) =>
@@ -43,7 +41,6 @@ internal static class KeyRules
     /// Searches a type and the types of its serialized fields for an application-defined type that implements <c>IComparable</c>. Returns
     /// null if there is none.
     /// </summary>
-    /// <typeparam name="T">The type.</typeparam>
     public static Type? FindComparableType<T>() =>
         typeof(T).IsPrimitive || typeof(T) == typeof(string) || (IsBuiltIn(typeof(T)) && !typeof(T).IsGenericType && !typeof(T).IsArray)
             ? null

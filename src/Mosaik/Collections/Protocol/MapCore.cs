@@ -89,6 +89,7 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
             return;
         var probe = new KeyProbe(key);
         var isFound = Items.TryFind(in probe, out var path, out var item);
+        // A trailing marker byte states that the writer has not dropped unknown fields from the expected value.
         var isMatch = isFound == expectsValue && (item is null || ValueComparison.Matches(item.GetPart(1), expected, valueNormalizer, command.IsAtCompleteValueMarker));
         if (!isMatch)
         {

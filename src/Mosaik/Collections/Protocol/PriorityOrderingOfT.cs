@@ -5,7 +5,6 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>Orders priorities lexicographically by their order-preserving encoding.</summary>
-/// <typeparam name="T">The priorities.</typeparam>
 internal sealed class PriorityOrdering<T> : PriorityOrdering
 {
     private const int RankLength = sizeof(ulong);

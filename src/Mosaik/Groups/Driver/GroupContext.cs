@@ -137,6 +137,6 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>Creates a new incarnation, because the next Raft core does not inherit the previous core's votes and log.</summary>
     public void ResetIncarnation() => _member = (null, Incarnation.Random(Random));
 
-    /// <summary>Adopts the incarnation that is stored on disk. It must be called before any bond exists.</summary>
+    /// <summary>Adopts the stored incarnation before any bond exists. The random one that it replaces becomes <see cref="StartId"/>.</summary>
     public void RestoreIncarnation(Incarnation incarnation) => _member = (Incarnation, incarnation);
 }

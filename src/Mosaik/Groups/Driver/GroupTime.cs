@@ -40,7 +40,7 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
         {
             var wallTime = QuorumTimeMs;
             if (context.Policy.ApplicationTime is not null)
-                return Math.Max(wallTime, _clock.Time); // the replicated clock must not advance while the test's clock is paused
+                return Math.Max(wallTime, _clock.Time); // ApplicationTime is a test's clock; timestamps must not advance while it is paused
             lock (_lock)
                 return _clock.GetNextTimestamp(wallTime, context.Now);
         }
@@ -52,6 +52,7 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
     /// <summary>Whether an entry's timestamp changes <see cref="Current"/>.</summary>
     public bool IsChangedBy(ReadOnlySpan<byte> entry, out long timestamp) => AgreedClock.TryRead(ref entry, out timestamp) && timestamp > _clock.Time;
 
+    // Takes new clock samples. Returns whether they cover a quorum, and whether the replicated clock is ahead and must be set back.
     public (bool HasQuorum, bool NeedsRewind) Update(long localOffset, bool isVoter, ClockSample[] peerSamples, int voterCount, int featureLevel)
     {
         lock (_lock)

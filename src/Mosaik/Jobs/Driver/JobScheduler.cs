@@ -6,7 +6,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>Drives the <see cref="ScheduleCore"/> of one queue, and performs the calls that change schedules. Thread-safe.</summary>
+/// <summary>
+/// Drives the <see cref="ScheduleCore"/> of one queue, and performs the calls that change schedules. A declared schedule comes from the
+/// application's <c>AddRecurringJob</c> registrations. Thread-safe.
+/// </summary>
 internal sealed class JobScheduler(JobDriver driver)
 {
     // Planning visits every schedule, so it runs at these intervals instead of after every command.
@@ -156,6 +159,7 @@ internal sealed class JobScheduler(JobDriver driver)
                 change = change with { Job = declaration?.CreateJob?.Invoke(declaration.Cron.ToLocalTime(change.RunAt)) };
             if (schedules.ExceedsLevelOneCapacity(change) && driver.Context.LogLimiter.ShouldLog(nameof(JobsLog.ScheduleRecordsExhausted), out _))
                 JobsLog.ScheduleRecordsExhausted(driver.Logger, driver.Name);
+            // Prefer a command of feature level 1, because activating level 2 prevents a downgrade of the library.
             var reply = schedules.ToLevelOne(change, driver.WallTime, driver.Group.Time.NextTimestamp) switch
             {
                 ({ } job, _) => driver.EnqueueAsync(job, change.Job?.Details ?? default, CancellationToken.None),

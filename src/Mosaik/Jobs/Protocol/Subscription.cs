@@ -29,7 +29,7 @@ internal sealed record Subscription(string Group, string[] Types, long MaxBytes,
 
 /// <summary>The state that feature level 2 adds to a consumer group.</summary>
 /// <param name="Subscription">The merged subscriptions of the group's workers. They remain in effect while the group has no worker.</param>
-/// <param name="TypeRetentionDeadline">The time until which the types of a departed worker remain subscribed, or null.</param>
+/// <param name="TypeRetentionDeadline">Until when a departed worker's types stay subscribed (queue time in ms), or null.</param>
 /// <param name="IsPaused">Whether the assignment of jobs is suspended.</param>
 /// <param name="FormerTypes">The types that the subscription has listed before, most recent first.</param>
 internal sealed record GroupPolicy(Subscription Subscription, long? TypeRetentionDeadline, bool IsPaused, string[] FormerTypes)

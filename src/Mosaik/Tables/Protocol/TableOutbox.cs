@@ -8,8 +8,8 @@ using PolyType;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// A transactional outbox: stores the jobs that a table's transactions have committed until their work queues accept them
-/// (docs/protocol/outbox.md).
+/// A transactional outbox: stores the jobs that a table's transactions have committed, one per row, until their work queues accept them
+/// (docs/protocol/outbox.md). Each queue's cursor holds this outbox's id and a token that identifies the last acknowledged batch.
 /// </summary>
 internal sealed class TableOutbox
 {

@@ -8,9 +8,9 @@ namespace Mosaik.Tables.Protocol;
 /// (docs/protocol/tables.md#transaction-chains).
 /// </summary>
 /// <remarks>
-/// The chain consists of ordinary proposals, so members of every version can apply it. The first proposal validates the reads of the whole
-/// chain. Each proposal but the last then removes the hot row, and its successor commits only if that row is absent. Readers never see the
-/// removal, because a batch is applied atomically.
+/// The chain consists of ordinary proposals (links), so members of every version can apply it. The first link validates the reads of the
+/// whole chain. Each link but the last then removes the hot row, and its successor commits only if that row is absent (revision 0). Readers
+/// never see the removal, because a batch is applied atomically.
 /// </remarks>
 internal sealed class TransactionChain
 {
@@ -40,7 +40,7 @@ internal sealed class TransactionChain
     /// <summary>Whether a caller has canceled its transaction, so that the chain must not be sent or resent.</summary>
     public Func<bool> IsWithdrawn { get; set; } = static () => false;
 
-    /// <summary>Starts a chain, or returns null if the first transaction must be committed alone.</summary>
+    /// <summary>Starts a chain, or returns null if the first transaction must be committed alone, as for an ephemeral (owned) row.</summary>
     public static TransactionChain? Start(TableState committedState, byte[] hotKey, Proposal first, int maxBytes) =>
         committedState.Items.Find(hotKey) is { Owner: 0 } hotRow && new TransactionChain(committedState, hotRow, maxBytes) is var chain && chain.TryAdd(first) ? chain : null;
 
@@ -53,7 +53,7 @@ internal sealed class TransactionChain
         ReadCondition[] reads = [.. proposal.Conditions.Where(read => read.To is not null || !read.Covers(_hotKey)).Select(ToCommittedCondition)];
         var link = proposal with { Conditions = reads, Writes = [.. proposal.Writes] };
 
-        // Each link (a transaction in the chain) also needs two conditions and one removal.
+        // Each link also needs two conditions and one removal.
         var (bytes, rows) = (link.CountBytes() + (3 * _conditions[0].CountBytes()), link.CountReadRows() + link.Writes.Length + 3);
         if (_links.Count == MaxTransactions || bytes > _remainingBytes || rows > _remainingRows || !CanAppend(link))
             return false;

@@ -61,7 +61,6 @@ internal static class RustHashInputs
     };
 
     /// <summary>Returns the hash input writer for a type, or null if Rust's hash input for it is unknown.</summary>
-    /// <typeparam name="T">The type.</typeparam>
     public static HashInputWriter? Create<T>() => SimpleWriters.GetValueOrDefault(typeof(T))
         ?? (!RuntimeFeature.IsDynamicCodeSupported && PostcardSerializer.CanEncodeWithoutShape<T>() ? null : Create(PostcardSerializer.ShapeOf<T>(), []));
 

@@ -103,7 +103,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         if (isConflict && !Replay.IsBaseExact)
             localVersion.ClearSeenWrites(); // a member with the exact merge base may find no conflict; do not treat its command as stale
         else if (isConflict && Array.TrueForAll(localVersion.SeenWrites, Scope.LocalEntries.Contains))
-            _conflictingKeys.Add(keyHash); // the done marker will cover these writes, so no announcement is needed yet
+            _conflictingKeys.Add(keyHash); // the marker that ends the merge (Done) covers these writes, so do not announce yet
         else if (isConflict || (StoredItem.AreEqual(result, storedValue) && !localVersion.SeenWrites.All(write => Scope.RemoteEntries.Contains(write) || write.IsCoveredBy(remoteVersion.SeenWrites))))
             _unannouncedKeys.Add(keyHash);
 
@@ -126,7 +126,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         // An application write made during the merge wins over concurrent values. It also wins over all values from the local log, even if
         // the sender has seen the write. The reason is that a local caller may have written the same value again, which the versions do not
         // record.
-        var (state, isLocalValue) = (_versions[HashKey(key)], Scope.LocalEntries.Contains(writes[^1]));
+        var (state, isLocalValue) = (_versions[HashKey(key)], Scope.LocalEntries.Contains(writes[^1])); // the last write is the origin
         var isConcurrent = state.IsFromApplication && !Array.Exists(writes, state.Origin.MayPrecede);
         return isStale || (state.IsFromApplication && isLocalValue) || ((isConcurrent || isLocalValue) && !state.Origin.IsCoveredBy(writes) && !Scope.RemoteEntries.Contains(state.Origin));
     }

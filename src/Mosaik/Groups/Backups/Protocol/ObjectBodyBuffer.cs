@@ -5,7 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Backups.Protocol;
 
-/// <summary>Builds the body of a log object or a snapshot chunk in pooled memory, and parses such bodies.</summary>
+/// <summary>
+/// Builds and parses the body of a backup object (a range of log entries or a snapshot chunk) in pooled memory. Markers between the entries
+/// give the term and the commit time, in Unix milliseconds, of the entries that follow.
+/// </summary>
 internal sealed class ObjectBodyBuffer
 {
     private const int MaxPrefixBytes = 32;
@@ -70,9 +73,7 @@ internal sealed class ObjectBodyBuffer
         AddItem(entry);
     }
 
-    /// <summary>
-    /// Writes a marker with the term and commit time of the following entries. A marker starts with a zero length, which no entry has.
-    /// </summary>
+    /// <summary>Writes a marker. It starts with a zero length, which no entry has.</summary>
     public void AddMarker(Term term, long time)
     {
         var writer = Reserve(0);

@@ -97,7 +97,7 @@ internal sealed partial class BondManager : IBondOwner
     {
         foreach (var evidence in _evidence.Values)
             evidence.IsListed = evidence.IsHinted = false;
-        if (_isExcluded)
+        if (_isExcluded) // suspended, or without bonds because the other members are at their connection limits
             _observer.OnExclusionChanged(isExcluded: true);
         if (_isDuplicateIdentity)
             _observer.OnAuthorizationChanged(isAuthorized: false);

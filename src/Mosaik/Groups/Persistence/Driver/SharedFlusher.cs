@@ -13,15 +13,9 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// only the <see cref="RedoLog"/> (docs/protocol/storage.md#redo-log). Thread-safe.
 /// </summary>
 /// <remarks>
-/// Whenever the redo log is being created or emptied, or has failed, each group fsyncs its own segment. Batches therefore do not queue
-/// behind that work.
+/// In Shared mode, the batches of one round share one fsync. While the redo log is being created or emptied (Preparing), or is unused or
+/// has failed (Direct), each group fsyncs its own segment. Batches therefore do not queue behind work on the redo log.
 /// </remarks>
-/// <param name="root">The data directory.</param>
-/// <param name="limits">The sizes and thresholds.</param>
-/// <param name="run">Starts a job on a disk thread, like <see cref="DiskWorkers.Start"/>.</param>
-/// <param name="time">The node's clock.</param>
-/// <param name="random">The source of the redo log's salts.</param>
-/// <param name="logger">Receives failures of the redo log.</param>
 internal sealed class SharedFlusher(
     IDisk root, JournalLimits limits, Action<DiskJob, Action<DiskJob>> run, TimeProvider time, RandomSource random, ILogger logger)
 {
@@ -125,7 +119,8 @@ internal sealed class SharedFlusher(
     }
 
     /// <summary>
-    /// Without a retry, one failure would leave an idle node fenced. The caller must hold <see cref="_logLock"/>, so that the
+    /// Stops, and retries later on failure. Otherwise, an idle node would keep its redo log, and older releases would refuse
+    /// the data directory. The caller must hold <see cref="_logLock"/>, so that the
     /// <see cref="Stop"/> of a closing group cancels the retry.
     /// </summary>
     private void StopOrScheduleRetry()
@@ -140,7 +135,7 @@ internal sealed class SharedFlusher(
 
     private void DeleteLog()
     {
-        SwitchToDirect(SharingPolicy.Window); // ends the rounds of Drain, which could otherwise keep the lock indefinitely
+        SwitchToDirect(SharingPolicy.Window); // stops WriteQueuedBatches, which could otherwise keep the lock indefinitely
         lock (_logLock)
         {
             SwitchToDirect(SharingPolicy.Window); // sharing may have restarted during the wait

@@ -57,7 +57,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         }
     }
 
-    /// <summary>Whether any target peer rejected the last dial because of its connection limit.</summary>
+    /// <summary>Whether any peer that this node should connect to (a target) rejected the last dial because of its connection limit.</summary>
     public bool IsRejectedForCapacity => _peers.Values.Any(static peer => peer is { IsTarget: true, IsAtCapacity: true });
 
     public DialPhase GetPhase(PeerId peer) => _peers.TryGetValue(peer, out var state) ? state.Phase : DialPhase.Idle;
@@ -177,11 +177,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         return state.IsAtCapacity = !hasCapacity;
     }
 
-    /// <summary>Records a failed dial, and schedules a retry.</summary>
-    /// <param name="peer">The peer.</param>
-    /// <param name="dialNumber">The dial.</param>
-    /// <param name="isPersistentRejection">Whether the rejection will persist until the peer entry changes.</param>
-    /// <param name="now">The current time.</param>
+    /// <summary>Records a failed dial, and schedules a retry. A persistent rejection lasts until the peer entry changes.</summary>
     public void OnDialFailed(PeerId peer, long dialNumber, bool isPersistentRejection, TimeSpan now)
     {
         if (!IsCurrentDial(peer, dialNumber))
@@ -302,7 +298,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         /// <summary>The duration of the last backoff. It is zero initially and after a reset.</summary>
         public TimeSpan Backoff { get; set; }
 
-        public long Dial { get; set; }
+        public long Dial { get; set; } // the number of the latest dial
 
         public bool IsRequestSent { get; set; }
 

@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
 /// Tracks this node's requests in flight: appended calls that are waiting to be committed, and forwarded calls and queries that are waiting
-/// for the leader's response.
+/// for the leader's response. A token is an opaque object that identifies the local call in its completion.
 /// </summary>
 /// <remarks>
 /// Appended calls are ordered by log index, because a leader assigns indices in order, and calls from a new term are added only after all

@@ -5,7 +5,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // The follower's handling of AppendEntries (docs/protocol/groups.md#following). A bond is the connection to another member. Message
-// handlers return false on a protocol violation.
+// handlers return false on a protocol violation. A message's tail holds its optional extension fields, such as the lineage (the id of the
+// bootstrap that started the log). IsMajority is the safety mode in which commits are never rolled back. A response carries a vote: Granted
+// acknowledges entries, Denied rejects them, and Abstained keeps this member out of the quorum.
 internal sealed partial class RaftCore
 {
     private bool OnAppendEntries(BondView bond, in AppendEntries message)
@@ -16,7 +18,7 @@ internal sealed partial class RaftCore
         if (message.Entries.Count == 0)
             bond.Side = message.Tail.Side;
         if (message.Tail.Successor is not null)
-            _carriedCalls.OnLateHeartbeat(message.Term, bond, message.EndIndex);
+            _carriedCalls.OnLateHeartbeat(message.Term, bond, message.EndIndex); // calls kept across a leadership transfer
         if (message.Term < _term)
         {
             _step.Send(bond, RaftFrames.EncodeAppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));
@@ -113,7 +115,7 @@ internal sealed partial class RaftCore
 
     private bool AppendOrCatchUp(AcceptedLeader leader, BondView bond, in AppendEntries message)
     {
-        if (!IsUnloaded && MatchesPreviousEntry(message, leader, bond))
+        if (!IsUnloaded && MatchesPreviousEntry(message, leader, bond)) // a state that was unloaded to free memory needs a snapshot
         {
             leader.CatchUp = null;
             return TryAppendEntries(leader, bond, message);

@@ -42,7 +42,7 @@ internal abstract class ProgressTracker
     /// <summary>The highest ReadIndex round that a quorum has responded to.</summary>
     public virtual ulong ConfirmedRound => 0;
 
-    /// <summary>Whether the leader and the connected members with <see cref="BondView.IsInFastestQuorum"/> form a quorum.</summary>
+    /// <summary>Whether the leader and the connected voters that were first to answer a heartbeat round still form a quorum.</summary>
     public virtual bool HasFastestQuorum => false;
 
     /// <summary>When the leader steps down unless a quorum responds (check-quorum).</summary>
