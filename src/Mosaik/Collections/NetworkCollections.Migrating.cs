@@ -10,8 +10,8 @@ namespace Mosaik.Collections;
 public sealed partial class NetworkCollections
 {
     /// <summary>
-    /// Opens a migration's source collection and progress register. They must be opened before the target, because peers assume that a node
-    /// with only the target open is not configured with the migration.
+    /// Opens a migration's source collection, and the register (a replicated value) that records its progress. They must be opened before
+    /// the target, because peers assume that a node with only the target open is not configured with the migration.
     /// </summary>
     /// <param name="migration">The migration.</param>
     /// <param name="store">The target's name.</param>

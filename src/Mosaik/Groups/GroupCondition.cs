@@ -72,10 +72,7 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_isMet, _isInverted);
 
-    /// <summary>Creates a condition on an observed value.</summary>
-    /// <param name="value">The value.</param>
-    /// <param name="predicate">Tests whether the condition is met.</param>
-    /// <param name="getFailure">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
+    /// <summary>Creates a condition on an observed value. <paramref name="getFailure"/> returns an error once it can no longer be met.</summary>
     internal static GroupCondition Create<T>(ObservedValue<T> value, Func<T, bool> predicate, Func<T, Exception?>? getFailure = null)
         where T : class => new(
         () => predicate(value.Current),

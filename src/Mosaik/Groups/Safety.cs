@@ -94,7 +94,6 @@ public abstract record Safety
 
     internal virtual bool AllowsVoter(PeerId peer) => true;
 
-    /// <summary>Validates the mode's parameters.</summary>
     /// <exception cref="MosaikConfigurationException">A parameter is invalid.</exception>
     internal virtual void Validate()
     {

@@ -19,18 +19,15 @@ internal sealed partial class CacheCore
     private readonly CacheSettings _settings;
     private readonly CacheClock _clock;
     private readonly RemoteWriterSet _writers;
-    private readonly WriteLog _log;
+    private readonly WriteLog _log; // the local writes; a watermark covers a writer's writes up to a sequence number
     private readonly LookupSet _lookups;
     private readonly AckTracker _acks;
-    private readonly Refill _refill;
+    private readonly Refill _refill; // copies the entries of other nodes
     private readonly RefillServer _refillServer;
     private readonly ChunkSender _chunkSender;
-    private long _tick;
+    private long _tick; // counts OnTick calls; the unit of the ...Tick and ...Ticks values in this file
 
-    /// <summary>Creates an empty cache.</summary>
-    /// <param name="writerId">A new random writer id.</param>
-    /// <param name="settings">The limits and timeouts.</param>
-    /// <param name="wallClockOffset">The difference between the wall clock and the monotonic clock, in ticks.</param>
+    /// <summary>Creates an empty cache with a new random writer id. The offset is wall time minus monotonic time, in 100 ns units.</summary>
     public CacheCore(ulong writerId, CacheSettings settings, long wallClockOffset)
     {
         (_writerId, _settings, _clock, _writers) = (writerId, settings, new CacheClock(wallClockOffset), new RemoteWriterSet(writerId));
@@ -111,10 +108,9 @@ internal sealed partial class CacheCore
     /// <summary>Returns a node that has not acknowledged a completed write but may still be running, or null if there is no such node.</summary>
     public PeerId? FindPeerWithoutAck(long sequenceNumber) => _acks.FindWriterWithoutAck(sequenceNumber)?.Node;
 
-    /// <summary>Starts a lookup on the other nodes after a local miss.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="hasFactory">Whether this node runs a value factory if no node has the value.</param>
-    /// <param name="now">The current time.</param>
+    /// <summary>
+    /// Queries other nodes after a local miss. With <paramref name="hasFactory"/>, this node computes a value that no node has.
+    /// </summary>
     public Lookup StartLookup(byte[] key, bool hasFactory, TimeSpan now) => _lookups.Start(key, hasFactory, _tick, now);
 
     /// <summary>Stores the result of a value factory, unless the key was written in the meantime.</summary>
@@ -129,8 +125,6 @@ internal sealed partial class CacheCore
     public void AbandonLookup(Lookup lookup) => _lookups.Remove(lookup);
 
     /// <summary>Records that all peers discovered so far have connected, so that calls no longer wait for peers to connect.</summary>
-    /// <param name="hasFoundAllMembers">True if discovery is not expected to find further peers.</param>
-    /// <param name="now">The current time.</param>
     public void OnKnownPeersConnected(bool hasFoundAllMembers, TimeSpan now)
     {
         HasFoundAllMembers |= hasFoundAllMembers;
@@ -143,7 +137,10 @@ internal sealed partial class CacheCore
         AdvancePendingWork();
     }
 
-    /// <summary>Stops waiting for nodes that have left or disconnected. A node becomes a member again with its next message.</summary>
+    /// <summary>
+    /// Stops waiting for the selected nodes until their next message. <paramref name="hasLeft"/> means that they are known to have closed
+    /// their caches, and are not just unreachable.
+    /// </summary>
     public void Disconnect(Func<PeerId, bool> isGone, bool hasLeft, TimeSpan now)
     {
         if (!_writers.Disconnect(isGone, hasLeft))

@@ -54,6 +54,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
             if (table.Find(key) is not { } entry || !table.CanServe(entry, now))
                 continue;
             var record = CacheRecord.FromEntry(entry, now);
+            // Early releases lack the protocol extension for chunks, so they receive large values in the page.
             if (!recipient.SupportsExtensions || entry.Value?.Length <= settings.ChunkBytes || !chunkSender.TryAdd(recipient, entry))
                 records.Add(record);
             bytes += record.Bytes;

@@ -7,7 +7,6 @@ namespace Mosaik.Caching.Protocol;
 /// has dropped without keeping a tombstone. An old value is accepted only from a sender that has processed all those writes. Otherwise, a
 /// node that missed a removal could restore the removed value after the tombstone has expired.
 /// </summary>
-/// <param name="localWriterId">This node's writer id.</param>
 internal sealed class RemoteWriterSet(ulong localWriterId)
 {
     public const int MaxWriters = 1024;
@@ -40,12 +39,13 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
         return writer;
     }
 
+    // Whether all connected writers understand the message fields that early releases lack.
     public bool AllSupportExtensions => _writers.TrueForAll(static w => w.SupportsExtensions || w.LastReceivedTick is null);
 
-    /// <summary>Marks the writers on the selected nodes as disconnected.</summary>
-    /// <param name="isGone">Selects the nodes.</param>
-    /// <param name="hasLeft">Whether those writers are known to have closed.</param>
-    /// <returns>Whether any of those writers was connected until now.</returns>
+    /// <summary>
+    /// Disconnects the selected nodes' writers by clearing <c>LastReceivedTick</c>, and returns whether any was connected.
+    /// <paramref name="hasLeft"/> means that they are known to have closed.
+    /// </summary>
     public bool Disconnect(Func<PeerId, bool> isGone, bool hasLeft)
     {
         var wasAnyConnected = false;

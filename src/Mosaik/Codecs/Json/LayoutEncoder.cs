@@ -9,7 +9,9 @@ namespace Mosaik.Codecs.Json;
 /// Converts JSON to one postcard value, using a layout (schema) instead of a .NET type. It is the inverse of <see cref="LayoutDecoder"/>.
 /// </summary>
 /// <param name="layout">The layout, which is untrusted. A type index is a position in its list of nodes.</param>
-/// <param name="allowsRemovedMembers">Whether to accept enum members and union cases that only other application releases can read.</param>
+/// <param name="allowsRemovedMembers">
+/// Whether to accept enum members and union cases that the application has removed, which only its other releases can read.
+/// </param>
 internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = false)
 {
     // The field names from the root to the current value. An exception leaves the path in place, so that the error message can include it.
@@ -200,6 +202,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
         for (var i = 0; i < node.Members.Length; i++)
         {
             var member = node.Members[i];
+            // Removed fields can be omitted only at the end of the outermost record, where no other data follows.
             if (isOutermost && properties.Count == 0 && node.Members.Skip(i).All(static laterMember => laterMember.IsRemoved))
                 break;
             _path.Add(member.Name);

@@ -43,10 +43,6 @@ internal static class TreeDifference
     }
 
     /// <summary>Returns the first index at which two trees differ, or null if they are equal.</summary>
-    /// <param name="oldTree">The old tree.</param>
-    /// <param name="newTree">The new tree.</param>
-    /// <param name="isEqual">Compares two items.</param>
-    /// <typeparam name="T">The items.</typeparam>
     public static int? FindFirstDifference<T>(Tree<T> oldTree, Tree<T> newTree, Func<T, T, bool> isEqual)
         where T : class
     {

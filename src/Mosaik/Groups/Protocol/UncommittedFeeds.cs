@@ -18,11 +18,7 @@ internal sealed class UncommittedFeeds
 
     public void OnAppended(LogIndex end, int commands, long bytes) => _calls.Enqueue((end, commands, bytes));
 
-    /// <summary>Removes the commands that are no longer in flight.</summary>
-    /// <param name="commitIndex">The local commit index.</param>
-    /// <param name="leader">The current leader.</param>
-    /// <param name="term">The current term.</param>
-    /// <returns>The number and total size of the removed commands.</returns>
+    /// <summary>Removes the commands that are no longer in flight, and returns their number and total size.</summary>
     public (long Commands, long Bytes) RemoveCompleted(LogIndex commitIndex, PeerId? leader, Term term)
     {
         var hasLeaderChanged = _leaderTerm != (leader, term);

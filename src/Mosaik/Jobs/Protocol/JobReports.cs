@@ -1,6 +1,6 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>Describes a work queue for operators.</summary>
+/// <summary>Describes a work queue for operators. Times are Unix milliseconds.</summary>
 internal static class JobReports
 {
     private const long WakeUpTimeoutMs = 5000;
@@ -8,6 +8,7 @@ internal static class JobReports
     public static ConsumerGroupStatistics[] GetStatistics(QueueReplicaCore replica, long now, long maxBytes = long.MaxValue) =>
         [.. replica.Groups.Select(group => GetGroupStatistics(replica, group, Math.Max(now, replica.Time), maxBytes))];
 
+    // Fencing tokens increase with each attempt, so the lowest tokens belong to the oldest attempts.
     public static JobStatus[] GetLongestRunningJobs(QueueReplicaCore replica, int limit) =>
     [
         .. replica.RunningJobs.OrderBy(static attempt => attempt.FencingToken).Take(limit).Select(attempt => new JobStatus(

@@ -6,11 +6,9 @@ namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
 /// Queues this process's requests. Administrative requests and jobs that handlers enqueue bypass the publishers that are waiting for space,
-/// because only those requests can drain a full queue.
+/// because only those requests can drain a full queue. An administrative request is an "operation" in the original command format (feature
+/// level 1), and a "control" in the newer format (level 2).
 /// </summary>
-/// <param name="maxBytes">The work queue's size limit.</param>
-/// <param name="timeout">The timeout of each request.</param>
-/// <param name="completedRequests">The list to which completed requests are added.</param>
 internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequest> completedRequests)
 {
     public const int MaxBatchBytes = 256 * 1024;

@@ -36,7 +36,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
     public string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues) =>
         "This node has not opened the queue with the format and secret that the jobs were written for. If that queue is gone, call DiscardOutboxJobsAsync on the table.";
 
-    /// <summary>Deletes the rows that the local replica has for an address, and returns whether there were any.</summary>
+    /// <summary>Deletes the local replica's rows for an address (a queue's name and id), and returns whether there were any.</summary>
     public async ValueTask<bool> DiscardAsync(string address, CancellationToken cancellationToken)
     {
         if (services.GetInstances<QueueInstance>().Exists(queueInstance => IsAddressedTo(address, queueInstance.Driver)))
@@ -44,7 +44,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
         var hadRows = false;
         while (driver.ReadLocked(core => core.Outbox.Read(address, OutboxBatch.MaxJobs)) is { } page)
         {
-            // The cursor keeps its token, so that the cursor still matches the queue's receipt if the queue is opened again.
+            // The cursor's token identifies the last forwarded batch. Keep it, so that it still matches if the queue is opened again.
             var ack = new OutboxAck(address, page.Cursor, [.. page.Rows.Select(static row => row.Id)], page.Cursor.Token, FollowsCursor: true);
             await AcknowledgeAsync(ack, cancellationToken).ConfigureAwait(false);
             hadRows = true;

@@ -3,7 +3,7 @@ using Mosaik.Groups.Protocol;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>Decides when the leader expires rows and leases (docs/protocol/tables.md#expiration).</summary>
+/// <summary>Decides when the leader expires rows, and the leases that keep ephemeral rows alive (docs/protocol/tables.md#expiration).</summary>
 internal sealed class TableExpirationCore
 {
     // MinInterval lets one command cover rows that expire in quick succession. MaxInterval limits how long a wall-clock jump goes
@@ -14,6 +14,7 @@ internal sealed class TableExpirationCore
     private TimeSpan _nextSweepAt;
     private ulong? _term;
 
+    // Tracks TTLs on the monotonic clock, because the stored expiration times are too late once the table's clock is set back.
     public TtlTracker Ttls { get; set; } = new();
 
     /// <inheritdoc cref="LeaseTracker.SoleHolder"/>

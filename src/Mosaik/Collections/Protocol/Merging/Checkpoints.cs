@@ -73,8 +73,8 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     public void OnReconnected(PeerId peer, TimeSpan now) => UpdatePinExpiry(peer, now + GracePeriod);
 
     /// <summary>
-    /// Called when a snapshot replaces the log. Keeps only the pinned checkpoints up to the fork point. If the fork point is unknown, all
-    /// checkpoints are dropped.
+    /// Called when a snapshot replaces the log. Keeps only the pinned checkpoints up to the fork point. <paramref name="remoteSuffix"/>
+    /// holds that point and the winning log's entries after it. If it is null, all checkpoints are dropped.
     /// </summary>
     public void Rewind(LogSuffix? remoteSuffix, ILogStore log, TimeSpan now)
     {

@@ -45,8 +45,9 @@ internal sealed class ForkEstimator
     public static bool IsNewBond(BondView bond, TimeSpan now) => now < bond.EstablishedAt + NewBondMaxAge;
 
     /// <summary>
-    /// Reconstructs the causal history of a Rust leader's log from its last known entry, <paramref name="end"/>. All later entries have
-    /// that leader's term. Returns null if the leader runs .NET or the entry does not fit the snapshot.
+    /// Reconstructs a Rust leader's causal history (a summary of the entries that its state reflects) from its last known entry,
+    /// <paramref name="end"/>. All later entries have that leader's term. Returns null if the leader runs .NET or the entry does not fit
+    /// the snapshot.
     /// </summary>
     public static CausalHistory? InferRustLeaderHistory(ISyncHost host, CausalHistory localHistory, LogCursor? end, LogCursor lastIncluded) =>
         !HasDotNetLeader(host) && end is { } lastEntry && (lastEntry == lastIncluded || (lastEntry.Index < lastIncluded.Index && lastEntry.Term <= lastIncluded.Term))
@@ -75,6 +76,7 @@ internal sealed class ForkEstimator
         return (fork, forkFromTerms is { } sharedEntry && AreEntriesUnique(host, localHistory, sharedEntry.Index));
     }
 
+    // Called whenever the group's event loop advances the snapshot provider.
     public void OnAdvance(ISyncHost host)
     {
         // After a restart, assume that the whole restored log may have been replicated.
@@ -97,7 +99,7 @@ internal sealed class ForkEstimator
 
     /// <summary>
     /// Learns from a snapshot offer which other terms had a .NET leader. A term had a .NET leader if it contains a command with a merge tag
-    /// (a trailing byte that Rust leaders strip), or if a merge has claimed entries of the term.
+    /// (a trailing byte that Rust leaders strip), or if a member has claimed (started to merge) entries of the term.
     /// </summary>
     public void OnSnapshotFetched(SnapshotOffer offer, CausalHistory localHistory, CollectionCore core)
     {

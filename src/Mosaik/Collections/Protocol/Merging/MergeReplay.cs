@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Replays the local and remote logs on a scratch state machine after a network partition, to find out what each entry changed. Only merges
-/// need this information, so normal writes do not record it.
+/// Replays the local and remote logs on a scratch state machine after a network partition, to find out what each entry changed. Normal
+/// writes do not record this, because only merges need it. A lineage id distinguishes logs that were bootstrapped separately.
 /// </summary>
 internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<RetainedRange> localRanges, LogSuffix? remoteSuffix)
 {
@@ -80,7 +80,7 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
     }
 }
 
-/// <summary>A log entry with the states before and after it. <c>IsMergeCommand</c> is false for the application's commands.</summary>
+/// <summary>A log entry with the states before and after it. A merge, not the application, writes merge commands and markers.</summary>
 internal sealed record AppliedEntry(EntryId Id, byte[] Command, Tree<StoredItem> Before, Tree<StoredItem> After, bool IsMergeCommand, MergeMarker? Marker)
 {
     /// <summary>The cost of replaying the entry, in the work units that <see cref="PendingSnapshotInstall"/> uses to slice its work.</summary>

@@ -2,7 +2,7 @@ using Mosaik.Groups.Backups.Protocol;
 
 namespace Mosaik.Groups.Backups.Driver;
 
-// Describes and verifies all restore points in a store.
+// Describes and verifies all restore points in a store. A group's backup has one epoch (section) for each independent Raft log.
 internal sealed partial class BackupReader
 {
     /// <summary>Lists the restore points of all groups. The method reads only names and metadata, so it does not detect damaged data.</summary>
@@ -29,7 +29,7 @@ internal sealed partial class BackupReader
 
     private async Task<BackedUpGroup> DescribeAsync(string directory, bool verifyData, CancellationToken cancellationToken)
     {
-        var index = await ReadIndexAsync(directory, maxTime: -1, cancellationToken).ConfigureAwait(false);
+        var index = await ReadIndexAsync(directory, maxTime: -1, cancellationToken).ConfigureAwait(false); // -1 tolerates damaged epochs
         var group = index.Epochs is [.., var latestEpoch] ? new BackedUpGroup(directory, latestEpoch.Record.Name, latestEpoch.Record.Label) : new BackedUpGroup(directory, directory, "");
         await RunCheckAsync(() => PlanAsync(directory, long.MaxValue, cancellationToken)).ConfigureAwait(false);
         foreach (var epoch in index.Snapshots.GroupBy(static snapshot => snapshot.Epoch))

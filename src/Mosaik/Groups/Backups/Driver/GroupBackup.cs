@@ -7,8 +7,8 @@ using Mosaik.Networking.Driver;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Connects one group to the node's backup: a leader uploads, a follower audits, and a member without data restores. The methods run on
-/// the group's event loop unless they are asynchronous or marked as thread-safe.
+/// Connects one group to the node's backup: a leader uploads, a follower audits (checks that committed writes reach the store), and a
+/// member without data restores. The methods run on the group's event loop unless they are asynchronous or marked as thread-safe.
 /// </summary>
 internal sealed class GroupBackup : IAsyncDisposable
 {
@@ -99,13 +99,15 @@ internal sealed class GroupBackup : IAsyncDisposable
         if (raft.IsOnline)
             Rollback.OnOnline();
 
-        // A history without writes may still lose a race to bootstrap, so it must not claim the destination yet.
+        // The gate's claim is the history that this member announces to its peers. A history without writes may still lose a race to
+        // bootstrap, so it must not write to the destination yet.
         var history = gate.Claim.History is { } claimedHistory && (gate.Claim.HasWrites || !claimedHistory.RecoveryTerm.IsZero || IsStateless) && !IsMigrationPending() ? claimedHistory : null;
         if (history is not null && History?.Id != history.Id)
             _audit?.ScheduleCheck(history, 1);
         History = history;
 
-        // When an operator resolves a split brain, the superseded ids change. Restart the uploader, which may now claim the next epoch.
+        // When an operator resolves a split brain, the list of histories that this history supersedes changes. Restart the uploader, which
+        // may now start the next epoch (a history's own section of the backup).
         var isLeader = raft.Role == RaftRole.Leader;
         if (_uploader is { IsClosed: false } currentUploader && !(isLeader && currentUploader.Term == raft.Term && currentUploader.History.SupersededIds == history?.SupersededIds))
             currentUploader.Close();

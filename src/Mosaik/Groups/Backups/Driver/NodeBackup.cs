@@ -89,6 +89,7 @@ internal sealed class NodeBackup : IDisposable
         return driver.Backup?.PopulateStatus(status) ?? status with { ExclusionReason = GroupBackup.GetExclusionReason(driver.Context) };
     }
 
+    // Returns why a group does not have the state that the RestoreFrom setting requests, or null.
     private string? FindDeviationReason(GroupDriver driver) => driver.Backup?.Restore.DeviationReason
         ?? (driver.Status.Current.Core is { IsLeader: true, History: { } history } && history.StartedAt < Settings.RestoreFrom?.Time?.ToUnixTimeMilliseconds()
             && !history.IsUnconfirmedRestore

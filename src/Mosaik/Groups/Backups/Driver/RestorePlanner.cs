@@ -12,6 +12,7 @@ internal sealed class RestorePlanner(GroupBackup group)
     {
         var destination = group.NodeBackup.Destination;
         var index = destination is null ? null : await destination.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
+        // A store's owner record identifies the network and the cluster that write to the store.
         var owner = destination is null ? null : await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         if (owner is not null && owner.Network != (UniqueId)group.Context.NetworkId)
             throw CreateMismatchException("Mosaik:Backup holds the backup of a network with another name; give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
@@ -27,7 +28,7 @@ internal sealed class RestorePlanner(GroupBackup group)
             return new RestorePlan(null, null);
         }
 
-        // Applying the setting a second time would roll back everything that the cluster has written since the first time.
+        // Applying RestoreFrom a second time would roll back everything that the cluster has written since the first time.
         if (destination is not null && owner is not null && index?.HasAppliedRestore(setting) == true)
         {
             AdoptCluster(owner);

@@ -10,8 +10,8 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <param name="Time">The point in Unix milliseconds. It precedes the requested time if the backup has no write in between.</param>
 internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long Time)
 {
-    // A history's first revision is its start time in microseconds, so this margin skips a million revisions that may be missing from the
-    // backup.
+    // Revisions (version numbers of writes) start at the history's start time in microseconds, so this margin skips a million revisions
+    // that may be missing from the backup.
     private const long StartTimeMarginMs = 1000;
 
     /// <summary>The snapshot, or null if the point precedes the group's first write.</summary>

@@ -7,8 +7,8 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The accepting side of the handshake that creates a bond (a connection between two group members). This file implements step 6 onward of
-// docs/protocol/groups.md#handshake.
+// The accepting side of the handshake that creates a bond (a connection between two group members): step 6 onward of
+// docs/protocol/groups.md#handshake. The extension is the part of a handshake that only .NET nodes send.
 internal sealed partial class BondManager
 {
     /// <summary>Validates an incoming handshake. It runs outside the group's loop.</summary>

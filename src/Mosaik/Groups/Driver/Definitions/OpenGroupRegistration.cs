@@ -35,7 +35,7 @@ internal sealed class OpenGroupRegistration(DefinitionRegistry registry, GroupDe
     /// <summary>Updates the peer entry.</summary>
     /// <param name="isListed">Whether to list the group's id, so that other members connect to this node.</param>
     /// <param name="group">The local state of the group, or null to announce nothing.</param>
-    /// <param name="canBeAnchor">Whether the group is eligible as <see cref="DefinitionRegistry.Anchor"/>.</param>
+    /// <param name="canBeAnchor">Whether the group may be the anchor, whose quorum must be reachable before another group bootstraps.</param>
     public void Announce(bool isListed, DiscoveredGroup? group, bool canBeAnchor) => registry.Announce(this, isListed, group, canBeAnchor);
 
     /// <summary>Wakes the group when the node opens a sibling, because this may resolve a configuration conflict.</summary>
@@ -45,6 +45,7 @@ internal sealed class OpenGroupRegistration(DefinitionRegistry registry, GroupDe
         Driver?.Loop.Wake();
     }
 
+    // IsOpen and WasOpen consider only this node's other groups.
     public bool IsOpen(GroupId id) => registry.IsOpenByOther(this, id);
 
     public bool WasOpen(GroupId id) => registry.WasOpenByOther(this, id);

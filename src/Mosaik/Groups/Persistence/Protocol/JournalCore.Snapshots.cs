@@ -4,7 +4,7 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 // Saves snapshots, either to compact the log or because a snapshot received from another member has replaced the log. A checkpoint is the
-// job that publishes a saved snapshot and starts a new segment.
+// job that publishes a saved snapshot and starts a new segment with the suffix: the log entries that follow the snapshot.
 internal sealed partial class JournalCore
 {
     private SnapshotSaver? _saver;
@@ -19,6 +19,8 @@ internal sealed partial class JournalCore
 
     public bool IsSavingSnapshot => _saver is not null;
 
+    // A received snapshot must be saved before the log can be written again. Saving waits while the old log has writes that still await
+    // a merge after a partition, or while the state machine has unloaded its data to free memory.
     private bool MustSnapshot => _pendingLog.NeedsSnapshot && _snapshotStore?.NeedsOldLog != true && !_appliedPosition.IsUnloaded;
 
     /// <summary>The size of the log at which a snapshot is due.</summary>
@@ -77,7 +79,7 @@ internal sealed partial class JournalCore
     private SnapshotSaver BeginSnapshot()
     {
         var cursor = _appliedPosition.Cursor;
-        var suffix = new JournalBatch { HasEntryKinds = _isSynchronous };
+        var suffix = new JournalBatch { HasEntryKinds = _isSynchronous }; // only Majority mode is synchronous and tags entries with a kind
 
         // The log was replaced, so record a full truncation. Otherwise replay could combine the older snapshot with the new log if the old
         // log happens to contain an entry with this index and term.

@@ -6,9 +6,9 @@ namespace Mosaik.Groups.Persistence.Protocol;
 // Writes batches that become durable through the node's redo log instead of an fsync of the segment (docs/protocol/storage.md#redo-log).
 internal sealed partial class JournalFiles
 {
-    private (ulong Segment, ulong Value) _headerChecksum;
+    private (ulong Segment, ulong Value) _headerChecksum; // lets a replay verify that a redo record belongs to the segment file
 
-    /// <summary>The size of the largest batch that needs neither a new segment nor a new marker file.</summary>
+    /// <summary>The size of the largest batch that fits the current segment; 0 until the ".newest" marker file names that segment.</summary>
     public long AppendableBytes => _markedSegment == _segment.Number ? FreeBytes : 0;
 
     public static string GetSegmentName(ulong number) => FormatFileName(number, SegmentExtension);

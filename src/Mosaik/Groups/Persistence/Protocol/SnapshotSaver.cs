@@ -8,9 +8,6 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// Saves one snapshot while the group keeps running. On the group's event loop, it reads the snapshot from the state machine in chunks, and
 /// creates one disk job at a time. It also collects the suffix: the log entries that follow the snapshot.
 /// </summary>
-/// <param name="point">The position of the snapshot.</param>
-/// <param name="reader">Supplies the snapshot's chunks.</param>
-/// <param name="suffix">The log entries that already follow the snapshot.</param>
 internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader, JournalBatch suffix)
 {
     private const int BytesPerJob = 1 << 20;
@@ -88,7 +85,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
             else if (result == SnapshotReadResult.End)
                 DisposeReader();
             else
-                chunks.Add(Copy(chunk.Span)); // The state machine may reuse the memory for the next piece.
+                chunks.Add(Copy(chunk.Span)); // the state machine may reuse the memory for the next chunk
             bytes += chunk.Length;
         }
 

@@ -101,7 +101,6 @@ internal readonly record struct RaftStatus
     /// <summary>The last committed and applied entry.</summary>
     public LogCursor Committed { get; init; }
 
-    /// <summary>The last entry of the log.</summary>
     public LogCursor LastLogEntry { get; init; }
 
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>

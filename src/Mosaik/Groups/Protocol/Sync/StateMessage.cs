@@ -7,7 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
-/// The messages for snapshot transfer. They are used in addition to the log replay messages (docs/protocol/groups.md#snapshots).
+/// The messages for snapshot transfer, which complement the log replay messages (docs/protocol/groups.md#snapshots). <c>Lineage</c>
+/// identifies the bootstrap that started the sender's log. It is sent in the optional trailing fields (<see cref="MessageTail"/>).
 /// </summary>
 internal abstract record StateMessage
 {
@@ -152,7 +153,7 @@ internal abstract record StateMessage
     /// <summary>Asks the leader whether its log contains the given entry, so that it can serve all later entries.</summary>
     internal sealed record CompareRequest(LogCursor Cursor, UniqueId? Lineage) : StateMessage;
 
-    /// <summary>The response to <see cref="CompareRequest"/>.</summary>
+    /// <summary>The response to <see cref="CompareRequest"/>. <c>IsSame</c> is true if the leader's log contains the entry.</summary>
     internal sealed record CompareResponse(LogCursor Cursor, bool IsSame) : StateMessage;
 
     /// <summary>Asks a member to take a snapshot.</summary>

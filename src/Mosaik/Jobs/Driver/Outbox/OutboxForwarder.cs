@@ -10,8 +10,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Driver.Outbox;
 
 /// <summary>
-/// Moves the jobs of one outbox to the queues that are open on this node (docs/protocol/outbox.md). Any number of forwarders may run at the
-/// same time, and each may stop at any point. Each queue has its own task, so that an unavailable queue does not delay the other queues.
+/// Moves the jobs of one outbox, one per row, to the queues that are open on this node (docs/protocol/outbox.md). Any number of forwarders
+/// may run at the same time, and each may stop at any point. Each queue has its own task, so that an unavailable queue does not delay the
+/// other queues. A blocker is a sentence that explains why the last attempt failed.
 /// </summary>
 internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry services, ILogger logger)
 {
@@ -103,6 +104,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
             var receipt = await queue.ForwardAsync(page.CreateBatch(_context.Random.NextUInt64(), queue.WallTime), store.SharesQuota, stopToken).ConfigureAwait(false);
             if (page.CreateAck(receipt) is not { } ack)
                 return "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
+            // True means that the outbox and the queue disagree about the last batch, which indicates a restore.
             if (await store.AcknowledgeAsync(ack, stopToken).ConfigureAwait(false))
                 OutboxLog.HistoriesDiffer(logger, store.Name, queue.Name);
         }
@@ -110,10 +112,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         return null;
     }
 
-    /// <summary>
-    /// Logs a failure unless it repeats the previous one. The returned text omits the exception's message, because every node can read
-    /// findings.
-    /// </summary>
+    /// <summary>Logs a failure unless it is a repeat. The result omits the exception's message, because all nodes can read it.</summary>
     private string ReportFailure(Exception error, string? previousBlocker, CancellationToken stopToken)
     {
         var blocker = $"The last attempt failed with {error.GetType().Name.Split('`')[0]}; log event 9150 has the details.";

@@ -22,7 +22,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
             destination.IsDue = true;
     }
 
-    /// <summary>Records the result of a poll: the creation time of the oldest row for each queue.</summary>
+    /// <summary>Records the result of a poll: the creation time of each queue's oldest row. Wall times are Unix milliseconds.</summary>
     public void OnPolled(Dictionary<string, long> oldestRowTimes, TimeSpan now, long wallTime)
     {
         (_lastPollAt, NextPollAt, PollBlocker) = (now, now + pollInterval, null);
@@ -58,7 +58,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
         return dueQueues;
     }
 
-    /// <summary>Records the end of an attempt. <paramref name="blocker"/> is null if no rows were left.</summary>
+    /// <summary>Records the end of an attempt. <paramref name="blocker"/> is the reason why it failed, or null if no rows were left.</summary>
     public void OnAttemptFinished(string queue, string? blocker)
     {
         var destination = _queues[queue];

@@ -6,9 +6,10 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>
-/// Stores declared schedules with the commands of feature level 1, so that declaring a schedule does not prevent a downgrade of the library
-/// (docs/protocol/schedules.md#feature-level-1). Level 1 can add a record but cannot change a record without enqueuing a job. Each
-/// declaration is therefore a new numbered record, and the highest number applies.
+/// Stores schedules that application code declares in the original command format (feature level 1), so that they do not prevent a
+/// downgrade of the library (docs/protocol/schedules.md#feature-level-1). Level 1 can add a record, always of type
+/// <see cref="ScheduleOccurrence"/>, but cannot change a record without enqueuing a job. Each declaration is therefore a new numbered
+/// record, and the highest number applies.
 /// </summary>
 internal static class LevelOneSchedules
 {

@@ -9,6 +9,7 @@ internal static class RedoReplay
     /// <exception cref="JournalDamagedException">The redo log is needed, but is missing or corrupted.</exception>
     public static void Recover(IDisk root, IDisk groups)
     {
+        // The fence is a flag on disk that means that the journals may be incomplete without the redo log.
         if (RedoFence.IsSet(root))
         {
             using var file = root.ListFiles().Contains(RedoLog.FileName, StringComparer.Ordinal) ? root.OpenFile(RedoLog.FileName) : null;
@@ -21,7 +22,7 @@ internal static class RedoReplay
             root.Delete(name);
     }
 
-    /// <summary>Reads the redo log of a fenced directory. The argument is null if the file is missing.</summary>
+    /// <summary>Reads all records of the redo log. The argument is null if the file is missing.</summary>
     /// <exception cref="JournalDamagedException">The file is missing or corrupted.</exception>
     public static List<RedoRecord> Read(IDiskFile? file)
     {
