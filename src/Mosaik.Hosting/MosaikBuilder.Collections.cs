@@ -93,7 +93,7 @@ public sealed partial class MosaikBuilder
         options = Bind(starter, section, options, "IgnoreLateWrites");
         options = configure?.Invoke(options) ?? options;
 
-        // Live settings always default to Postcard, even with AddMosaikCluster. An application that writes them must use the same format.
+        // Live settings default to Postcard even under the strict policy of AddMosaikCluster. Their writer must use the same format.
         if (options.Format is null && starter.Options is { Policy.IsStrict: true } && LiveSettings.FindAll(starter.Services).Any(settings => settings.Name == name))
             options = options with { Format = DatumFormat.Postcard };
         if (options.Migration?.Source.Name is not { } source)

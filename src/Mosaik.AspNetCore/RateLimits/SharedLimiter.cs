@@ -26,8 +26,8 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
     private volatile bool _isDisposed;
 
     /// <summary>
-    /// How long the limiter has been idle, or null if it is in use. It is also in use until all locally granted permits are replenished,
-    /// because idle limiters are disposed and those grants would be lost.
+    /// How long the limiter has been idle, or null if it is in use. It is also in use until all locally granted permits are replenished (at
+    /// <see cref="Bucket.End"/>), because idle limiters are disposed and those grants would be lost.
     /// </summary>
     public override TimeSpan? IdleDuration
     {
@@ -118,6 +118,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
     {
         lock (_lock)
         {
+            // A dry run: Acquire computes a decision and does not change the cached bucket.
             if (limit.Acquire(_lastDecision.Bucket, permits, Now).Wait is > 0 and var waitTicks)
                 return waitTicks;
         }

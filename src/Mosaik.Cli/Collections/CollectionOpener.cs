@@ -7,10 +7,6 @@ namespace Mosaik.Cli.Collections;
 /// Opens a collection whose types are known only at run time. A chain of visitors turns the run-time types into generic type arguments, one
 /// argument per visitor.
 /// </summary>
-/// <param name="Collections">The node's collections.</param>
-/// <param name="Name">The name of the collection.</param>
-/// <param name="Options">The options of the collection.</param>
-/// <param name="QueueCapacity">The maximum number of entries in a queue.</param>
 internal sealed record CollectionOpener(NetworkCollections Collections, string Name, CollectionOptions Options, ulong QueueCapacity)
 {
     /// <summary>The key prefix that selects the table rows to read, or null to read all rows.</summary>

@@ -24,7 +24,6 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
 
     public UniqueId? Secret { get; init; }
 
-    /// <summary>The capacity of a queue.</summary>
     public ulong QueueCapacity { get; init; }
 
     /// <summary>Describes an announced collection that has the name but does not match the command's options; null if there is none.</summary>
@@ -58,6 +57,7 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
             if (!group.HasFlags(GroupStateFlags.Bootstrapped) || group.HasFlags(GroupStateFlags.Suspended))
                 continue;
             var shape = CollectionShape.Parse(group.Description, TextType.FromWireName) ?? assumedShape;
+            // group.Safety is null in Strict mode, because members do not announce its voter list.
             if ((group.Safety ?? Safety) is { } safety && MatchesOptions(shape, safety) && GroupIdentity.WithSafety(ComputeBaseId(shape), safety) == group.Id)
                 found.Add((group.Id, shape, safety));
             else

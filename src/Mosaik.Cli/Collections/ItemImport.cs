@@ -7,8 +7,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Imports a JSON Lines file into a collection. All lines are validated before any item is written.</summary>
-/// <param name="file">The input file.</param>
-/// <param name="stderr">The error output, which shows the progress bar.</param>
 internal sealed class ItemImport(ImportFile file, TextWriter stderr)
 {
     private const int BatchBytes = 1024 * 1024;

@@ -7,9 +7,6 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>Inspects a node's data directory (docs/protocol/storage.md). Only <see cref="Lock"/> changes files.</summary>
-/// <param name="Path">The directory.</param>
-/// <param name="Peer">The node that owns the directory.</param>
-/// <param name="Network">The node's network.</param>
 internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network)
 {
     /// <summary>Whether the directory stores a generated identity key. Otherwise the key comes from the node's configuration.</summary>
@@ -112,7 +109,7 @@ internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network
     {
         using var root = FrozenDirectory.CaptureTextFile(Path, RedoFence.NodeName);
         if (!RedoFence.IsSet(root) || IsInUse)
-            return []; // a running node writes every batch to its segment as well
+            return []; // no redo log is in effect, or the node is running and writes every batch to the group's own files as well
         var path = System.IO.Path.Combine(Path, RedoLog.FileName);
         using var file = File.Exists(path) ? new SystemFile(path, FileAccess.Read) : null;
         return RedoReplay.Read(file);

@@ -87,7 +87,7 @@ internal static class ExportCommand
     }
 
     // Replays the whole log, because the stored commit index may lag behind the acknowledged writes. A backup includes the same entries. A
-    // snapshot with IsEntries holds log entries instead of state. With a voter set, each entry starts with an EntryKind byte.
+    // snapshot may hold log entries instead of state. In a group with a voter set, each entry starts with an EntryKind byte.
     private static void Replay(
         StoredGroup group, Action<IEnumerable<ReadOnlyMemory<byte>>, LogCursor> restore, Action<ReadOnlySpan<byte>> apply, CancellationToken cancellation)
     {

@@ -38,6 +38,7 @@ internal static class JobsText
 
     public static IEnumerable<string> FormatJob(JobStatus job, JsonTranscoder codec, bool isJson)
     {
+        // Only delayed, waiting, running and dead jobs have a payload.
         var (hasPayload, timeText) = (job.State <= JobState.DeadLetter, OverviewJson.FormatTime(job.Time));
         var value = hasPayload ? codec.ToJson(job.Payload.ToArray()) : null;
         var base64 = hasPayload && value is null ? Convert.ToBase64String(job.Payload) : null;
@@ -47,6 +48,7 @@ internal static class JobsText
             var line = JsonLine.Format(
                 ("job", job.Number), ("group", job.ConsumerGroup), ("state", FormatState(job.State)), ("id", job.Id), ("key", job.Key), ("attempt", (long)job.Attempts),
                 ("since", timeText), ("node", job.Node), ("error", job.State == JobState.DeadLetter ? job.LastError ?? "" : job.LastError), ("valueBase64", base64));
+            // The headers and the value are already JSON, so insert them before the closing brace.
             return [line[..^1] + AddPrefix(",\"headers\":", headers) + AddPrefix(",\"value\":", value) + "}"];
         }
 

@@ -18,19 +18,18 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
 {
     private const int MaxCommandBytes = 32 * 1024;
 
+    // PartitionHazard completes the error message "both sides of a network partition could ...".
     private static readonly DataType MembershipDataType = new("membership-table") { PartitionHazard = "form their own cluster" };
 
     private readonly Group<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply> _group;
     private readonly TimeProvider _time;
     private readonly CallOptions _callOptions;
 
-    /// <param name="network">The node.</param>
-    /// <param name="cluster">Identifies the Orleans cluster.</param>
-    /// <param name="options">The clustering options.</param>
-    /// <param name="role">The member's role. A client is a learner, which does not count toward the quorum.</param>
     public MembershipGroup(Network network, ClusterOptions cluster, MosaikClusteringOptions options, GroupRole role)
     {
+        // The timeout is also the default quorum hold: how long a stopping silo stays in the group to preserve the quorum.
         var replication = (options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions).WithQuorumHold(options.Timeout, nameof(MosaikClusteringOptions));
+        // An Orleans client is a learner, which does not count toward the quorum.
         var groupOptions = MembershipDataType.CreateGroupOptions(cluster.ClusterId, role == GroupRole.Learner ? replication with { Role = role, IsStored = false } : replication, network.Groups.DefaultSafety);
         _time = network.TimeProvider;
         _callOptions = new CallOptions { Timeout = options.Timeout };

@@ -2,8 +2,8 @@ namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
 /// Checks whether the schemas (layouts) of two application releases are compatible, and describes the first conflict. The check starts at
-/// the roles, which are the named top-level types such as "key" and "value". The rules are in
-/// docs/guides/serialization.md#changing-a-postcard-type.
+/// the roles, which are the named top-level types such as "key" and "value". A role's tag holds its <see cref="LayoutUse"/>. The rules are
+/// in docs/guides/serialization.md#changing-a-postcard-type.
 /// </summary>
 /// <remarks>The other layout is untrusted, so the traversal is iterative and its work is bounded.</remarks>
 /// <param name="localLayout">This release's layout.</param>

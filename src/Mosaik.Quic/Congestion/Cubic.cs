@@ -28,7 +28,7 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
     private double _renoWindow;         // W_est, bytes
     private double _fractionalGrowth;           // growth of less than one byte, carried over to the next ACK
     private double _secondsToMaxWindow;      // K
-    private TimeSpan? _epochStart;      // t = 0, or null outside congestion avoidance
+    private TimeSpan? _epochStart;      // t = 0: when this congestion avoidance phase (epoch) began, or null outside one
     private TimeSpan _lastAckAt;
     private (double MaxWindow, double PriorWindow, double RenoWindow, double OriginSeconds, TimeSpan? EpochStart) _beforeReduction;
 

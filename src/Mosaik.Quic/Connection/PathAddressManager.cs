@@ -10,8 +10,9 @@ namespace Mosaik.Quic.Connection;
 /// </summary>
 /// <remarks>
 /// <see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A server migrates
-/// whenever the client's address changes. A client migrates on request (<see cref="TryBeginMigration"/>), or when the server's packets arrive only
-/// from a new address (<see cref="ShouldProcess"/>).
+/// whenever the client's address changes. A client migrates on request (<see cref="TryBeginMigration"/>), or when the server's packets
+/// arrive only from a new address (<see cref="ShouldProcess"/>). A spare connection id is reserved for each address that is probed. On a
+/// <see cref="PathAddress"/>, == compares only the remote address, while IsSamePath also compares the local address and socket.
 /// </remarks>
 internal sealed class PathAddressManager(
     PathMigration migration, bool isClient, LossDetector loss, ConnectionIds ids, ConnectionEventQueue events, RandomSource random,

@@ -6,9 +6,9 @@ namespace Mosaik.Quic.Connection;
 // Path information and migration, used by the asynchronous API (QuicConnection).
 internal sealed partial class QuicConnectionCore
 {
-    private AddressReports? _addressReports;   // set when the handshake completes, if address discovery was negotiated
+    private AddressReports? _addressReports;   // set after the handshake, if the server agreed to report the client's address
 
-    /// <summary>On an address discovery client, the address that the server observed; null until it is reported.</summary>
+    /// <summary>This client's public address as the server observed it (QUIC address discovery); null until it is reported.</summary>
     public IPEndPoint? ObservedAddress => _addressReports?.LatestAddress;
 
     /// <summary>On an address discovery client, the server's certificate chain, leaf first.</summary>

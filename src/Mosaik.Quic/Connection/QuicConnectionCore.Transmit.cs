@@ -6,7 +6,8 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// The send path: packs pending frames into encrypted datagrams (RFC 9000 §12–14). One ACK covers everything received since the last poll.
+// The send path: packs pending frames into encrypted datagrams (RFC 9000 §12–14). One ACK covers everything received since the last poll. A
+// batch is a run of datagrams (segments) that are passed to the socket together. All but the last have the same size.
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>The maximum padding that is added to give a datagram the same size as the other datagrams in its batch.</summary>
@@ -47,6 +48,7 @@ internal sealed partial class QuicConnectionCore
         transmit = default;
         if (!OneRttKeys.CanWrite || buffer.Length < PathState.MinDatagramSize || !path.Addresses.TryTakeOffPathPacket(now, out var packet))
             return false;
+        // A client without a direct path adds its own challenge to the response, to test the address that the probe came from.
         var challenge = packet.Frame.Kind == SentFrameKind.PathResponse ? _multipath?.GetReverseChallenge(now, packet.To) : null;
         if (!path.Builder.TryBuildProbe(now, buffer[..packet.Size], packet.Destination, packet.Frame, isOffPath: true, challenge))
             return false;

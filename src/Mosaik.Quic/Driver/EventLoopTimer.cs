@@ -34,9 +34,6 @@ internal sealed class EventLoopTimer : IDisposable
     private TimeSpan _nextPostponementAt;
     private bool _hasFired;
 
-    /// <summary>Creates the timer without arming it.</summary>
-    /// <param name="clock">The time source.</param>
-    /// <param name="callback">Called on a timer thread when the timer fires.</param>
     public EventLoopTimer(TimeProvider clock, Action callback)
     {
         (_clock, _callback) = (clock, callback);

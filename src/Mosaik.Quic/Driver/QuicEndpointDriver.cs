@@ -14,7 +14,10 @@ namespace Mosaik.Quic.Driver;
 /// (<see cref="EndpointSockets"/>), the send path (<see cref="BatchSender"/>) and the connection drivers
 /// (<see cref="EndpointConnections"/>).
 /// </summary>
-/// <remarks>Public members are thread-safe, except for members whose comment says that they require the <see cref="DriverLock"/>.</remarks>
+/// <remarks>
+/// Public members are thread-safe, except for members whose comment says that they require the <see cref="DriverLock"/>. A turn is one
+/// iteration of the event loop. A shared socket serves all peers, a side socket one remote address, and a dedicated socket one connection.
+/// </remarks>
 internal sealed class QuicEndpointDriver : IEventLoopSteps
 {
     /// <summary>How long closing waits for a blocked socket to accept the close packets.</summary>
@@ -280,10 +283,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
             core.OnNetworkChanged(Now);
     }
 
-    /// <summary>
-    /// Replaces a failed shared socket. A side socket (for one remote address) is only closed. For a dedicated socket (for one connection),
-    /// that connection is aborted.
-    /// </summary>
+    /// <summary>Replaces a failed shared socket, closes a failed side socket, or aborts the connection of a failed dedicated socket.</summary>
     private void RecoverFromSocketFailure(EndpointSocket socket, Exception exception)
     {
         if (socket.IsSideSocket)

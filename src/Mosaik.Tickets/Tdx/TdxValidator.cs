@@ -5,7 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Tickets.Tdx;
 
 /// <summary>
-/// Admits nodes that run the expected software in an Intel TDX trust domain. This type is immutable and thread-safe.
+/// Admits nodes that run the expected software in an Intel TDX trust domain (a confidential VM). A node's ticket holds a quote: a signed
+/// report of the registers that contain the hashes of its software. This type is immutable and thread-safe.
 /// </summary>
 /// <remarks>
 /// If a group uses this validator, all settings except the verification callback and <see cref="TimeProvider"/> are hashed into the group

@@ -218,7 +218,7 @@ public sealed partial class NetworkStreams
     public IAsyncEnumerable<T> ReadAllAsync<T>(StreamId streamId, CancellationToken cancellationToken = default) =>
         ReadAllAsync(new ConsumerOptions<T> { StreamId = streamId }, cancellationToken);
 
-    /// <summary>Finds a producer by stream id or, failing that, by alias.</summary>
+    /// <summary>Finds a producer by stream id or, failing that, by alias (the id that Rust mosaik derives from the message type).</summary>
     internal ProducerDriver? FindProducer(StreamId stream)
     {
         lock (_lock)
@@ -263,6 +263,7 @@ public sealed partial class NetworkStreams
     {
         IConsumerWorker[] consumers;
         Task[] closing;
+        // A lingering broadcast stays open so that peers that are still connecting receive its recent messages.
         foreach (var broadcast in GetBroadcasts())
             broadcast.StopLingering();
         lock (_lock)

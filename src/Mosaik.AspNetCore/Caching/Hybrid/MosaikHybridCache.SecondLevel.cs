@@ -6,13 +6,14 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <content>
 /// Keeping the L2 cache consistent with the generations. The L2 cache has no compare-and-swap, so after each write the writer checks
 /// whether the generation has changed, and repairs the entry if necessary. A tag's mark is the L2 record of when the tag was last removed.
+/// A generation is a version number of a key or tag that all servers share. A cached value is valid while its generations are current.
 /// </content>
 internal sealed partial class MosaikHybridCache
 {
     /// <summary>Writes beyond this limit are skipped, so that they do not pile up while the L2 cache is stalled.</summary>
     private const int MaxBackgroundWrites = 4096;
 
-    /// <summary>The longest time from a legacy server's L2 removal to its invalidation message (see <see cref="LegacyPeers"/>).</summary>
+    /// <summary>The longest time from an L2 removal by an older release (<see cref="LegacyPeers"/>) to its invalidation message.</summary>
     private static readonly TimeSpan MaxLegacyDelay = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(1);
@@ -143,6 +144,7 @@ internal sealed partial class MosaikHybridCache
     private void OnLegacyInvalidation(InvalidationKind kind, string name)
     {
         _generations.Invalidate(kind == InvalidationKind.Tag ? Generations.GetTagId(name) : Generations.GetKeyId(name));
+        // A recent L2 write by this server may have landed after the legacy server's removal, so remove the key again.
         if (kind == InvalidationKind.Key && _secondLevel is { } secondLevel && _memory.TryGetValue(GetLocalKey(name), out var cacheItem)
             && cacheItem is LocalEntry { WrittenToL2At: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay)
         {

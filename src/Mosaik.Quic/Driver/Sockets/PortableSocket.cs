@@ -20,9 +20,7 @@ internal sealed class PortableSocket : SystemSocket
     private IPAddress? _remote;
     private int _port;
 
-    /// <summary>Takes ownership of a socket.</summary>
-    /// <param name="socket">The socket.</param>
-    /// <param name="options">The platform-specific socket options to set.</param>
+    /// <summary>Takes ownership of a socket. <see cref="Configure"/> sets the platform-specific <paramref name="options"/>.</summary>
     public PortableSocket(Socket socket, params (int Level, int Name, int Value)[] options)
         : base(socket)
     {

@@ -45,7 +45,7 @@ internal sealed class ReceiveSupervisor : IDisposable
     /// <summary>Whether the receive thread may run a continuation inline now.</summary>
     public bool CanRunInline => !_hasStuckThread && ReceiveSchedulingPolicy.AllowsInlining(GetRemainingCooldown(Elapsed));
 
-    /// <summary>The continuations that <see cref="RunInline"/> runs after the first one.</summary>
+    /// <summary>The continuations that <see cref="RunInline"/> runs after the first one. QueueAll hands the rest to other threads.</summary>
     public ContinuationBatch Batch { get; } = new();
 
     private static TimeProvider Clock => TimeProvider.System;
@@ -117,6 +117,7 @@ internal sealed class ReceiveSupervisor : IDisposable
         {
             ContinuationChain.Run(work);
             var end = Elapsed;
+            // A built-in step (the event loop of QUIC or of a replicated data type) may run longer than application code.
             var cooldown = ReceiveSchedulingPolicy.ComputeCooldown(GetRemainingCooldown(end), end - start, ContinuationChain.HasRunBuiltInStep);
             Volatile.Write(ref _cooldownUntil, (end + cooldown).Ticks);
             if (end - batchStart >= ReceiveSchedulingPolicy.MaxBatchTime)

@@ -50,13 +50,10 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private Task _loop = Task.CompletedTask;
     private int _localChanged;
 
-    /// <summary>Creates the driver without starting it.</summary>
-    /// <param name="node">The node.</param>
-    /// <param name="options">The discovery options.</param>
-    /// <param name="random">The random source.</param>
-    /// <param name="meter">The meter for discovery metrics.</param>
-    /// <param name="logger">The logger.</param>
-    /// <param name="gossip">The gossip layer, which the driver disposes. If null, entries propagate only through syncs.</param>
+    /// <summary>
+    /// Creates the driver without starting it. The driver disposes <paramref name="gossip"/>. Without gossip, entries propagate only
+    /// through catalog syncs.
+    /// </summary>
     public DiscoveryDriver(
         LocalNode node, DiscoveryOptions options, RandomSource random, Meter meter, ILogger logger, IGossip? gossip = null)
     {

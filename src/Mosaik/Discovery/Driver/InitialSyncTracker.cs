@@ -15,7 +15,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     private readonly long _startTimestamp = time.GetTimestamp();
     private readonly Dictionary<PeerId, TimeSpan> _peerDeadlines = [];
     private TimeSpan _searchDeadline;
-    private TimeSpan _firstSyncDeadline; // zero if no peer was ever expected; MaxValue to wait indefinitely
+    private TimeSpan _firstSyncDeadline; // relative to _startTimestamp; zero if no peer was ever expected; MaxValue for no limit
     private TimeSpan? _firstSyncAt;
     private bool _hasWaiter; // GetRemainingTime has reported a wait since Changed was last called
     private volatile bool _hasListedPeer;

@@ -30,11 +30,10 @@ internal sealed class Watcher : IAsyncDisposable
     private NetworkOverview _overview;
     private Completion _nextUpdate;
 
-    /// <summary>Starts monitoring immediately.</summary>
-    /// <param name="discovery">The local node's discovery.</param>
-    /// <param name="source">Provides the local node's status.</param>
-    /// <param name="settings">The options.</param>
-    /// <param name="isPortClosed">Probes whether a UDP port is closed, or null if probing is unavailable.</param>
+    /// <summary>
+    /// Starts monitoring immediately. <paramref name="isPortClosed"/> probes whether a UDP port is closed, and is null if probing is
+    /// unavailable. Its second argument returns whether the result is still needed.
+    /// </summary>
     public Watcher(
         NetworkDiscovery discovery, StatusSource source, WatchSettings settings, Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? isPortClosed)
     {

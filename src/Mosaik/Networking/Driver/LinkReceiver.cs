@@ -8,7 +8,8 @@ namespace Mosaik.Networking.Driver;
 /// <summary>The receiving half of a link. Only one receive may be pending at a time.</summary>
 /// <remarks>
 /// One transport read may contain many frames. After <see cref="ReceiveAsync(CancellationToken)"/>, <see cref="TryReceive"/> returns the
-/// remaining frames without waiting. A payload is valid until the next call.
+/// remaining frames without waiting. A payload is valid until the next call. To bound memory, reading a frame beyond its first MiB waits
+/// for a permit from the protocol's <see cref="FrameBudget"/>, if the protocol has one.
 /// </remarks>
 internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposable
 {

@@ -30,7 +30,7 @@ internal sealed class ProtocolRouter(
     private readonly CancellationTokenSource _acceptCancellation = new();
     private readonly Dictionary<WireProtocol, IProtocolHandler> _handlers = [];
     private readonly TaskSet _connectionTasks = new(context.Scheduler);
-    private readonly List<string> _acceptedAlpn = []; // in the order passed to the transport
+    private readonly List<string> _acceptedAlpn = []; // in the order passed to the transport; empty while the router is not accepting
     private volatile FrozenDictionary<string, Route> _routes = FrozenDictionary<string, Route>.Empty;
     private Task _acceptLoop = Task.CompletedTask;
 

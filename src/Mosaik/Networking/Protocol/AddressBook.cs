@@ -7,7 +7,7 @@ namespace Mosaik.Networking.Protocol;
 
 /// <summary>
 /// Stores the known addresses of peers, each with a source and an expiry. The addresses are used only for connecting, and are never
-/// published.
+/// published. A path is an address that a connection has used. All times are monotonic.
 /// </summary>
 /// <remarks>
 /// <para>The class performs no I/O: the caller passes the current time and must hold a lock. Addresses of the same peer and source are
@@ -57,14 +57,10 @@ internal sealed class AddressBook
     public int Count => _peers.Count;
 
     /// <summary>
-    /// Merges addresses from a source. An mDNS announcement replaces the peer's previous one. Custom addresses are ignored, because they
-    /// cannot be connected to.
+    /// Merges addresses from any source except Signed and Inbound. An mDNS announcement, which supplies
+    /// <paramref name="announcedLifetime"/>, replaces the peer's previous one. Custom addresses are ignored, because they cannot be
+    /// connected to.
     /// </summary>
-    /// <param name="peer">The peer.</param>
-    /// <param name="source">Any source except <see cref="AddressSource.Signed"/> and <see cref="AddressSource.Inbound"/>.</param>
-    /// <param name="addresses">The addresses.</param>
-    /// <param name="now">The monotonic time.</param>
-    /// <param name="announcedLifetime">For mDNS: the lifetime that was announced.</param>
     public void Add(
         PeerId peer,
         AddressSource source,
@@ -123,6 +119,7 @@ internal sealed class AddressBook
     /// <summary>Returns at most <see cref="MaxResolvedAddresses"/> addresses of the peer, best first.</summary>
     public IReadOnlyList<TransportAddress> Resolve(PeerId peer, TimeSpan now)
     {
+        // Never is TimeSpan.MaxValue, so catalog addresses sort as the most recently updated of their source.
         var catalogAddresses = CatalogLookup(peer).Where(IsUsable).Select(static a => (Source: (int)AddressSource.Signed, Updated: Never, Address: a));
         var storedAddresses = !_peers.TryGetValue(peer, out var entry) ? [] : entry.Items
             .Where(i => i.IsUnexpired(now))

@@ -15,6 +15,7 @@ internal sealed partial class ConsumerDriver<T>
 {
     private static readonly TimeSpan ProgressReportInterval = TimeSpan.FromSeconds(1);
 
+    // The subscription is null while the candidate is ineligible.
     private readonly Dictionary<PeerId, IncomingSubscription<T>?> _candidates = [];
     private readonly ReevaluationCore<PeerId> _reevaluations = new();
     private readonly ConcurrentQueue<IncomingSubscription<T>> _ineligibleSubscriptions = [];
@@ -75,6 +76,7 @@ internal sealed partial class ConsumerDriver<T>
     {
         using var stopRegistration = Context.StoppingToken.UnsafeRegister(
             static self => ((ConsumerDriver<T>)self!).BeginStop(), this);
+        // Mismatch identifies this stream in another serialization format. The guard reports its producers to the readiness check.
         using var formatGuard = Options.Mismatch is { } mismatch ? new FormatGuard(Context, StreamId, mismatch) : null;
         using (var producerFeed = Context.Discovery.SubscribeToProducers(StreamId, _signal, _alias))
         using (var mismatchFeed = Options.Mismatch is { } otherFormat ? Context.Discovery.SubscribeToProducers(otherFormat.Id, _signal, null) : null)
@@ -175,7 +177,7 @@ internal sealed partial class ConsumerDriver<T>
 
     /// <summary>
     /// Treats this node as a candidate while it produces the stream, if IncludeOwnNode is set. Otherwise, logs once that the local producer
-    /// is ignored. The catalog contains only other nodes.
+    /// is ignored. The catalog contains only other nodes. Does nothing for a broadcast's consumer, the only kind that has ReceiveHooks.
     /// </summary>
     private void EvaluateLocalNode(PeerUpdateSubscription rttFeed)
     {

@@ -13,7 +13,8 @@ namespace Mosaik.Streams.Driver;
 
 /// <summary>The implementation of one consumer. It subscribes to each eligible producer and delivers the messages into one queue.</summary>
 /// <remarks>
-/// This file contains the queue, channels, counters and shutdown. ConsumerDriver.Candidates.cs contains the loop that selects producers.
+/// This file contains the queue, the channels (the state of each subscription), counters and shutdown. ConsumerDriver.Candidates.cs
+/// contains the loop that selects producers.
 /// </remarks>
 internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposable
 {
@@ -162,7 +163,10 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     /// <summary>Queues a message without waiting. Returns false if there is no space.</summary>
     /// <param name="delivery">The message.</param>
-    /// <param name="allowReadAhead">Whether the queue may exceed its size. Set for producers that disconnect slow consumers.</param>
+    /// <param name="allowReadAhead">
+    /// Whether the queue may exceed its size, for producers that disconnect slow consumers. Each extra message is charged against
+    /// MaxReadAheadBytes.
+    /// </param>
     public bool TryDeliver(Delivery<T> delivery, bool allowReadAhead)
     {
         if (Queue.TryPost(delivery))
@@ -180,8 +184,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// Queues a message after <see cref="TryDeliver"/> failed, by waiting for space or dropping the oldest message. Returns false if the
     /// consumer is closed.
     /// </summary>
-    /// <param name="delivery">The message.</param>
-    /// <param name="cancellationToken">Cancels the wait.</param>
     public ValueTask<bool> DeliverAsync(Delivery<T> delivery, CancellationToken cancellationToken)
     {
         if (Options.QueueFullMode == QueueFullMode.Wait)

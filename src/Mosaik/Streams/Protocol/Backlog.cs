@@ -47,7 +47,7 @@ internal sealed class Backlog
     private readonly int _maxRingCapacity;
     private readonly InFlightFrames _inFlight = new();
     private readonly SmallFrameRing _smallFrames = new();
-    private (SharedFrame? Frame, int Length)[] _ring; // an entry without a frame is stored in _smallFrames
+    private (SharedFrame? Frame, int Length)[] _ring; // Frame is null for a small frame, whose bytes are copied to _smallFrames
     private int _head;
     private int _waitingCount;
     private int _batchCount;

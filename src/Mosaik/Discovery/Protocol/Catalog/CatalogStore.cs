@@ -8,7 +8,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
-/// The mutable store behind the peer catalog. It adds and updates peer entries, and removes them when peers leave or entries expire.
+/// The mutable store behind the peer catalog. It adds and updates peer entries, and removes them when peers leave or entries expire. Each
+/// peer has a slot, which holds either the entry that the peer signed or an unsigned entry that the local application inserted.
 /// </summary>
 /// <remarks>
 /// <para>The class reads no clock and never blocks. Every operation appends to <see cref="Changes"/>, and <see cref="Publish"/> creates an
@@ -28,7 +29,7 @@ internal sealed class CatalogStore
     private readonly PeerExpiryPolicy _expiryPolicy;
     private readonly ImmutableSortedDictionary<PeerId, SignedPeerEntry>.Builder _signedEntries;
     private readonly ImmutableSortedDictionary<PeerId, UnsignedPeer>.Builder _unsignedEntries;
-    private readonly ImmutableSortedDictionary<PeerId, long>.Builder _expiryOverrides; // only entries with a nonstandard expiry
+    private readonly ImmutableSortedDictionary<PeerId, long>.Builder _expiryOverrides; // expiries other than last update + PurgeAfter
     private readonly TombstoneTable _tombstones = new();
     private readonly ImmutableSortedDictionary<PeerId, RttEstimate>.Builder _rtts;
     private readonly CatalogIndex<StreamId> _streams = new();
@@ -330,6 +331,7 @@ internal sealed class CatalogStore
             _unsignedByReceiveTime.Remove(slot);
         }
         (slot.Signed, slot.Unsigned) = (null, null);
+        // MaxValue means that the slot is not in the expiry heap. Otherwise Purge removes the slot later.
         if (slot.ExpiryCheckMs == long.MaxValue)
             _slots.Remove(slot);
         Reindex(entry, null);

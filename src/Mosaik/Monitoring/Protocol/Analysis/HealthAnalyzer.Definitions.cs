@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for nodes that disagree on a group's definition (its types and options), and for voters that lack disks or share a zone.
+// Rules for nodes that disagree on a group's definition (its types and options), and for voters that lack disks or share a zone. A group is
+// explained once a reported problem covers it. Its OriginalName is the name that members or the user supplied, or empty if unknown.
 internal sealed partial class HealthAnalyzer
 {
     private const string SafetyOptionHint = "If the code sets a Safety option for the group, correct that instead.";
