@@ -10,7 +10,7 @@ namespace Mosaik.DistributedLock.Driver;
 /// A distributed lock, a semaphore, or the read or write side of a reader-writer lock. The lock is not reentrant: if the holder requests it
 /// again, that request waits like any other.
 /// </summary>
-/// <param name="driver">The driver that sends the requests to the replicated lock table.</param>
+/// <param name="driver">Sends requests to the replicated lock table, and tracks each request as a claim until it is closed.</param>
 /// <param name="name">The lock name that the application passed.</param>
 /// <param name="access">The semaphore or reader-writer access to request, or null for an exclusive lock.</param>
 internal class SharedLock(LockDriver driver, string name, AccessRequest? access = null) : IDistributedLock

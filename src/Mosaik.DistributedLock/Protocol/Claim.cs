@@ -1,6 +1,6 @@
 namespace Mosaik.DistributedLock.Protocol;
 
-/// <summary>The lifecycle phase of a <see cref="Claim"/>.</summary>
+/// <summary>The phase of a <see cref="Claim"/> in the session, which is this process's client of the replicated lock table.</summary>
 internal enum ClaimPhase
 {
     /// <summary>The request has not been applied to the lock table yet, or is waiting for an exclusive lock.</summary>

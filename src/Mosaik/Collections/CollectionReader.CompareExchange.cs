@@ -26,7 +26,10 @@ public abstract partial class CollectionReader
         }
     }
 
-    /// <summary>Runs a compare-exchange. The first attempt is submitted synchronously.</summary>
+    /// <summary>
+    /// Runs a compare-exchange. The first attempt is submitted synchronously. If the local replica holds the expected value, the command
+    /// expects that value's stored bytes, because equal values can have different encodings.
+    /// </summary>
     /// <param name="arguments">The caller's arguments, for exceptions.</param>
     /// <param name="expected">The expected value.</param>
     /// <param name="replacement">The new value.</param>

@@ -74,7 +74,5 @@ public sealed class GroupBonds : IReadOnlyCollection<Bond>
 
     internal void Fail(Exception error) => _snapshot.Fail(error);
 
-    /// <param name="Bonds">The bonds, ordered by peer id.</param>
-    /// <param name="Version">The number of changes so far.</param>
     internal sealed record Snapshot(ImmutableArray<Bond> Bonds, long Version);
 }

@@ -3,7 +3,7 @@ namespace Mosaik.Groups;
 /// <summary>Specifies how willing a node is to become leader. A state machine may change it at run time.</summary>
 public readonly record struct LeadershipPreference
 {
-    private readonly int _factorMinusOne;
+    private readonly int _factorMinusOne; // so that the default value has the factor 1
 
     private LeadershipPreference(int factorMinusOne, bool isObserver)
     {

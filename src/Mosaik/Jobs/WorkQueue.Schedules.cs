@@ -28,7 +28,7 @@ public sealed partial class WorkQueue<T>
         return DriverOrThrow.Schedules.SetAsync(schedule, PrepareJob(value, AddAmbientHeaders(schedule.JobOptions), span: null), cancellationToken);
     }
 
-    /// <summary>Reads the stored and the declared schedules from the local replica, which may be stale.</summary>
+    /// <summary>Reads all schedules, including those declared with <c>AddRecurringJob</c>, from the local replica, which may be stale.</summary>
     /// <returns>The schedules, ordered by name.</returns>
     public IReadOnlyList<JobSchedule> GetSchedules() => Driver.Schedules.List();
 

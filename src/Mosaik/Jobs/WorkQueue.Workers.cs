@@ -40,7 +40,7 @@ public sealed partial class WorkQueue<T>
             if (findRoute(job.Value) is { } route)
                 return new(route.Policy, token => route.RunAsync(job, token));
 
-            // The group may hold jobs that it received before it had a subscription; those are skipped. A job must not be skipped if any
+            // Skip jobs that the consumer group received before it subscribed to specific payload types. A job must not be skipped if any
             // release has subscribed to its type, including a release that was rolled back.
             var type = JobTypeNames<T>.GetName(job.Value?.GetType() ?? typeof(T));
             if (Driver.Read(replica => replica.FindGroup(options.ConsumerGroup)?.Policy.IsOrWasSubscribedTo(type)) != false)

@@ -26,7 +26,7 @@ public sealed class TableTransaction<TKey, TValue>
     // written row is kept as its content until TryGetSeenRow needs the row.
     private readonly Dictionary<byte[], (TableItem? Row, byte[]? WrittenContent)> _rowsByKey = new(EncodedKeyComparer.Instance);
 
-    // A copy-on-write view of the table with the transaction's writes applied. Only range reads create and update it.
+    // A copy-on-write view of the table with the transaction's writes applied. Only range reads use it, so it is null until the first one.
     private RowIndex? _overlay;
     private int _overlayWriteCount;
     private long _readRowCount, _commandBytes;
@@ -50,7 +50,7 @@ public sealed class TableTransaction<TKey, TValue>
     public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
     {
         var item = Read(_codec.EncodeSortKey(key));
-        value = item is null ? default : _codec.ValueCodec.Decode(item.GetPart(1), key);
+        value = item is null ? default : _codec.ValueCodec.Decode(item.GetPart(1), key); // part 1 of a row is its value
         return item is not null;
     }
 
@@ -97,7 +97,8 @@ public sealed class TableTransaction<TKey, TValue>
     }
 
     /// <summary>
-    /// Finishes the attempt and returns its proposal. If the function has thrown, the writes are dropped, and only the reads are validated.
+    /// Finishes the attempt and returns the read conditions and writes to commit. If the function has thrown, the writes are dropped, and
+    /// only the reads are validated.
     /// </summary>
     internal Proposal Close(uint conflictCount, bool hasFailed)
     {

@@ -123,7 +123,8 @@ internal sealed class DecodedValueCache(long maxBytes)
 
     /// <summary>
     /// The content of a slot that is not hot. An object on probation uses <c>Value</c> and <c>Bytes</c>. An eviction marker uses only
-    /// <c>MissedBytes</c>, the total size of all misses at the time of the eviction.
+    /// <c>MissedBytesAtEviction</c>, which is approximate because evictions share a marker until misses have grown by a fraction of the
+    /// limit.
     /// </summary>
     internal sealed record ColdEntry(object? Value, int Bytes, long MissedBytes);
 }

@@ -9,9 +9,9 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Decodes the keys and values of stored items. Decoded objects may be cached, and are then shared by all readers: an item references a hot
-/// (frequently read) object directly, and a cold read goes through <see cref="DecodedValueCache"/>. Value types that contain no references
-/// are decoded on every read, which is cheaper than boxing them.
+/// Decodes the keys and values of stored items; <c>partIndex</c> selects one of an item's encoded fields. Decoded objects may be cached,
+/// and are then shared by all readers: an item references a hot (frequently read) object directly, and a cold read goes through
+/// <see cref="DecodedValueCache"/>. Value types that contain no references are decoded on every read, which is cheaper than boxing them.
 /// </summary>
 internal static class StoredItemReader
 {

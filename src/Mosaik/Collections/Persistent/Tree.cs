@@ -11,7 +11,6 @@ namespace Mosaik.Collections.Persistent;
 /// Versions of a tree share their unchanged nodes. A lookup by index or key costs O(log n). Enumerating a range costs O(log n) for the
 /// first item and O(1) for each further item. The default value is the empty tree.
 /// </remarks>
-/// <typeparam name="T">The items.</typeparam>
 internal readonly struct Tree<T>(TreeNode root)
     where T : class
 {

@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// Describes a kind of collection, such as a map or a set. It computes the two signatures (fingerprints) from which a collection's group id
-/// is derived: one of its name and types, and one of its snapshot settings.
+/// is derived: one of its name and types, and one of its snapshot transfer (sync) settings.
 /// </summary>
 /// <param name="Name">The name in metrics.</param>
 /// <param name="SignaturePrefix">The string that is hashed first into the state machine's signature.</param>

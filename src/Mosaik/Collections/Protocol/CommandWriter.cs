@@ -16,20 +16,13 @@ internal ref struct CommandWriter : IDisposable
 
     public static byte[] Encode(uint tag) => Encode(tag, 0, static (ref _, _) => { });
 
-    /// <summary>Encodes a command.</summary>
-    /// <param name="tag">The command's tag.</param>
-    /// <param name="arguments">The caller's arguments.</param>
-    /// <param name="writeFields">Writes the arguments.</param>
     public static byte[] Encode<T>(uint tag, T arguments, FieldWriter<T> writeFields) => Encode([], tag, arguments, writeFields);
 
     /// <summary>Encodes a command after the kind byte of a log entry, so that a leader can append the array without copying it.</summary>
     public static ReadOnlyMemory<byte> EncodeInEntry<T>(uint tag, T arguments, FieldWriter<T> writeFields) =>
         Encode([(byte)EntryKind.Command], tag, arguments, writeFields).AsMemory(1);
 
-    /// <summary>Encodes a command with a list.</summary>
-    /// <param name="tag">The command's tag.</param>
-    /// <param name="items">The items.</param>
-    /// <param name="writeItem">Writes one item.</param>
+    /// <summary>Encodes a command whose only field is a count-prefixed list.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static byte[] EncodeMany<T>(uint tag, IReadOnlyList<T> items, FieldWriter<T> writeItem) =>
         Encode(tag, (items, writeItem), static (ref writer, state) =>
@@ -40,10 +33,6 @@ internal ref struct CommandWriter : IDisposable
         });
 
     /// <summary>Encodes a command with a list whose items contain values.</summary>
-    /// <param name="tag">The command's tag.</param>
-    /// <param name="items">The items.</param>
-    /// <param name="codec">The codec of the values.</param>
-    /// <param name="writeItem">Writes one of the items.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static byte[] EncodeMany<T, TValue>(
         uint tag, IReadOnlyList<T> items, ValueCodec<TValue>? codec, FieldWriter<(T, ValueCodec<TValue>?)> writeItem) =>
@@ -145,7 +134,4 @@ internal ref struct CommandWriter : IDisposable
 }
 
 /// <summary>Writes fields of a command.</summary>
-/// <typeparam name="T">The type of the arguments.</typeparam>
-/// <param name="writer">The destination.</param>
-/// <param name="arguments">The arguments to write.</param>
 internal delegate void FieldWriter<T>(ref CommandWriter writer, T arguments);

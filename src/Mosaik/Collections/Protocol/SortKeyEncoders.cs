@@ -56,7 +56,6 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
     private readonly HashSet<Type> _ancestorTypes = [];
 
     /// <summary>Returns the encoding of a type.</summary>
-    /// <typeparam name="T">The type.</typeparam>
     /// <exception cref="NotSupportedException">The type cannot be ordered consistently on all nodes.</exception>
     public static SortKeyEncoder<T> Create<T>() => SimpleEncoders.TryGetValue(typeof(T), out var simpleEncoder)
         ? (SortKeyEncoder<T>)simpleEncoder // the dictionary is keyed by T

@@ -11,34 +11,25 @@ internal sealed class VecCore : CollectionCore
     /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
-        /// <summary>Removes everything.</summary>
         Clear = 0,
 
-        /// <summary>Swaps the elements at two indexes.</summary>
         Swap = 1,
 
         /// <summary>Inserts an element at an index, which may equal the length.</summary>
         Insert = 2,
 
-        /// <summary>Appends an element.</summary>
         PushBack = 3,
 
-        /// <summary>Prepends an element.</summary>
         PushFront = 4,
 
-        /// <summary>Removes the last element.</summary>
         PopBack = 5,
 
-        /// <summary>Removes the first element.</summary>
         PopFront = 6,
 
-        /// <summary>Removes the element at an index.</summary>
         RemoveAt = 7,
 
-        /// <summary>Shortens the list to a given length.</summary>
         Truncate = 8,
 
-        /// <summary>Appends several elements.</summary>
         PushBackMany = 9,
 
         /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>
@@ -47,7 +38,7 @@ internal sealed class VecCore : CollectionCore
 
     public override uint SnapshotCommandTag => (uint)Command.TakeSnapshot;
 
-    public override int PackedPartCount => 1;
+    public override int PackedPartCount => 1; // a stored item has one field, the element
 
     public override IEnumerable<byte[]> EncodeDifference(Tree<StoredItem> source, Tree<StoredItem> target, int maxCount)
     {
@@ -57,6 +48,7 @@ internal sealed class VecCore : CollectionCore
             yield return CommandWriter.Encode((uint)Command.PushBack, element, static (ref w, item) => w.WritePart(item, 0));
     }
 
+    /// <summary>Parses a command, and applies it unless it is malformed or only being validated. Returns false for an unknown tag.</summary>
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)

@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// The methods that submit jobs and operations.
+// Submits jobs and operations. A call returns the state machine's result (see JobReply); negative results become exceptions.
 internal sealed partial class JobDriver
 {
     private Completion? _lastCall;

@@ -34,6 +34,7 @@ internal sealed partial class JobDriver
             await ActivateAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
             lock (SyncRoot)
             {
+                // An unloaded replica has dropped its jobs to free memory, so retry until a snapshot has replaced it.
                 if (!_session.Replica.IsUnloaded)
                     return FindStatus(id);
             }
@@ -86,7 +87,9 @@ internal sealed partial class JobDriver
         await ExecuteControlAsync(new(ControlVerb.LimitConcurrency) { Number = limit ?? 0 }, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Submits a batch from an outbox, and returns the queue's latest receipt for that outbox.</summary>
+    /// <summary>
+    /// Submits a batch from a transactional outbox, and returns the queue's record of the last batch accepted from that outbox.
+    /// </summary>
     public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool sharesQuota, CancellationToken cancellationToken)
     {
         // An outbox that has filled the node's quota can free space only by forwarding, so skip the quota check while no job is waiting.
@@ -117,7 +120,7 @@ internal sealed partial class JobDriver
         return status;
     }
 
-    /// <summary>Completes the waiters of each id whose job has finished. Runs under the lock.</summary>
+    /// <summary>Completes the waiters of each id whose job is gone or in a final state (DeadLetter or later). Runs under the lock.</summary>
     private void NotifyWaiters(List<string> ids)
     {
         if (_waiters.Count == 0 || _session.Replica.IsUnloaded)

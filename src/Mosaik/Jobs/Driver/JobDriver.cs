@@ -104,7 +104,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             _session.SetSoleMember(IsSoleMember);
             if (Context.Policy.ApplicationTime is not null)
                 _session.ObserveTime(WallTime);
-            _session.IsSuspended = isReady != true;
+            _session.IsSuspended = isReady != true; // isReady is null if this node has no workers
             var nextDeadline = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
             RunEffects();
             RequestLevelForWorkers();
@@ -168,7 +168,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             _session.InstallReplica(replica, Context.Now);
 
-            // A replica that was reset (to level 1) is empty, which must not be mistaken for its jobs having finished.
+            // Waiters exist only at feature level 2 (the newer command format). A replica at level 1 was therefore reset and is empty,
+            // which must not be mistaken for its jobs having finished.
             if (replica.FeatureLevel > 1)
                 NotifyWaiters([.. _waiters.Keys]);
         }
@@ -191,7 +192,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public IDatumCodec<JobCommand> CommandCodec => JobCommandCodec.Instance;
 
-        public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
+        public List<ReadOnlyMemory<byte>> CopiedValues { get; } = []; // job bodies that the log can reference instead of copying
 
         public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<JobCommand> codec) => JobCommandCodec.GetLevel(command);
 
@@ -201,7 +202,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             foreach (var job in command.Jobs)
                 CopiedValues.Add(job.Body);
-            var droppedTypes = driver._session.Replica.DroppedTypes;
+            var droppedTypes = driver._session.Replica.DroppedTypes; // payload types whose jobs had no subscriber
             var loggedCount = droppedTypes.Count;
             lock (driver.SyncRoot)
             {

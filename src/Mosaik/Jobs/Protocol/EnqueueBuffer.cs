@@ -6,7 +6,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>
 /// This process's pending enqueue requests from one <see cref="JobOrigin"/>. While the work queue is full, the requests wait in order.
 /// </summary>
-/// <param name="origin">The origin, which determines how much of the queue's reserve the requests may use.</param>
+/// <param name="origin">Who enqueues the jobs. Job handlers may exceed the size limit by a reserve, so that a full queue can drain.</param>
 /// <param name="maxBytes">The work queue's size limit. It also limits the total size of the requests that wait here.</param>
 /// <param name="completedRequests">The list to which completed requests are added.</param>
 internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobRequest> completedRequests)

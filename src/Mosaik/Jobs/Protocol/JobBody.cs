@@ -35,7 +35,7 @@ internal readonly ref struct JobBody
             return hash.ToHashCode();
         });
 
-    // The prefix of a body that starts with the application's headers. Feature level 1 rejects the prefix as an id that is too long.
+    // The prefix of a body that starts with custom headers. Older releases (feature level 1) reject the prefix as an id that is too long.
     private static ReadOnlySpan<byte> CustomHeadersMarker => [0xff, 0x7f];
 
     public static bool HasCustomHeaders(byte[] bytes) => bytes.AsSpan().StartsWith(CustomHeadersMarker);

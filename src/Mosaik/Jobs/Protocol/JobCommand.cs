@@ -13,7 +13,10 @@ namespace Mosaik.Jobs.Protocol;
 internal sealed partial record JobCommand(
     CommandNumber Number, WorkerHeartbeat WorkerHeartbeat, AdmissionSettings AdmissionSettings, Settlement[] Settlements, NewJob[] Jobs, QueueOperation[] Operations, LeaseExpiration[] Expirations)
 {
-    /// <summary>The fields of feature level 2, or null in a command of level 1. <see cref="JobCommandCodec"/> encodes them.</summary>
+    /// <summary>
+    /// The fields that feature level 2 (the newer command format) adds, such as the administrative requests called controls. Null in a
+    /// command of level 1. <see cref="JobCommandCodec"/> encodes them.
+    /// </summary>
     [PropertyShape(Ignore = true)]
     public CommandExtension? Extension { get; init; }
 
@@ -59,7 +62,7 @@ internal readonly record struct Settlement(long Token, Outcome Outcome, long Del
 /// <summary>A job to enqueue. The occurrence is null unless the job is recurring.</summary>
 internal readonly record struct NewJob(byte[] Body, long DelayMs, ScheduleOccurrence? ScheduleOccurrence);
 
-/// <summary>One scheduled run of a recurring job. <c>Definition</c> is the schedule as a string.</summary>
+/// <summary>One run of a recurring job, scheduled for <c>Time</c> in Unix milliseconds. <c>Definition</c> is the schedule as a string.</summary>
 internal sealed record ScheduleOccurrence(string Name, string Definition, long Time);
 
 /// <summary>An administrative request. For dead letters, an empty name selects all consumer groups and the number 0 selects all jobs.</summary>
@@ -101,6 +104,7 @@ internal enum Outcome : byte
     Discarded,
 }
 
+/// <summary>The action of a <see cref="QueueOperation"/>. Requeue and Remove apply to dead letters.</summary>
 internal enum Verb : byte
 {
     Requeue,

@@ -4,8 +4,10 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Tracks a version for each key that one log has changed since it diverged from the other log in a network partition. A version lists the
-/// last write to the key in each term (docs/protocol/collections.md#versions).
+/// A network partition can split a collection's log into two logs that must later be merged. For one such log, this class tracks the
+/// version of each key that has changed since the split. A version lists the last write to the key in each term, and its final element
+/// identifies the write that produced the value. A version <i>covers</i> a write if it lists that write or a later write of the same term
+/// (docs/protocol/collections.md#versions).
 /// </summary>
 internal sealed class KeyVersions
 {
@@ -14,8 +16,8 @@ internal sealed class KeyVersions
 
     private readonly Dictionary<ulong, KeyState> _keys = [];
 
-    // The versions that the latest MergeMarker announced. The merge commands after that marker copy existing writes from another log, so
-    // they keep these versions instead of counting as new writes.
+    // The versions announced by the latest MergeMarker, the log entry that precedes a batch of merge commands. Those commands copy existing
+    // writes from another log, so they keep these versions instead of counting as new writes.
     private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announcedVersions = [];
 
     /// <summary>The states by key hash, in the order in which they were added.</summary>
@@ -60,7 +62,7 @@ internal sealed class KeyVersions
 /// </summary>
 internal sealed class KeyState
 {
-    /// <summary>Any item that has this key, or null if only the key's hash is known, from a marker.</summary>
+    /// <summary>Any item that has this key, or null if only the key's hash is known, from an announced version.</summary>
     public StoredItem? Key { get; set; }
 
     /// <summary>The write that produced the current value. It is <c>default</c> if that write happened before the logs diverged.</summary>
@@ -90,8 +92,8 @@ internal sealed class KeyState
     public IEnumerable<EntryId> GetWritesSince(EntryId write) => SeenWrites.Skip(Array.FindIndex(SeenWrites, seenWrite => seenWrite.Term == write.Term));
 
     /// <summary>
-    /// Whether an announced version supersedes this version: it contains a write that is new to this log, and its sender has seen and
-    /// overwritten the current value.
+    /// Whether an announced version supersedes this version. It must contain a write that is new to this log, have another origin, and
+    /// cover either a later write in the term of <see cref="Origin"/> or every write that this log has seen from <see cref="Origin"/> on.
     /// </summary>
     public bool IsOlderThan(EntryId[] writes) => !writes.All(write => write.IsCoveredBy(SeenWrites)) && writes[^1] != Origin
         && (new EntryId(Origin.Term, Origin.Index + 1).IsCoveredBy(writes) || GetWritesSince(Origin).All(write => write.IsCoveredBy(writes)));
@@ -106,10 +108,7 @@ internal sealed class KeyState
 
     public void SetOrigin(EntryId origin) => (Origin, SeenWrites) = (origin, GetWritesEndingWith(origin));
 
-    /// <summary>
-    /// Returns <see cref="SeenWrites"/> with <paramref name="write"/> added and its term moved to the end. In a marker, the last position
-    /// identifies the write that produced the value.
-    /// </summary>
+    /// <summary>Returns <see cref="SeenWrites"/> with <paramref name="write"/> added and its term moved to the end.</summary>
     public EntryId[] GetWritesEndingWith(EntryId write) => write == default ? SeenWrites
         : SeenWrites is [] ? [write]
         : [.. SeenWrites.Where(seenWrite => seenWrite.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), write.IsCoveredBy(SeenWrites) ? GetWritesSince(write).First() : write];

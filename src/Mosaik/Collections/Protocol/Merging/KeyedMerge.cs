@@ -23,11 +23,11 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     // Keys whose pending changes were proposed early, because an application command depends on them.
     private readonly HashSet<ulong> _prerequisiteKeys = [];
 
-    // Keys whose pending changes may not be committed before an application command that depends on them. Such a command may see a
+    // Keys whose pending changes are not guaranteed to commit before an application command that depends on them. Such a command may see a
     // different value than its caller saw in the preview.
     private readonly HashSet<ulong> _unorderedKeys = [];
 
-    // Values that the application has overwritten during the merge.
+    // Hashes of the values that the application has overwritten since the merge began. SupersededValues covers the time before the merge.
     private readonly HashSet<UInt128> _overwrittenValues = [];
 
     // The MergeMarker (a coordination entry) that starts the most recent batch, while that batch is waiting to be submitted.
@@ -98,8 +98,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     protected bool IsPending(StoredItem key) => !StoredItem.AreEqual(Core.Find(key), Core.Find(CommittedItems, key));
 
     /// <summary>
-    /// Replays the local log to fill <see cref="SupersededValues"/>. <paramref name="onEntry"/> receives each entry after the point where the
-    /// logs diverged.
+    /// Replays the local log to fill <see cref="SupersededValues"/>, adding those of an earlier merge that this merge has interrupted.
+    /// <paramref name="onEntry"/> receives each entry after the point where the logs diverged.
     /// </summary>
     protected IEnumerable<int> ReplayLocal(Merge? unfinishedMerge, Func<AppliedEntry, IEnumerable<int>> onEntry)
     {
@@ -177,6 +177,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         return true;
     }
 
+    /// <summary>Updates the preview. With a Rust leader, any entry may be from a merge, even if it is not tagged as a merge command.</summary>
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
         // An application command may write the value that the committed state already has. It then causes no committed change, but must
@@ -194,7 +195,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             _prerequisiteKeys.Remove(HashKey(key));
             if (StoredItem.AreEqual(change.After, previewValue))
             {
-                PostponeTakeover();
+                PostponeTakeover(); // the merge is progressing, so this member need not take over as its proposer
             }
             else if (mayBeFromMerge && IsStale(entry, key, change.After) && Core.CanReplace(change.After))
             {

@@ -32,7 +32,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
     /// <summary>Why the group can neither be restored nor start empty, or null.</summary>
     public string? BlockedReason => _decision is { ShouldRestore: false } decision && decision != PendingDecision ? decision.Reason : null;
 
-    /// <summary>Discards the result of the lookup, because the backup may have changed since the previous member started.</summary>
+    /// <summary>Discards the result of the lookup when the local member restarts, because the backup may have changed in the meantime.</summary>
     public void Reset() => (_decision, _nextLookupAt) = (PendingDecision, TimeSpan.Zero);
 
     /// <summary>Starts a lookup if one is due, and returns the latest result: restore, wait, or null to bootstrap empty.</summary>
@@ -71,11 +71,15 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
         var state = new RestoredState(components.Machine, components.Sync?.SnapshotStore, voters, components.Settings.MaxLevel);
         Suspension = LoadingSuspension;
         context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout);
+        // A rollback (point-in-time restore of a running group) is abandoned on failure if the other voters are still serving.
         var retriesIndefinitely = !group.Rollback.CanAbandon;
         group.StartBackgroundTask(() => LoadAsync(new BackupReader(reader.Client with { ShouldRetry = retriesIndefinitely ? LogAndRetry : null }), point, state));
     }
 
-    /// <summary>Starts the new history when the restore point has been loaded. Runs in each event loop iteration.</summary>
+    /// <summary>
+    /// Once the restore point is loaded, starts a new history (an independent Raft log) from it through <paramref name="gate"/>. Runs in
+    /// each event loop iteration.
+    /// </summary>
     /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
     public void CompleteIfLoaded(HistoryGate gate, RaftEffects effects)
     {

@@ -8,8 +8,8 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>
-/// Adds a checksum and optional encryption to the body of an object (docs/protocol/continuous-backup.md#envelope). Both cover the object's
-/// name, so an object under another name counts as damaged. Thread-safe.
+/// Adds a checksum and optional encryption to an object, a named blob in the backup store (docs/protocol/continuous-backup.md#envelope).
+/// Both cover the object's name, so an object under another name counts as damaged. Thread-safe.
 /// </summary>
 internal sealed class ObjectCodec(string? key, string? previousKey)
 {

@@ -3,7 +3,8 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>
-/// Buffers the entries that a leader commits, and decides what to upload next (docs/protocol/continuous-backup.md#uploading).
+/// Buffers the entries that a leader commits, and decides when to upload them to the backup store. Each batch of entries becomes one blob,
+/// called a log object (docs/protocol/continuous-backup.md#uploading).
 /// </summary>
 /// <remarks>
 /// The buffered and uploaded entries form one range without gaps. The range is <i>linked</i> to the backup if the store can restore the
@@ -20,7 +21,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     private readonly List<LogBatch> _batches = [];
     private readonly long _startUnixTimeMs = startUnixTimeMs;
-    private (ulong Start, ulong Uploaded)? _range = (commitIndex, commitIndex);
+    private (ulong Start, ulong Uploaded)? _range = (commitIndex, commitIndex); // log indices; null after the buffer was dropped
     private TimeSpan? _unlinkedSince = startedAt;
     private LogBatch? _inFlightBatch;
     private TimeSpan _nextUploadAt;
@@ -86,7 +87,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         UpdateLink();
     }
 
-    /// <summary>Records that a snapshot of the committed state begins, and returns the time of the snapshot.</summary>
+    /// <summary>Records that a snapshot of the committed state begins, and returns the snapshot's time in Unix milliseconds.</summary>
     public long BeginSnapshot(ulong index, TimeSpan now, long unixTimeMs)
     {
         if (!IsLinked)

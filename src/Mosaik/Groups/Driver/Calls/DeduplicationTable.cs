@@ -5,12 +5,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// Deduplicates retried calls. The table stores the ids of the most recently applied calls. It also stores a call's result while a local
-/// caller is waiting for that call.
+/// Deduplicates retried calls. The table stores the ids of the last <c>capacity</c> applied calls. It also stores the result of a call
+/// while a local caller is waiting for that call.
 /// </summary>
 /// <remarks>The group's event loop records applied calls. <see cref="AddWaiter"/> and <see cref="RemoveWaiter"/> may be called from any thread.</remarks>
-/// <param name="capacity">How many ids are retained.</param>
-/// <param name="loop">The group's loop.</param>
 internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
 {
     private readonly AppliedCalls _applied = new(capacity);

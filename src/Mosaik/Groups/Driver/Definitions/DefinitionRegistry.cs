@@ -27,7 +27,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMilliseconds(0.5);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<GroupId, OpenGroupRegistration> _byId = [];
+    private readonly Dictionary<GroupId, OpenGroupRegistration> _byId = []; // differs from the configured id after TryChangeId
     private readonly Dictionary<GroupId, OpenGroupRegistration> _byDefinition = [];
     private readonly Dictionary<UniqueId, List<OpenGroupRegistration>> _byFamily = [];
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _announcements = [];
@@ -87,6 +87,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
+    /// <summary>Announces the ids of this node's cluster. An unconfirmed id is known only from the node's configuration.</summary>
     public void AnnounceCluster(IReadOnlyList<Guid> ids, bool isConfirmed)
     {
         lock (_lock)
@@ -247,6 +248,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
+    /// <summary>Publishes the definitions, and replaces one group id in the peer entry. With two nulls, the listed ids are unchanged.</summary>
     private void Publish(GroupId? oldId, GroupId? newId)
     {
         var records = DefinitionCodec.Encode(_announcements.Values.Concat(_closedGroups.Values), _cluster.Ids, _cluster.IsConfirmed);

@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The size limits and timing settings of a journal (a group's write-ahead log).</summary>
+/// <summary>The size limits and timing settings of a journal (a group's write-ahead log), which is written to disk in batches.</summary>
 internal sealed record JournalLimits
 {
     public SegmentSizes Segments { get; init; } = new();
@@ -18,15 +18,15 @@ internal sealed record JournalLimits
     public TimeSpan BackgroundFlushInterval { get; init; } = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// The idle time after which an extra batch is written. That batch saves non-urgent state such as the commit index, and proves to
-    /// replay that the previous batch was written completely.
+    /// The idle time after which an extra batch is written. That batch saves non-urgent state such as the commit index. After a restart,
+    /// its presence proves that the previous batch was written completely.
     /// </summary>
     public TimeSpan IdleBatchDelay { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>The number of overlapping batches per second at which the groups of a node start to share fsyncs.</summary>
     public int SharedFlushThreshold { get; init; } = 200;
 
-    /// <summary>The length of the node's redo log.</summary>
+    /// <summary>The size of the redo log, a file to which all groups of a node copy their batches so that they can share one fsync.</summary>
     public int RedoLogBytes => (int)JournalBlock.RoundUp(Segments.MaxBytes / 2);
 
     /// <summary>The size of the largest batch that uses the redo log. Writing a larger batch twice would cost more than its own fsync.</summary>

@@ -6,6 +6,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
 /// Catches up a follower whose state machine supports snapshots, using either the leader's retained entries or another member's snapshot.
+/// Entries are compared by term, index and <i>lineage</i>, the id of the bootstrap that started their log.
 /// </summary>
 /// <remarks>
 /// <para>If the leader still has this node's last committed entry, the following entries are fetched from the leader. Matching local
@@ -129,6 +130,7 @@ internal sealed class StateCatchUp : CatchUp
     {
         if (_phase == Phase.Comparing && response.Cursor == Host.Committed)
         {
+            // A state machine that has unloaded its data to free memory needs a snapshot even if the logs match.
             if (response.IsSame && !Host.IsUnloaded)
                 FetchEntries(Host.Committed.Index.Value + 1);
             else
@@ -235,7 +237,7 @@ internal sealed class StateCatchUp : CatchUp
     private void FetchEntries(ulong from)
     {
         _nextIndex = from;
-        var target = MessageBuffer.Target.Index.Value;
+        var target = MessageBuffer.Target.Index.Value; // the leader's buffered messages continue after this index
         if (_nextIndex > target)
         {
             Finish();

@@ -35,8 +35,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     private NodeBudget Budget => context.Budget;
 
     /// <summary>
-    /// Returns the node's current usage report, or null if monitoring is off because the node has neither a configured quota nor a resource
-    /// probe.
+    /// Returns the node's current usage report, or null if monitoring is off. <see cref="Start"/> enables monitoring, by setting the
+    /// budget's <c>RequestCheck</c> callback, only if the node has a configured quota or a resource probe.
     /// </summary>
     public static UsageReport? CreateReport(NetworkGroups groups, int maxGroups) => groups.Context.Budget is { RequestCheck: not null } budget
         ? budget.CreateReport([.. groups.Drivers.Select(static group => group.Quota.Size).OrderByDescending(static size => (size.Memory, size.Key)).Take(maxGroups)])
@@ -103,6 +103,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         }
     }
 
+    /// <summary>Limits the log tails that are retained for lagging members, and the cache of deserialized values.</summary>
     private void LimitDiscardableData()
     {
         var maxBytes = (Budget.Probe?.HeapLimit ?? Budget.MemoryQuota) / 16;

@@ -1,6 +1,9 @@
 namespace Mosaik.Jobs.Protocol.Outbox;
 
-/// <summary>The part of a queue's state that remembers the last batch from each outbox (docs/protocol/outbox.md).</summary>
+/// <summary>
+/// Deduplicates the batches that a queue receives from transactional outboxes, by keeping a receipt for each outbox's last batch. A random
+/// odd token identifies each receipt, and the next batch must name that token (docs/protocol/outbox.md).
+/// </summary>
 internal sealed class OutboxReceipts
 {
     private readonly SortedDictionary<UInt128, OutboxReceipt> _receipts = [];

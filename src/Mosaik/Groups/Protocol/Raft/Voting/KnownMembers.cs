@@ -3,8 +3,8 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Remembers the name of each disconnected voter and standby voter, and whether it has a disk. The Raft log does not contain this
-/// information. Used only in Majority mode.
+/// Remembers the name of each disconnected voter and standby (a member that may vote but is not in the voter set), and whether it has a
+/// disk. The Raft log does not contain this information. Used only in Majority mode.
 /// </summary>
 internal sealed class KnownMembers(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, StaleCopyDetector staleCopyDetector)
 {
@@ -32,7 +32,9 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
         }
     }
 
-    /// <summary>Whether a member keeps its log on a disk; null if that is unknown.</summary>
+    /// <summary>
+    /// Whether a member keeps its log on a disk; null if unknown. The stale copy detector already tracks this for present members.
+    /// </summary>
     public bool? HasDisk(GroupMember member) => staleCopyDetector.HasDisk(member) ? true
         : member == settings.Member || bonds.Contains(member) ? false
         : FindAbsent(member)?.HasDisk;
