@@ -8,8 +8,6 @@ namespace Mosaik.DistributedLock.Protocol;
 /// The replicated lock table: the holder and the waiters of each lock. Every request belongs to a session, which represents one process and
 /// has a lease. Only the fencing tokens depend on a clock.
 /// </summary>
-/// <param name="observer">The local observer.</param>
-/// <param name="capacity">The maximum number of requests.</param>
 internal sealed class LockTableCore(ILockObserver observer, int capacity = LockTableCore.Capacity)
 {
     public const int Capacity = 100_000;
@@ -41,6 +39,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
         var session = _sessions.GetValueOrDefault(command.Session);
         if (command.Verb == LockVerb.Expire)
         {
+            // RenewedAt is from the monotonic clock of the session's process. If it differs, the lease was renewed in the meantime.
             if (session?.RenewedAt == command.RenewedAt)
                 Expire(session);
             return;
@@ -178,11 +177,9 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     }
 }
 
-/// <summary>A request in the table.</summary>
-/// <param name="Session">The id of the requesting session.</param>
-/// <param name="Number">The request number, unique within the session.</param>
-/// <param name="Name">The name of the lock.</param>
-/// <param name="Token">The fencing token, or 0 while the request is waiting.</param>
+/// <summary>
+/// A request for the lock <c>Name</c>. <c>Number</c> is unique within the session. <c>Token</c> is the fencing token, or 0 while waiting.
+/// </summary>
 internal sealed record Request(ulong Session, ulong Number, string Name, long Token);
 
 /// <summary>A request in a snapshot, with the last renewal and the lease of its session.</summary>

@@ -20,8 +20,8 @@ public sealed class CollectionWhen
     public CollectionCondition Online() => _instance.IsMigrating ? CreateCondition(s => s.IsOnline && !_instance.IsMigrating) : new(_groupConditions.Online(), _instance.StoreId);
 
     /// <summary>
-    /// Returns a condition that is met while there is no leader or this node is catching up, and after the collection
-    /// is closed.
+    /// Returns a condition that is met while there is no leader, this node is catching up or a migration is incomplete, and after the
+    /// collection is closed.
     /// </summary>
     /// <returns>The condition.</returns>
     public CollectionCondition Offline() => CreateCondition(s => !s.IsOnline || _instance.IsMigrating);

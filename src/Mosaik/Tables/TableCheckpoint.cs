@@ -6,19 +6,20 @@ namespace Mosaik.Collections;
 
 /// <summary>
 /// A position in the change feed of a table, which is valid on every member and across restarts. Store it as its <see cref="Token"/>, or
-/// serialize it as JSON. The default value starts the feed with a reset.
+/// serialize it as JSON. The default value starts the feed with a reset, after which the reader receives all rows.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct TableCheckpoint
 {
-    // An extended checkpoint packs RemainingCount and the scan lag (TableRevision minus ScanStart) into the high bits of the two revisions
-    // (docs/protocol/tables.md#change-feed). Older Mosaik versions do not understand those bits, and reset the feed.
+    // A plain checkpoint is three numbers: the id of an epoch (leader term) and two revisions. Two other formats add the reader's progress:
+    // RemainingCount and the scan lag (TableRevision minus ScanStart). The extended format packs them into the high bits of the two
+    // revisions (docs/protocol/tables.md#change-feed). Older Mosaik versions do not understand those bits, and reset the feed.
     private const int RevisionBits = 44, RemainingBits = 14, LowLagBits = 19;
     private const ulong ExtendedFlag = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;
     private const ulong LowLagMask = (1 << LowLagBits) - 1, NoScanLag = (1 << 24) - 1;
 
-    // The revisions of a restored table need 53 bits. A wide checkpoint therefore keeps only the timestamp bits of the epoch id, and
-    // spreads ScanStart and RemainingCount over the high bits of all three numbers.
+    // The wide format is for a table restored from a backup, whose revisions need 53 bits. It keeps only the timestamp bits of the epoch
+    // id, and spreads the progress over the high bits of all three numbers.
     private const int WideRevisionBits = 53, SpareBits = 9, EpochTimeBits = 44;
     private const ulong WideFlag = 1UL << 62, MaxWideRevision = (1UL << WideRevisionBits) - 1, SpareMask = (1 << SpareBits) - 1, EpochTimeMask = (1UL << EpochTimeBits) - 1;
 
@@ -30,7 +31,7 @@ public readonly record struct TableCheckpoint
         var isScanning = scanStart > deliveredRevision;
         var scanLag = isScanning ? tableRevision - scanStart : NoScanLag;
         if (!(isScanning ? scanLag < NoScanLag : remainingCount > 0) || (ulong)remainingCount > MaxRemaining)
-            return;
+            return; // keep the plain format: there is no progress to record, or it does not fit
         if (tableRevision <= MaxRevision)
         {
             _packedTableRevision |= ExtendedFlag | ((scanLag & LowLagMask) << RevisionBits);

@@ -63,7 +63,6 @@ internal abstract class CanonicalCodec(int bitWidth)
 }
 
 /// <summary>Encodes and canonicalizes the values of one type in the postcard format.</summary>
-/// <typeparam name="T">The type of the values.</typeparam>
 internal sealed class CanonicalCodec<T>() : CanonicalCodec(GetBitWidth())
 {
     public static CanonicalCodec<T> Instance { get; } = new();

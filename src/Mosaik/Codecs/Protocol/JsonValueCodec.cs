@@ -7,10 +7,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Protocol;
 
-/// <summary>The value codec for JSON. Whitespace, property order, and unknown or computed properties do not affect equality.</summary>
-/// <param name="format">The format.</param>
-/// <param name="codec">The format's codec for the value type.</param>
-/// <param name="store">The collection, for error messages.</param>
+/// <summary>
+/// The value codec for JSON. Whitespace, property order, and unknown or computed properties do not affect equality. Round-trip JSON is a
+/// value decoded and serialized again by this application version; a <see cref="JsonView"/> uses it to find unknown properties.
+/// </summary>
 internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
 {
     private readonly JsonDocumentOptions _documentOptions = new()
@@ -49,6 +49,7 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
     {
         var roundTripJson = Serialize(value);
+        // Decoding a second time reveals properties with nondeterministic defaults, such as the current time, which Matches ignores.
         return encoded.SequenceEqual(roundTripJson) || (CreateView(stored, roundTripJson) is var view && view.Matches(CreateView(encoded, encoded), stored.SequenceEqual(roundTripJson) ? view : CreateView(stored, Serialize(Decode(stored)))));
     }
 

@@ -42,7 +42,9 @@ internal ref struct CommandReader
         _reader = new PostcardReader(bytes);
     }
 
-    /// <summary>An optional list that collects the arrays into which item bytes were copied from the command.</summary>
+    /// <summary>
+    /// Optionally collects the copies made of item bytes, so that the Raft log can share them instead of storing the bytes twice.
+    /// </summary>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
 
     public readonly bool ShouldApply => !_validateOnly && IsValid;
@@ -58,6 +60,7 @@ internal ref struct CommandReader
     /// <summary>Records that a condition did not hold, so that part of the command had no effect.</summary>
     public void FailCondition() => HasFailedCondition = true;
 
+    // The marker ends a compare-exchange command whose writer has not dropped unknown trailing fields from the expected value.
     public readonly bool IsAtCompleteValueMarker => _bytes[Position..] is [ValueComparison.CompleteValueMarker, ..];
 
     /// <summary>Reads a length-prefixed value. The value is not validated, because another application version may have written it.</summary>
@@ -128,6 +131,7 @@ internal ref struct CommandReader
     public readonly StoredItem CreateItem(int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default)
     {
         var length = GetLengthPrefixedSize(first) + (partCount > 1 ? GetLengthPrefixedSize(second) : 0);
+        // A SmallItem stores its bytes inline. Its size limit is higher for bytes that must be copied anyway.
         if (length <= (CanShareBuffer(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && CanStoreVerbatim(start, length))
             return SmallItem.Create(_bytes.Slice(start, length));
         var bytes = RetainBytes(start, partCount, first, second);
@@ -135,14 +139,9 @@ internal ref struct CommandReader
     }
 
     /// <summary>
-    /// Returns the bytes to store for an item. The result is a slice of the command's array if the item fills most of that array.
-    /// Otherwise, it is a copy, so that a small item does not keep a large array alive.
+    /// Returns the bytes to store for the item at position <paramref name="start"/>. The result is a slice of the command's array if the
+    /// item fills most of that array. Otherwise, it is a copy, so that a small item does not keep a large array alive.
     /// </summary>
-    /// <param name="start">The position of the first part.</param>
-    /// <param name="partCount">The number of parts.</param>
-    /// <param name="first">The first part.</param>
-    /// <param name="second">The second part, if any.</param>
-    /// <param name="third">The third part, if any.</param>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public readonly ArraySegment<byte> RetainBytes(
         int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default, ReadOnlySpan<byte> third = default)

@@ -5,7 +5,8 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// The deterministic state machine of a priority queue. It indexes entries by key and by priority, and evicts the lowest entry when the
-/// capacity is exceeded. A stored item has three parts: the priority (0), the key (1) and the value (2).
+/// capacity is exceeded. A stored item has three parts: the priority (0), the key (1) and the value (2). Each index is sorted by a 64-bit
+/// rank (<c>KeyRank</c> for the key, <c>Rank</c> for the priority) and searched with a probe (a search key).
 /// </summary>
 internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer, ulong capacity) : CollectionCore
 {
@@ -14,7 +15,6 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
     /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
-        /// <summary>Removes everything.</summary>
         Clear = 0,
 
         /// <summary>Adds or replaces an entry. Fields: priority, key and value.</summary>
@@ -42,7 +42,6 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         TakeSnapshot = 8,
     }
 
-    /// <summary>The kind of a range bound on the wire.</summary>
     internal enum BoundKind : uint
     {
         Included = 0,

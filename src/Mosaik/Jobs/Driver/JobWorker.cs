@@ -4,10 +4,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>A local worker together with the application's job handlers.</summary>
-/// <param name="options">The worker's options.</param>
-/// <param name="prepare">Deserializes a job and selects its handler. Throws if this release cannot do so.</param>
-/// <param name="scheduler">The node's scheduler.</param>
+/// <summary>
+/// A local worker together with the application's job handlers. <paramref name="prepare"/> deserializes a job and selects its handler, and
+/// throws if this release cannot do so.
+/// </summary>
 internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, PreparedHandler> prepare, TaskScheduler scheduler)
     : LocalWorker(new WorkerOffer(options.ConsumerGroup, options.Concurrency, options.MaxCrashes))
 {

@@ -3,8 +3,8 @@ using Mosaik.Services.Protocol.Sessions;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// A local request: an administrative request of feature level 1 (<see cref="Operation"/>) or 2 (<see cref="Control"/>), or else a job to
-/// enqueue.
+/// A request from this process to a work queue: a job to enqueue, or an administrative request. The latter is an <see cref="Operation"/>
+/// or, from feature level (command format version) 2, a <see cref="Control"/>.
 /// </summary>
 internal class JobRequest : SessionRequest
 {
@@ -20,7 +20,10 @@ internal class JobRequest : SessionRequest
 
     public bool IsJob => Operation is null && Control is null;
 
-    /// <summary>Whether the request requires feature level 2. A job's type alone does not, because level 1 has no subscriptions.</summary>
+    /// <summary>
+    /// Whether the request requires feature level 2. A job that merely has a type name does not, because at level 1 no consumer group
+    /// filters jobs by type.
+    /// </summary>
     public bool RequiresLevelTwo => IsJob ? Details.IfExists != JobConflict.Ignore || JobBody.HasCustomHeaders(Job.Body) : Control is not null;
 
     /// <summary>A result code from <see cref="JobReply"/>, or the number of affected jobs. Null while the request is pending.</summary>

@@ -6,14 +6,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// The replicated state of a work queue (docs/protocol/jobs.md). Applying a command also assigns ready jobs to workers. Jobs that precede
-/// all consumer groups wait in a placeholder group with an empty name, which the first group takes over.
+/// The replicated state of a work queue (docs/protocol/jobs.md). Applying a command also assigns ready jobs to workers. Jobs that are
+/// enqueued before any consumer group exists wait in a placeholder group with an empty name, which the first group takes over.
 /// </summary>
 /// <param name="promotionLimit">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
 internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.MaxBatchItems)
 {
     private readonly List<ConsumerGroupState> _groups = [];
     private readonly SortedList<ulong, WorkerProcess> _processes = [];
+    // The progress of recurring jobs, in the format of feature level 1.
     private readonly SortedList<string, ScheduleOccurrence> _levelOneSchedules = new(StringComparer.Ordinal);
     private readonly JobIds _ids = new();
     private long _lastJobNumber, _lastFencingToken;
@@ -84,7 +85,7 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
 
         var results = new List<int>(command.Settlements.Length + command.Jobs.Length);
         foreach (var settlement in command.Settlements)
-            results.Add(Settle(sender, settlement, command.AdmissionSettings));
+            results.Add(Settle(sender, settlement, command.AdmissionSettings)); // a settlement is the result of a job attempt
         var isFull = false;
         var origin = extension?.Origin ?? JobOrigin.Publisher;
         for (var i = 0; i < command.Jobs.Length; i++)
@@ -93,7 +94,7 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
         foreach (var control in extension?.Controls ?? [])
             results.Add(ApplyControl(control, command.AdmissionSettings));
         if (sender is { Heartbeat.Offers: [], RunningJobs.Count: 0 })
-            _processes.Remove(sender.Session);
+            _processes.Remove(sender.Session); // the process has no workers and no running jobs
         foreach (var expiration in command.Expirations)
             ExpireLease(expiration, command.AdmissionSettings);
         foreach (var group in _groups)

@@ -65,7 +65,10 @@ internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : 
     public int CompareTo(StoredItem item) => _sortKey.SequenceCompareTo(item.KeyBytes);
 }
 
-/// <summary>Queries on a tree of rows that is sorted by key.</summary>
+/// <summary>
+/// Queries on a tree of rows that is sorted by key. A <see cref="ReadCondition"/> requires that a key range, or a single key if its
+/// <c>To</c> is null, is unchanged since it was read.
+/// </summary>
 internal static class RowTreeExtensions
 {
     public static TableItem? Find(this Tree<StoredItem> rows, ReadOnlySpan<byte> sortKey) => rows.TryFind(RowProbe.FromSortKey(sortKey), out var row) ? (TableItem)row : null;

@@ -6,9 +6,9 @@ using Mosaik.Discovery.Protocol.Readiness;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// Reports whether a migration is ready. The check includes the source collection and the progress register only until the migration is
-/// complete and both are ready. They are ignored afterwards, because they lose their quorum during the rollout of a release that no longer
-/// declares the migration.
+/// Reports the readiness of a migration, which copies a source collection to a target and records its progress in a replicated register.
+/// The gate blocks calls to the target meanwhile. The source and the register (the dependencies) are checked only until the migration is
+/// complete and both are ready, because they lose their quorum during the rollout of a release that no longer declares the migration.
 /// </summary>
 internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessComponent
 {
@@ -38,7 +38,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             return Warning is { } warning ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") { IsOnlyWarning = true } : ComponentReadiness.Ready;
         var sourceReadiness = CheckDependency(handles.Source.SharedInstance, $"its source {handles.Source.StoreId:N}", node);
         var registerReadiness = CheckDependency(handles.ProgressRegister.SharedInstance, "the register with its progress", node);
-        var worstDependency = sourceReadiness.State >= registerReadiness.State ? sourceReadiness : registerReadiness;
+        var worstDependency = sourceReadiness.State >= registerReadiness.State ? sourceReadiness : registerReadiness; // ordered by severity
         var stepReadiness = step switch
         {
             MigrationStep.AwaitSource => sourceReadiness,

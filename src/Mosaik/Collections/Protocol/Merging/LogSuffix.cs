@@ -6,9 +6,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The leader's log entries from the fork point (the last entry that it shares with the receiver's log) up to a snapshot. A merge needs
-/// them because the snapshot alone does not show which changes were reverted or already merged. The receiver also retains the entries, in
-/// case further sides of the partition reconnect later.
+/// The leader's log entries from the fork point (the last entry that it shares with the receiver's log) up to a snapshot. Merging the two
+/// sides of a network partition needs them, because the snapshot alone does not show which changes were reverted or already merged. The
+/// receiver also retains the entries, in case further sides of the partition reconnect later.
 /// </summary>
 internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entries)
 {
@@ -47,7 +47,7 @@ internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entrie
 
     /// <summary>
     /// Returns a copy that includes the <see cref="UndoCommands"/>. The state at index 0 is empty and needs no commands. Returns null if
-    /// the commands are too large, or would have to roll back a <c>Once</c>, which cannot be cleared.
+    /// the commands are too large, or would have to roll back a write-once value (<c>Once</c>), which cannot be cleared.
     /// </summary>
     public LogSuffix? WithUndo(CollectionCore core, Tree<StoredItem> snapshot, Tree<StoredItem> itemsAtFork)
     {

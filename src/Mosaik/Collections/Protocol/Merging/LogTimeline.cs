@@ -33,8 +33,8 @@ internal sealed class LogTimeline
     }
 
     /// <summary>
-    /// Estimates the last entry that a member had when its last message arrived. If that time precedes all samples, returns the oldest
-    /// sample if the list is full, and otherwise null.
+    /// Estimates the last entry that a member had when its last message arrived; a leader has all entries that it sent. If that time
+    /// precedes all samples, returns the oldest sample if the list is full, and otherwise null.
     /// </summary>
     public LogCursor? EstimateLastReplicatedEntry(PeerId member, TimeSpan lastReceivedAt)
     {

@@ -20,7 +20,7 @@ internal sealed partial class SnapshotCatchUp
 
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
 
-    // A chunk that arrives out of order is buffered in a pooled array.
+    // The requested ranges of item positions. Only a chunk that arrives out of order is buffered, in a pooled array.
     private readonly RangeFetcher<ArraySegment<byte>> _ranges;
     private SnapshotTreeBuilder _treeBuilder;
 
@@ -112,7 +112,7 @@ internal sealed partial class SnapshotCatchUp
             {
                 RestartFetching(); // restart, because part of the malformed chunk is already in the tree
                 RemoveSource(nextRange.Source);
-                return nextRange.Source != sender.Peer;
+                return nextRange.Source != sender.Peer; // the sender is not at fault for a buffered chunk from another source
             }
 
             if (!areItemsInOrder)

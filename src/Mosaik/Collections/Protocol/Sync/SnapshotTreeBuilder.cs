@@ -34,7 +34,7 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
 
     private readonly TreeBuilder<StoredItem> _items = new();
     private readonly CanonicalCodec? _keyCodec = core.KeyCodec;
-    private readonly int _partCount = core.PackedPartCount;
+    private readonly int _partCount = core.PackedPartCount; // the parts (such as key and value) per item; 0 if items cannot be packed
     private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength];
     private int _blockBytes, _blockSlotMask;
 

@@ -23,7 +23,7 @@ internal sealed partial class BondManager
         foreach (var (peer, evidence) in _evidence.ToArray())
             UpdateDialTarget(peer, evidence, entryChanged: true);
         ApplyEffects();
-        CheckExclusion();
+        CheckExclusion(); // a suspended node must not start a separate log on its own
     }
 
     /// <summary>

@@ -105,7 +105,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         }
     }
 
-    /// <summary>Applies the latest changes of the catalog.</summary>
+    /// <summary>Applies the latest changes to the cluster ids that peers announce by gossip.</summary>
     public void Refresh()
     {
         context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);

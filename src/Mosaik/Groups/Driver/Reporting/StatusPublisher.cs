@@ -5,8 +5,6 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>Publishes a group's status, rollbacks and metrics, and cancels the leadership token when this node steps down.</summary>
-/// <param name="context">The group's context.</param>
-/// <param name="logGauge">Reports the size of the log; null if the log is not in memory.</param>
 internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
 {
     private readonly LeadershipTokenSource _leadership = new();
@@ -26,7 +24,7 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
         Clock = context.TimeProvider,
     };
 
-    /// <summary>Publishes the entries that were rolled back.</summary>
+    /// <summary>Publishes divergences: rollbacks of committed entries that conflict with the leader's log.</summary>
     public DivergenceHub<RaftDivergence> Divergences { get; } = new(context.Scheduler);
 
     /// <summary>Canceled when this node loses leadership. It is already canceled if the node is not the leader.</summary>
@@ -41,6 +39,7 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
             // In a quorum-based group, a rollback to zero means that the whole log was replaced, for example by a restored backup. That
             // case is logged separately and is not reported as a fault.
             var isReplaced = context.RequiresQuorum && divergence.To == LogCursor.Zero;
+            // IsRebuilt means that the state machine was rebuilt without the rolled-back entries.
             if (divergence.IsRebuilt && !isReplaced)
                 GroupsLog.Diverged(context.Logger, context.GroupId, divergence.From, divergence.To, divergence.Leader);
             else if (!divergence.IsRebuilt)
@@ -55,8 +54,6 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
     }
 
     /// <summary>Publishes the status at the end of an iteration of the group's event loop.</summary>
-    /// <param name="current">The status of the Raft core.</param>
-    /// <param name="bondCount">The number of connected members.</param>
     public void Publish(in RaftStatus current, int bondCount)
     {
         Invariant.Holds(context.Loop.IsCurrent);

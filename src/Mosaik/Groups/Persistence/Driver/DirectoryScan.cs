@@ -18,14 +18,12 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <param name="RelatedGroups">The ids of all other stored groups that have the same key or name, whether or not they conflict.</param>
 internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
 {
-    /// <summary>Scans the data directory. The call blocks.</summary>
-    /// <param name="dataDirectory">The data directory.</param>
-    /// <param name="context">The group's context.</param>
-    /// <param name="localGroups">The other groups on this node. Directories of groups that are currently open are skipped.</param>
+    /// <summary>Scans the data directory, skipping the groups that are currently open on this node. The call blocks.</summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public static DirectoryScan Run(NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups)
     {
         var (definition, metadata) = (context.Definition, context.Metadata);
+        // The fingerprints identify the group's key, its name (definition), and its name plus state machine (registration with the host).
         var related = dataDirectory.Index.Find(file => HasDifferentSecret(context, file)
             || file.KeyFingerprint == metadata.KeyFingerprint || file.DefinitionFingerprint == metadata.DefinitionFingerprint || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint));
         related.RemoveAll(r => localGroups.IsOpen(r.Id));

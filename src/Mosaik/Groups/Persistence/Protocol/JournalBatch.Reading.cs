@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Parses the body of a stored batch.
+// Parses the body of a stored write-ahead log batch. Besides log changes, it can hold the lineage (the id of the bootstrap that started the
+// log), whether the group has had a legacy (Rust) peer, and watermarks (the durable term and commit index reported by each member).
 internal sealed partial class JournalBatch
 {
     /// <summary>Replays the records of a body whose checksum the caller has verified. Returns false if the format is unknown.</summary>
@@ -22,6 +23,7 @@ internal sealed partial class JournalBatch
 
     private static bool TryReadRecord(Kind kind, ReadOnlySpan<byte> body, ref PostcardReader reader, IJournalReplayTarget target)
     {
+        // These records have no content. They exist only to make earlier releases reject the journal.
         if (kind is Kind.Resized or Kind.FeatureLevel)
             return true;
         if (kind == Kind.SetKnownPeers)

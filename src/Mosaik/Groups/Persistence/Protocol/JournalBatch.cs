@@ -28,9 +28,9 @@ internal sealed partial class JournalBatch
         Entries = 1,
         Truncate = 2,
         Begin = 3,
-        Lineage = 4,
-        SetKnownPeers = 5,
-        SetWatermarks = 6,
+        Lineage = 4, // the id of the bootstrap that started the log, and whether the group has had a legacy (Rust) peer
+        SetKnownPeers = 5, // the peers that this node waits for after a restart in Available mode
+        SetWatermarks = 6, // the durable term and commit index that each member has reported
         Resized = 7,
         FeatureLevel = 8,
     }

@@ -5,11 +5,7 @@ using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The result of replaying a group's directory. The journal is ready for appending.</summary>
-/// <param name="Files">The open files.</param>
-/// <param name="Log">The entries after the snapshot.</param>
-/// <param name="Restored">The snapshot and the other data that were read.</param>
-/// <param name="HardState">The persistent state (term, vote and commit index) that Raft starts with.</param>
+/// <summary>The result of replaying a group's directory, ready for appending. <c>Log</c> has the entries after the restored snapshot.</summary>
 internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, RestoredLog Restored, HardState HardState)
 {
     /// <summary>In Majority mode, the configuration entry of the snapshot, and its index.</summary>

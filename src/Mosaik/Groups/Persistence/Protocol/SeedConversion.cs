@@ -48,7 +48,7 @@ internal static class SeedConversion
 
         for (var index = source.Log.Available.Start.Next; source.Log.TryGet(index, out var entry); index = index.Next)
         {
-            batch.Append(index, entry.Term, (byte[])[(byte)EntryKind.Command, .. entry.Bytes.Span]);
+            batch.Append(index, entry.Term, (byte[])[(byte)EntryKind.Command, .. entry.Bytes.Span]); // Majority entries start with a kind byte
             if (batch.EntryBytes < BytesPerBatch)
                 continue;
             files.Write(batch, term, null, index);

@@ -15,7 +15,7 @@ internal sealed class ClockProbe
     /// <summary>The encoded clock request, which is sent as the payload of a Pong message.</summary>
     public static ReadOnlySpan<byte> Request => [RequestTag];
 
-    public ClockSample? Sample { get; private set; }
+    public ClockSample? Sample { get; private set; } // bounds on the peer's clock offset: it read its clock between request and response
 
     public static byte[] EncodeResponse(long wallTime)
     {

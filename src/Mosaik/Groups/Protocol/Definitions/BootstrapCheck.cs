@@ -5,15 +5,15 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
 /// Decides whether a voter may bootstrap a quorum-based group (docs/protocol/definitions.md#bootstrapping). A seed is a log that the group
-/// stored while it ran in Available mode, and that can be converted into its initial state.
+/// stored while it ran in Available mode (without the <c>Replicas</c> setting), and that can be converted into its initial state.
 /// </summary>
 internal sealed record BootstrapCheck
 {
     public required PeerId LocalId { get; init; }
 
-    public required GroupDefinition Definition { get; init; }
+    public required GroupDefinition Definition { get; init; } // the group as this node's settings define it
 
-    public required ResolvedGroup Group { get; init; }
+    public required ResolvedGroup Group { get; init; } // the group to join, which may be an existing one with other settings
 
     /// <summary>The groups with the same name that peers have announced. Only peers that may still be alive are included.</summary>
     public required IReadOnlyList<DiscoveredGroup> PeerGroups { get; init; }
@@ -41,7 +41,8 @@ internal sealed record BootstrapCheck
 
     /// <summary>
     /// Checks, in this order, whether the group already exists, whether enough voters are present, and whether this node must wait for a
-    /// peer.
+    /// peer. The permit governs only an election that starts the group empty: <c>Wait</c> forbids campaigning, and <c>Refuse</c> also
+    /// forbids voting. Converting a seed or restoring a backup needs no such election, and so comes with <c>Refuse</c>.
     /// </summary>
     public BootstrapDecision Evaluate()
     {
@@ -57,6 +58,7 @@ internal sealed record BootstrapCheck
         if (ConnectedVoters.Count + 1 < RequiredVoters)
             return new(waitPermit, null);
         var expectedVoters = members.Select(static s => s.Peer).OfType<PeerId>().Union(ConnectedVoters).Union(AwaitedPeers).ToList();
+        // Above the bound of 2n - 1 voters, two disjoint sets of n voters could each bootstrap the group.
         var needsAllVoters = isSeeded || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
         if ((DescribeBusyPeer() ?? (needsAllVoters ? DescribeMissingVoters(expectedVoters, isSeeded) : null)) is { } waitReason)
             return new(waitPermit, waitReason);

@@ -10,7 +10,6 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// A cluster can have several ids, because the leaders of different groups may create ids concurrently. Nodes keep all of these ids, so
 /// that any id that an operator has copied into the configuration stays valid. The oldest id is the one displayed.
 /// </remarks>
-/// <param name="configuredId">The value of <c>ClusterId</c>, or null.</param>
 internal sealed class ClusterCore(Guid? configuredId)
 {
     /// <summary>The maximum number of ids that a node keeps and announces.</summary>
@@ -51,7 +50,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     /// </summary>
     public bool IsForeign(IReadOnlyList<Guid> ids) => configuredId is { } expectedId && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(expectedId)).Any();
 
-    /// <summary>Loads the ids from the data directory at startup.</summary>
+    /// <summary>Adds the ids that were read from the data directory or from a restored backup.</summary>
     public void Restore(IEnumerable<Guid> ids, bool hasData)
     {
         HasData = hasData;

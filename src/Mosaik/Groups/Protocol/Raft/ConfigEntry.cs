@@ -17,16 +17,16 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
 
     private const int CommandBlockBytes = 32 * 1024;
 
-    // Marks an entry that includes the target voter count. It is encoded as an operation of ConfigChange instead of as a new entry kind, so
-    // that releases without resizing reject it. Those releases skip unknown kinds when replaying their log, and would then use an outdated
-    // voter set.
+    // The operation is the second byte of a ConfigChange entry: 0 adds a voter, and 1 removes one. This operation marks an entry that
+    // includes the target voter count. It is not a new entry kind, so that releases without resizing reject it. Those releases skip unknown
+    // kinds when replaying their log, and would then use an outdated voter set.
     private const byte SizedOperation = 2;
 
-    // Marks a prefix that contains the feature level. A complete entry in the SizedOperation format follows the prefix.
+    // Marks a prefix that contains the feature level. A complete entry in the TargetSizeOperation format follows the prefix.
     private const byte LevelOperation = 3;
     private const int LevelPrefixBytes = 3;
 
-    // This operation takes the place of LevelOperation while the group is sealed.
+    // This operation takes the place of FeatureLevelOperation while the group is sealed.
     private const byte SealedOperation = 4;
 
     private static readonly ReadOnlyMemory<byte> NoOpEntry = new byte[] { (byte)EntryKind.NoOp };
@@ -225,13 +225,11 @@ internal enum ConfigChangeKind
     /// <summary>Creates the first voter set.</summary>
     Bootstrap = 0,
 
-    /// <summary>Adds one voter.</summary>
     Add = 1,
 
-    /// <summary>Removes one voter.</summary>
     Remove = 2,
 
-    /// <summary>Replaces any voter set with a single member, or adds one voter to a set that is below its target size.</summary>
+    /// <summary>Replaces any voter set with a single member (a recovery), or adds one voter to a set that is below its target size.</summary>
     Rebuild = 3,
 
     /// <summary>Changes only the target voter count. The entry's subject is the leader that made the change.</summary>

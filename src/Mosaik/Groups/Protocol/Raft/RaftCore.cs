@@ -50,7 +50,7 @@ internal sealed partial class RaftCore
     private readonly RandomSource _random;
     private readonly ISyncScheme _syncScheme;
     private readonly SyncProvider _syncProvider;
-    private readonly LegacyBatchLimit _legacyBatchLimit;
+    private readonly LegacyBatchLimit _legacyBatchLimit; // legacy peers lack the .NET protocol extensions, as Rust nodes do
     private readonly BondTable _bonds = new();
     private readonly StepContext _step;
     private readonly PendingCalls _pendingCalls;
@@ -69,7 +69,7 @@ internal sealed partial class RaftCore
     private Term _term;
     private GroupMember? _votedFor;
     private bool _isAuthorized = true;
-    private bool _isFenced;
+    private bool _isFenced; // set during a split-brain conflict: this node follows no leader and does not campaign
 
     // The state of the current role. At most one of these fields is set.
     private Leadership? _leadership;
@@ -125,7 +125,7 @@ internal sealed partial class RaftCore
     /// <summary>The leader that this node follows, including its incarnation; null unless this node is a follower.</summary>
     public GroupMember? FollowedLeader => _acceptedLeader?.Member;
 
-    /// <summary>Whether <see cref="IsInSync"/> is true and the group has enough voters to accept writes.</summary>
+    /// <summary>Whether <see cref="IsInSync"/> is true and the voter set has not shrunk below a majority of its target size.</summary>
     public bool IsOnline => IsInSync && !IsBelowMajority;
 
     /// <summary>Whether this node is the leader, or is a follower whose log is known to match the leader's log.</summary>
@@ -134,7 +134,6 @@ internal sealed partial class RaftCore
     /// <summary>The last committed and applied entry.</summary>
     public LogCursor Committed => _log.Committed;
 
-    /// <summary>The last entry of the log.</summary>
     public LogCursor LogPosition => _log.Last;
 
     public RaftState State => _log.State;
@@ -142,7 +141,9 @@ internal sealed partial class RaftCore
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
     public LogCursor? DivergedAt => _log.DivergedAt;
 
-    /// <summary>A consistent snapshot of the values that the driver publishes to the application.</summary>
+    /// <summary>
+    /// The values published to the application. There, CanVote is the role, and IsVoter means being in the committed voter set.
+    /// </summary>
     public RaftStatus Status => new()
     {
         State = State,
@@ -249,15 +250,11 @@ internal sealed partial class RaftCore
         EndInput();
     }
 
-    /// <summary>Reports a new bond, which replaces any existing bond with the same peer.</summary>
-    /// <param name="number">The id by which frames address the bond. It must be higher than all earlier ones.</param>
-    /// <param name="member">The peer id, with the incarnation if the peer sent one.</param>
-    /// <param name="supportsExtensions">Whether both nodes support the .NET protocol extensions.</param>
-    /// <param name="isVoter">In Majority mode, whether the peer announced the role Voter.</param>
-    /// <param name="now">The current time.</param>
-    /// <param name="effects">Receives the effects.</param>
-    /// <param name="traits">The capabilities that the peer announced.</param>
-    /// <param name="profile">The peer's name, zone, desired voter count and feature levels.</param>
+    /// <summary>
+    /// Reports a new bond, which replaces any existing bond with the same peer. Frames address the bond by <paramref name="number"/>, which
+    /// must exceed all earlier numbers. <paramref name="supportsExtensions"/> is true if both nodes support the .NET protocol extensions.
+    /// The role, traits (capabilities) and profile are those that the peer announced.
+    /// </summary>
     public void OnBondUp(
         long number, GroupMember member, bool supportsExtensions, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None,
         MemberProfile profile = default)
@@ -268,12 +265,10 @@ internal sealed partial class RaftCore
         EndInput();
     }
 
-    /// <summary>Reports that a bond has closed.</summary>
-    /// <param name="peer">The peer of the bond.</param>
-    /// <param name="hasDeparted">Whether the peer sent a leave notification.</param>
-    /// <param name="now">The current time.</param>
-    /// <param name="effects">Receives the effects.</param>
-    /// <param name="lastContactAt">When the peer's last bytes arrived; null means now.</param>
+    /// <summary>
+    /// Reports that a bond has closed. <paramref name="hasDeparted"/> is true if the peer sent a leave notification.
+    /// <paramref name="lastContactAt"/> is when the peer's last bytes arrived; null means now.
+    /// </summary>
     public void OnBondDown(PeerId peer, bool hasDeparted, TimeSpan now, RaftEffects effects, TimeSpan? lastContactAt = null)
     {
         BeginInput(now, effects);
@@ -312,12 +307,10 @@ internal sealed partial class RaftCore
         EndInput();
     }
 
-    /// <summary>Ends a step: appends, broadcasts and responds for all inputs since the previous flush.</summary>
-    /// <param name="now">The current time.</param>
-    /// <param name="effects">Receives the effects.</param>
-    /// <param name="hasMoreCommands">
-    /// Whether more commands are about to be submitted. Their entries then carry the commit index, which saves a heartbeat.
-    /// </param>
+    /// <summary>
+    /// Ends a step: appends, broadcasts and responds for all inputs since the previous flush. Set <paramref name="hasMoreCommands"/> if
+    /// more commands are about to be submitted. Their entries then carry the commit index, which saves a heartbeat.
+    /// </summary>
     public void Flush(TimeSpan now, RaftEffects effects, bool hasMoreCommands = false)
     {
         BeginInput(now, effects);

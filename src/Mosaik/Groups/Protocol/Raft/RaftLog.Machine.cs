@@ -77,6 +77,7 @@ internal sealed partial class RaftLog
             _step.Send(sender, RaftFrames.EncodeForwardQueryResponse(requestId, result.Span, Committed.Index));
     }
 
+    // A replay rebuilds the state, and completes no calls. logEnd only overrides the last log position reported to the state machine.
     private void ApplyUpTo(ulong index, bool isReplay, ProgressTracker? progress = null, LogCursor? end = null)
     {
         Invariant.Always(!IsUnloaded, "no entry is applied to a state that was unloaded");
@@ -93,6 +94,7 @@ internal sealed partial class RaftLog
                 _applyBatch.Clear();
                 if (_machine.LargeState?.CopiedValues is { Count: > 0 } values)
                 {
+                    // Save memory: make the log entries reference the values that the state machine has copied from them.
                     (_store as InMemoryLogStore)?.ShareValues(LogRange.FromBounds(first, next - 1), CollectionsMarshal.AsSpan(values));
                     values.Clear();
                 }

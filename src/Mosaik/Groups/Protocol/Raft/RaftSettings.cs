@@ -52,7 +52,7 @@ internal sealed record RaftSettings
     /// <summary>In Available mode, how long a member that restarts from its disk waits for its last known peers. It may be infinite.</summary>
     public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>In Majority mode, whether this node has the role Voter rather than Learner. Available ignores it.</summary>
+    /// <summary>In Majority mode, whether this node has the role Voter rather than Learner. It is ignored in Available mode.</summary>
     public bool IsVoter { get; init; } = true;
 
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(500);
@@ -126,7 +126,6 @@ internal sealed record RaftSettings
     /// <summary>Whether the safety mode is Majority, in which entries have a kind byte and quorums come from a voter set.</summary>
     public bool IsMajority => InitialVoterCount > 0;
 
-    /// <summary>This node's peer id and incarnation.</summary>
     public GroupMember Member => new(LocalId, Incarnation);
 
     /// <summary>In Majority mode, the voter count that the leader maintains for a voter set.</summary>

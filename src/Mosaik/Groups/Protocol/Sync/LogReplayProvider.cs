@@ -8,8 +8,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// entries.
 /// </summary>
 /// <remarks>
-/// A response is limited to the configured batch size and to 4 MiB, although a single entry may be larger. Rust peers are served by
-/// <see cref="LegacyReplayServer"/>.
+/// A response is limited to the configured batch size and to 4 MiB, although a single entry may be larger. It can carry the lineage (the id
+/// of the bootstrap that started the log). Rust peers are served by <see cref="LegacyReplayServer"/>.
 /// </remarks>
 internal sealed class LogReplayProvider : SyncProvider
 {
@@ -69,7 +69,7 @@ internal sealed class LogReplayProvider : SyncProvider
     private void Serve(BondView sender, LogRange requestedRange)
     {
         var servableRange = ServableRange;
-        var index = Math.Max(requestedRange.Start.Value, servableRange.Start.Value + 1);
+        var index = Math.Max(requestedRange.Start.Value, servableRange.Start.Value + 1); // Start is the last pruned index, or 0
         var end = Math.Min(requestedRange.End.Value, servableRange.End.Value);
         var entries = _responseEntries;
         var start = index;

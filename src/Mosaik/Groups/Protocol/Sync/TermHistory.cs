@@ -101,7 +101,6 @@ internal sealed class TermHistory
         _termEnds.AddRange(other._termEnds);
     }
 
-    /// <summary>Returns a copy of this history that is extended to <paramref name="last"/>.</summary>
     public TermHistory WithLast(LogCursor last)
     {
         var copy = new TermHistory([.. _termEnds]);

@@ -3,11 +3,10 @@ using Mosaik.FileSystem;
 namespace Mosaik.Groups.Persistence.Protocol.Redo;
 
 /// <summary>
-/// Writes the node's redo log, which makes the batches of many journals durable with one fsync (docs/protocol/storage.md#redo-log). The file
-/// has the format of a segment, and the body of each of its batches is a sequence of <see cref="RedoRecord"/>s. Not thread-safe.
+/// Writes the node's redo log, which makes the batches of many journals (per-group write-ahead logs) durable with one fsync
+/// (docs/protocol/storage.md#redo-log). The file has the format of a journal segment. Each flush writes one outer batch, whose body is a
+/// sequence of <see cref="RedoRecord"/>s that each wrap a journal's batch. Not thread-safe.
 /// </summary>
-/// <param name="root">The data directory.</param>
-/// <param name="length">The length of the file.</param>
 internal sealed class RedoLog(IDisk root, int length) : IDisposable
 {
     public const string FileName = "redo";
@@ -27,7 +26,10 @@ internal sealed class RedoLog(IDisk root, int length) : IDisposable
 
     private int BodyEnd => _position + BatchHeader.Length + _header.BodyLength;
 
-    /// <summary>Empties the log and fences the directory, which must not be fenced yet. The new salt invalidates the file's old batches.</summary>
+    /// <summary>
+    /// Empties the log and sets the fence, which must not be set yet. The fence marks the data directory as needing this log, so that
+    /// releases that cannot replay it refuse the directory. Every batch carries the salt, so a new salt invalidates the file's old batches.
+    /// </summary>
     public void Begin(ulong salt)
     {
         if (_file is null)

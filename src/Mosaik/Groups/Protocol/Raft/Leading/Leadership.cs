@@ -184,6 +184,7 @@ internal sealed class Leadership
         AdvanceCommit();
         if (!TryChangeConfig())
             return false;
+        // Reads wait for a heartbeat round, sent if possible only to the fastest quorum: the voters that responded first to earlier rounds.
         var readRound = _replicator.Round + 1;
         var needsReadRound = _log.Committed.Term == _term && _reads.AssignRound(readRound, _progress);
         if (needsReadRound && !_progress.HasFastestQuorum)
@@ -192,6 +193,7 @@ internal sealed class Leadership
             _calls.RejectWrites();
         if (_log.Configs.IsSealed)
             _calls.RejectWrites(OfflineReason.MigrationPending);
+        // Tell the replicator when no read or membership change waits for the responses to the next messages.
         _replicator.IsOnlyReplicating = (_calls.Count > 0 || _replicator.HasUnannouncedCommit) && _reads.Count == 0 && IsMembershipStable;
         if (!_isTransferringLeadership && !_isDraining && _progress.AcceptsCommands)
             _calls.Append(_log, _replicator, _term);

@@ -12,7 +12,9 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     private const int MaxReadsPerPeer = 4096;
     private const int MaxReads = 65_536;
 
-    /// <summary>How long a read waits for the fastest quorum before the leader asks all members.</summary>
+    /// <summary>
+    /// How long a read waits for the fastest quorum (the voters that responded first to earlier rounds) before the leader asks all members.
+    /// </summary>
     public static readonly TimeSpan ProbeTimeout = TimeSpan.FromMilliseconds(10);
 
     // Ordered by arrival, so reads with an assigned round precede unassigned reads.
@@ -138,6 +140,5 @@ internal readonly record struct QueuedRead(
     /// </summary>
     public bool IsConfirmedBySender { get; init; }
 
-    /// <summary>When <see cref="Round"/> was assigned.</summary>
     public TimeSpan AssignedAt { get; init; }
 }

@@ -32,9 +32,9 @@ internal sealed class VoteHandover(
     public bool CanTakeOver(BondView bond, VoterSet voterSet) => _request is { } request && IsStandby(bond, voterSet)
         && progress.GetLastResponseTime(bond.Member) >= request.At && progress.GetMatchIndex(bond.Member) >= request.Committed;
 
-    /// <summary>Whether a leaving member may stop now.</summary>
-    /// <param name="member">The leaving member.</param>
-    /// <param name="isConfigCommitted">Whether the current voter set and an entry of the leader's term are committed.</param>
+    /// <summary>
+    /// Whether a leaving member may stop now. <paramref name="isConfigCommitted"/> also requires a committed entry of the leader's term.
+    /// </summary>
     public bool MayRelease(GroupMember member, bool isConfigCommitted)
     {
         if (configs.Current is not { } voterSet || !departure.HasVote(member))
@@ -46,7 +46,7 @@ internal sealed class VoteHandover(
         if (voterSet.Members.Count(other => other != member && IsAvailableForQuorum(other)) >= configs.QuorumSize)
             return true;
 
-        // Wait for each unresponsive voter to respond or disconnect. Until then it is unknown whether the voter set must be reduced.
+        // Wait for each unresponsive voter to respond or disconnect. Until then it is unknown whether the voter set must shrink.
         var isUndecided = departure.Selection.NeedsRelease(member)
             && voterSet.Members.Any(other => departure.GetPhase(other) == DeparturePhase.None && !IsAvailableForQuorum(other));
         return !departure.ShouldPreserveQuorum && !isUndecided && !departure.Selection.ExpectsReplacement(member);

@@ -28,7 +28,9 @@ internal static class RaftWire
 
     /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
     /// <param name="message">A Raft message, without the bond tag.</param>
-    /// <param name="retainsSyncMessages">The value of <see cref="Sync.ISyncScheme.RetainsMessages"/>.</param>
+    /// <param name="retainsSyncMessages">
+    /// Whether the catch-up mechanism keeps slices of its messages (<see cref="Sync.ISyncScheme.RetainsMessages"/>).
+    /// </param>
     public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages) => message.Length > 0 && (RaftMessageKind)message[0] switch
     {
         RaftMessageKind.AppendEntries => ReadEntryCount(message) is > 0 and var count && (retainsSyncMessages || !CopiesEntries(message.Length, count)),
@@ -38,9 +40,10 @@ internal static class RaftWire
     };
 
     /// <summary>
-    /// Whether a follower copies each entry of an AppendEntries message into a separate array instead of retaining the message. A collection
-    /// can then keep a large entry without a further copy, and without keeping the other entries alive. The rule applies only if
-    /// <see cref="Sync.ISyncScheme.RetainsMessages"/> is false, because other state machines decode their commands and would gain nothing.
+    /// Whether a follower copies each entry of an AppendEntries message into a separate array instead of retaining the message. A
+    /// collection can then keep a large entry without a further copy, and without keeping the other entries alive. The rule applies only to
+    /// collections, for which <see cref="Sync.ISyncScheme.RetainsMessages"/> is false. Other state machines decode their commands and would
+    /// gain nothing.
     /// </summary>
     public static bool CopiesEntries(int messageBytes, int entryCount) =>
         entryCount > 1 && messageBytes / entryCount >= MinCopiedEntryBytes && messageBytes <= MaxCopiedMessageBytes;

@@ -2,7 +2,10 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>Counts the votes in one election. Only members that were connected when the election started are asked for a vote.</summary>
+/// <summary>
+/// Counts the votes in one election. Only members that were connected when the election started are asked for a vote. In Available mode, a
+/// former leader that was detected as failed is left out, even if its connection is still open.
+/// </summary>
 internal sealed class Election
 {
     private readonly SortedSet<GroupMember> _participants = [];
