@@ -54,6 +54,7 @@ public static class MosaikDataProtectionExtensions
         services.AddSingleton(new CollectionInUse(name));
         services.AddSingleton(provider => new KeyRepository(provider, name, configure));
         services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) => (keys.ReplacedRepository, options.XmlRepository) = (options.XmlRepository, keys));
+        // Wrap the built-in provider, which keeps returning the old key ring, including revoked keys, while it refreshes.
         if (services.LastOrDefault(static s => s.ServiceType == typeof(IKeyRingProvider) && !s.IsKeyedService) is { ImplementationType: { } providerType } builtInDescriptor)
         {
             services.Remove(builtInDescriptor);

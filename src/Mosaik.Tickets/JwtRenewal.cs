@@ -16,6 +16,7 @@ namespace Mosaik.Tickets;
 /// </remarks>
 public sealed class JwtRenewal : IAsyncDisposable
 {
+    // The bounds of every wait. MaxDelay is also the timeout for obtaining a token.
     private static readonly TimeSpan MinDelay = TimeSpan.FromSeconds(1), MaxDelay = TimeSpan.FromMinutes(1);
 
     private readonly Network _network;

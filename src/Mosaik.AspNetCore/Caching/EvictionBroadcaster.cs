@@ -52,7 +52,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         _loops = Task.WhenAll(TaskScheduler.Default.StartApplicationCode(ListenAsync), TaskScheduler.Default.StartApplicationCode(EvictShardsAsync));
     }
 
-    public EvictionTracker Tracker { get; } = new();
+    public EvictionTracker Tracker { get; } = new(); // prevents storing a response that was computed before an eviction
 
     /// <summary>Returns an entry's tags followed by its shard tag. The array may be shared and must not be modified.</summary>
     public static string[] WithShardTag(string? key, IEnumerable<string>? tags)

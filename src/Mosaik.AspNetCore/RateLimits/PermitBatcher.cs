@@ -10,8 +10,8 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.RateLimits;
 
 /// <summary>
-/// Sends permit requests to the rate limit group in batches. All requests in a batch share one timeout and one completion, which minimizes
-/// allocations per request.
+/// Sends permit requests (<see cref="Take"/> commands) to the rate limit group in batches. All requests in a batch share one timeout and
+/// one completion, which minimizes allocations per request.
 /// </summary>
 internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> group, TimeSpan responseTimeout, TimeProvider time, ILogger logger)
     : SessionDriver<Take, int>(group.NodeContext)
@@ -56,7 +56,7 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
         catch (OperationCanceledException)
         {
             lock (SyncRoot)
-                batch.Requests[index] = request with { Permits = 0 };
+                batch.Requests[index] = request with { Permits = 0 }; // a later send or retry must not consume the permits
             throw;
         }
     }
@@ -89,6 +89,7 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
         }
     }
 
+    // Called before a retry of the in-flight batch, to pick up the cancellations since the last attempt.
     protected override Take[] RebuildBatch()
     {
         lock (SyncRoot)

@@ -7,8 +7,6 @@ namespace Mosaik.Cli.Collections;
 /// The input file of an import. The lines can be read repeatedly without being held in memory. To allow this, piped input is first copied
 /// to a temporary file.
 /// </summary>
-/// <param name="content">The seekable input.</param>
-/// <param name="displayName">The name of the file, for messages.</param>
 internal sealed class ImportFile(Stream content, string displayName) : IDisposable
 {
     /// <summary>The maximum line length, chosen so that an item fits into one Raft command.</summary>

@@ -65,6 +65,7 @@ internal static partial class EnvironmentOptions
         // Insert the new arguments directly after the command name. If they were appended after an option whose value is missing, the
         // parser would treat a secret as that option's value and print the secret in its error message.
         var insertIndex = commandPath.Aggregate(0, (index, word) => Array.IndexOf(args, word, index) + 1);
+        // If the command names no peer, connect to a local run of the project in the working directory.
         if (DevelopmentNodes.GetArguments(parseResult, ".") is [_, ..] developmentArguments)
             parseResult = parse(args = [.. args[..insertIndex], .. developmentArguments, .. args[insertIndex..]]);
         var isBootstrap = commandPath is [BootstrapCommand.Name];

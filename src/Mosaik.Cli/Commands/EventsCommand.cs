@@ -10,7 +10,7 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik events</c>: prints the events of a network and their causes.</summary>
 internal static class EventsCommand
 {
-    /// <summary>How many overview updates an event is delayed by, because a new node's name arrives after its join event.</summary>
+    /// <summary>How many refreshes of the network's state an event is held for, because a node's name arrives after its join.</summary>
     private const int DelayUpdateCount = 3;
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
@@ -38,6 +38,7 @@ internal static class EventsCommand
         var (timeout, isFollowing) = (context.ParseResult.GetValue(Wait) ?? DefaultWait, context.ParseResult.GetValue(Follow));
         var overview = isFollowing ? await watcher.WaitUntilSettledAsync(timeout, cancellation) : await WatchOptions.WaitForOverviewAsync(context, watcher, timeout, cancellation);
         var lastPrintedNumber = GetLastEventNumber(overview);
+        // The initial list omits transient events: the joins and leaves of short-lived nodes, such as CLI commands.
         await PrintAsync(context, overview with { TransientEvents = [] }, 0, lastPrintedNumber);
         var delayedNumbers = new Queue<long>();
         while (isFollowing)

@@ -24,7 +24,7 @@ internal static class ListCommand
         return command;
     }
 
-    /// <summary>Returns the condition of a group whose files are readable.</summary>
+    /// <summary>Returns whether a readable group is intact or a stale copy, which lacks data that it once reported as durable.</summary>
     public static string GetCondition(StoredGroup group) => group.Metadata.Condition == JournalCondition.StaleCopy ? StaleCopy : Intact;
 
     /// <summary>Maps a condition to its legacy value in the JSON field <c>condition</c>, which existing scripts depend on.</summary>

@@ -8,8 +8,8 @@ using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Cli.Jobs;
 
-// The commands that find, cancel, requeue and purge jobs, and that restrict the assignment of jobs. A job in a state after
-// JobState.DeadLetter has finished and left the queue. Job number 0 selects all jobs in a state.
+// The commands that find, cancel, requeue and purge jobs, and that restrict the assignment of jobs. JobState values greater than DeadLetter
+// mean that the job has finished and left the queue. Job number 0 selects all jobs in a state.
 internal static partial class JobsCommand
 {
     private static readonly Argument<string> IdArgument = GroupCommands.CreateNonEmptyArgument("ID", "The id that the application has given the job.");
@@ -53,7 +53,7 @@ internal static partial class JobsCommand
     }
 
     // The replica has just caught up with the leader, so a local read is current. Unlike a leader query, it does not raise the queue's
-    // feature level.
+    // feature level (the version of the state machine that members must support).
     private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(replica => JobQueries.FindStatus(replica, id))
         ?? throw new ToolException($"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
 

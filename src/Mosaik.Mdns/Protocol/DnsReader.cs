@@ -3,7 +3,6 @@ using System.Buffers.Binary;
 namespace Mosaik.Mdns.Protocol;
 
 /// <summary>Reads a DNS message (RFC 1035 §4.1). Every method returns false if the message is malformed.</summary>
-/// <param name="message">The whole message.</param>
 internal ref struct DnsReader(ReadOnlySpan<byte> message)
 {
     private const int MaxNameLength = 255;

@@ -64,7 +64,7 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         IUnionCaseShape<TUnionCase, TUnion> unionCaseShape, object? state = null)
     {
         // If the union's base type is also one of its cases, build an object converter directly. The cache would return the union
-        // converter.
+        // converter. UnionCaseState skips the check for unserialized private state, which here is only the union's tag.
         var converter = typeof(TUnionCase) == typeof(TUnion)
             ? (PostcardConverter<TUnionCase>)unionCaseShape.UnionCaseType.Accept(this, UnionCaseState)! // not null: every Visit method returns a converter
             : GetConverter(unionCaseShape.UnionCaseType);

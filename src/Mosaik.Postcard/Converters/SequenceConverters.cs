@@ -6,7 +6,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Encodes an array as a count followed by the elements.</summary>
+/// <summary>Encodes an array as a count followed by the elements, each encoded by the converter <paramref name="element"/>.</summary>
 internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : ContainerConverter<T[]>(NodeKind.Sequence, [element])
 {
     public override void Write(ref PostcardWriter writer, in T[] value)
@@ -73,6 +73,7 @@ internal sealed class ListConverter<T>(PostcardConverter<T> element) : Container
         value = null;
         if (!reader.TryEnter() || !ElementReader.TryReadCount(ref reader, element, out var count))
             return false;
+        // The count is untrusted, so start with a limited capacity and double it as elements are read.
         var list = new List<T>(PostcardReader.InitialCapacity(count, Unsafe.SizeOf<T>()));
         while (list.Count < count)
         {

@@ -81,7 +81,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     /// <summary>The number of authentication failures that the cipher suite tolerates.</summary>
     public ulong IntegrityLimit => _readKeys?.IntegrityLimit ?? ulong.MaxValue;
 
-    /// <summary>Packets sealed with the current write keys.</summary>
+    /// <summary>The number of packets sealed (encrypted) with the current write keys.</summary>
     public ulong PacketsSealed { get; private set; }
 
     /// <summary>When the old read keys are to be dropped; null when there are none.</summary>

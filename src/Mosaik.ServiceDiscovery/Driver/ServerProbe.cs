@@ -9,10 +9,6 @@ namespace Mosaik.ServiceDiscovery.Driver;
 /// Checks whether one server is alive by sending it a heartbeat every second. Other signals are too slow: a crashed server stays in the
 /// catalog for minutes, and its connection stays open for 30 s. Thread-safe.
 /// </summary>
-/// <param name="network">This node.</param>
-/// <param name="peer">The server's node.</param>
-/// <param name="onAliveChanged">Called when <see cref="IsAlive"/> changes.</param>
-/// <param name="logger">The logger.</param>
 internal sealed partial class ServerProbe(Network network, PeerId peer, Action onAliveChanged, ILogger logger)
 {
     /// <summary>The heartbeat protocol, in which the server echoes one byte.</summary>

@@ -36,9 +36,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly SecondLevelCache? _secondLevel;
     private readonly SerializerResolver _serializers;
     private readonly Generations _generations;
-    private readonly MemoryHandover? _handover;
-    private readonly SharedValues _sharedValues;
-    private readonly LegacyPeers _legacyPeers;
+    private readonly MemoryHandover? _handover; // reuses the entries that a disposed service provider left in _memory
+    private readonly SharedValues _sharedValues; // replicates the values passed to SetAsync to all servers
+    private readonly LegacyPeers _legacyPeers; // servers that run an early release without generations
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly LogLimiter _logLimiter;
@@ -255,7 +255,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
     /// <summary>The arguments of a <c>SetAsync</c> call, or of a lookup that has missed the local cache.</summary>
     /// <param name="Key">The key.</param>
-    /// <param name="Id">The id of the key's generation.</param>
+    /// <param name="Id">The id under which the key's generation is stored.</param>
     /// <param name="Tags">The tags.</param>
     /// <param name="Settings">The options.</param>
     /// <param name="IsEncodable">Whether the key and the tags can be stored outside this process.</param>
@@ -282,10 +282,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     {
         public Dependency[] Dependencies => dependencies;
 
-        /// <summary>The <see cref="MemoryHandover.Epoch"/> of the cache that stored the entry.</summary>
+        /// <summary>The <see cref="MemoryHandover.Epoch"/> of the storing cache, checked before a later cache reuses the entry.</summary>
         public int Epoch { get; set; }
 
-        /// <summary>The timestamp at which this server finished writing the value to the L2 cache, or 0.</summary>
+        /// <summary>When this server finished writing the value to the L2 cache, in UTC ticks, or 0.</summary>
         public long WrittenToL2At { get; set; }
     }
 

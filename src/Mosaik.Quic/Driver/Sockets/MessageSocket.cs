@@ -8,8 +8,6 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// Base class for sockets that use control messages to read a datagram's local address and to set its source address. Without them, a
 /// multihomed host may reply from a different address than the peer contacted, and the peer would not recognize the reply.
 /// </summary>
-/// <param name="socket">The socket.</param>
-/// <param name="addressLayout">The platform's socket address layout.</param>
 internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout addressLayout) : SystemSocket(socket)
 {
     private readonly EndPointCache _endPointCache = new(addressLayout);

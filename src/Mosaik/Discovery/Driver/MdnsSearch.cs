@@ -118,7 +118,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
                 completion.TrySetResult();
         }
 
-        // An isolated node contacts the peer after every announcement, because earlier connection attempts may have failed.
+        // A node without gossip neighbors contacts the peer after every announcement, because earlier attempts may have failed.
         if (announcement.TxtStrings.FindValue(NetworkTxtKey) == _networkMarker && (isNewOrMoved || _discovery.IsIsolated))
             _discovery.OnPeerHint(peer);
         if (isNewOrMoved)

@@ -27,7 +27,7 @@ public sealed partial class QuicTransport
     /// <summary>Called on any thread when a connection migrates to another address. Must not block or throw.</summary>
     internal Action<PeerId, TransportAddress>? PathMigrated { get; set; }
 
-    /// <summary>Returns the directly connected peers, which can report this node's observed address.</summary>
+    /// <summary>Returns the directly connected peers, which can report this node's address as seen from outside its NAT.</summary>
     internal Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> DirectPeerProvider { get; set; } = static () => [];
 
     /// <summary>
@@ -48,7 +48,7 @@ public sealed partial class QuicTransport
     /// <summary>This node's external (NAT) addresses. <see cref="LocalAddressesChanged"/> is raised when they change.</summary>
     internal IReadOnlyList<IPEndPoint> ExternalAddresses => _natTraverser?.Addresses ?? [];
 
-    /// <summary>Queries the relays for this node's observed address.</summary>
+    /// <summary>Asks the relays for this node's observed address, which is the source address that they see after NAT.</summary>
     /// <param name="cancellationToken">Cancels the queries.</param>
     /// <returns>One address for each relay that responded.</returns>
     internal async Task<IReadOnlyList<IPEndPoint>> QueryRelaysAsync(CancellationToken cancellationToken)

@@ -162,7 +162,7 @@ public sealed partial class QuicTransport : ITransport
                 var connection = await _endpoint.AcceptAsync(cancellationToken).ConfigureAwait(false);
                 if (connection.Alpn != PortGuesser.Alpn || _natTraverser?.Guesser is not { } guesser)
                     return new QuicTransportConnection(connection);
-                guesser.Serve(connection, IsAdmitted);
+                guesser.Serve(connection, IsAdmitted); // port guessing (NAT traversal) is internal to the transport
             }
         }
         catch (QuicException e)

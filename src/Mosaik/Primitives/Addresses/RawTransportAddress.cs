@@ -7,7 +7,8 @@ namespace Mosaik.Primitives;
 
 /// <summary>
 /// A view of one encoded <see cref="TransportAddress"/>. It lets a signed peer entry be checked for order and canonical form without
-/// allocating address objects.
+/// allocating address objects. A custom address belongs to another implementation's transport. Its data is either inline (padded to a fixed
+/// size) or length-prefixed.
 /// </summary>
 internal ref struct RawTransportAddress
 {

@@ -12,7 +12,8 @@ namespace Mosaik.Primitives;
 
 /// <summary>
 /// Builds the <see cref="Layout"/> (schema description) of a type that is serialized as JSON (docs/protocol/layouts.md#json-values).
-/// Replicas use the layout to check that they agree on the numeric values of enums, and the CLI uses it to validate writes.
+/// Replicas use the layout to check that they agree on the numeric values of enums, and the CLI uses it to validate writes. A layout is a
+/// list of nodes, one per type, that refer to each other by index. Node 0 lists the roles (named top-level items).
 /// </summary>
 internal sealed class JsonLayout
 {
@@ -37,9 +38,9 @@ internal sealed class JsonLayout
     private readonly Dictionary<int, int> _optionNodeIndexes = [];
 
     /// <summary>
-    /// Adds a description of a JSON value type to <paramref name="keyLayout"/>, the layout of a collection's key type. The description is a
-    /// role (a named top-level item) called <see cref="RoleName"/> that lists the type's enums. The role's Default bytes hold the full
-    /// schema, whose root Size is the JSON depth limit. The full schema is omitted if the result would exceed <paramref name="maxBytes"/>.
+    /// Adds a role called <see cref="RoleName"/> to <paramref name="keyLayout"/>, the layout of a collection's key type. The role lists the
+    /// enums of the JSON value type. Its Default field is reused for the encoded full schema, unless the result would exceed
+    /// <paramref name="maxBytes"/>. In that schema, the Size of node 0 is reused for the JSON depth limit.
     /// </summary>
     public static Layout? Extend(Layout? keyLayout, JsonTypeInfo type, int maxBytes)
     {

@@ -114,6 +114,7 @@ internal sealed class RoundTripVerifier
             return ChangedValueLoss with { Fix = "Set IncludeFields in the JSON options, or use a type with public properties" };
         if (Compare(value, copy, members.StoredMembers, depth) is { } loss)
             return loss;
+        // A private field may be a cache, so its difference alone proves no loss. A computed property must differ too.
         if (Compare(value, copy, members.ComputedProperties, depth) is { } computedLoss && (members.PrivateFields.Length == 0 || Compare(value, copy, members.PrivateFields, depth) is not null))
             return computedLoss;
         return members.StoredMembers.Length == 0 ? Compare(value, copy, members.PrivateFields, depth) : null;

@@ -30,12 +30,12 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
     private PeerEntry _entry;
     private IDatumCodec<T> _codec; // the codec for the current connection
-    private volatile ChannelInfo? _channel;
+    private volatile ChannelInfo? _channel; // the public view of this subscription, listed in Consumer.Producers
     private CriteriaMatcher<T>? _filter;
     private long _receivedCount;
     private bool _isRepeatedFailure;
     private bool _needsRttCheck;
-    private bool _readsAhead;
+    private bool _readsAhead; // the producer applies no backpressure (Rust), so the consumer must keep reading
     private bool _acceptsProgressReports;
     private bool _livenessCheckFailed;
     private bool _hasReportedTooSlow; // reset after each attempt
@@ -274,7 +274,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if (start.Stream != _requestedStreamId)
             return CloseCode.StreamNotFound;
 
-        // A producer that does not evaluate criteria sends everything.
+        // The producer appends a marker (a fixed byte string) for each optional feature that it supports. If the producer does not evaluate
+        // criteria, it sends everything and the consumer filters locally.
         var extension = payload.Span[StreamHandshake.Size..];
         _filter = StreamHandshake.TryConsumeMarker(ref extension, CriteriaCodec.Marker) ? null : _consumer.Matcher;
         _readsAhead = !StreamHandshake.TryConsumeMarker(ref extension, StreamHandshake.BackpressureMarker);

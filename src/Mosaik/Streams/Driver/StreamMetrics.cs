@@ -127,7 +127,6 @@ internal sealed class StreamMetrics
     /// <summary>Counts a message that had no recipient.</summary>
     public void RecordUndelivered(in TagList labels) => _itemsUndelivered.Add(1, labels);
 
-    /// <summary>Counts a message dropped from a consumer's full queue.</summary>
     public void RecordDiscarded(in TagList labels) => _itemsDiscarded.Add(1, labels);
 
     /// <summary>Counts a batch of received messages.</summary>

@@ -71,7 +71,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         _inbox.Wake();
     }
 
-    /// <summary>Makes the loop check for unused topics after a handle or event stream was disposed.</summary>
+    /// <summary>Makes the loop check for unused topics after a topic handle or its event stream was disposed.</summary>
     public void OnHandleDisposed()
     {
         Volatile.Write(ref _handleDisposed, 1);
@@ -113,7 +113,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         }
     }
 
-    /// <summary>Handles a bounded batch from each input source. Returns false if there was no work.</summary>
+    /// <summary>Handles a bounded batch from each lane (a queue of the inbox) and the timers. Returns false if there was no work.</summary>
     private bool RunIteration()
     {
         var didWork = ProcessLane(Lane.Lifecycle) | ProcessLane(Lane.Commands);

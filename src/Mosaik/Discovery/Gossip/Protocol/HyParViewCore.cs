@@ -37,9 +37,9 @@ internal sealed partial class HyParViewCore(
     private readonly HashSet<PeerId> _refusingPeers = []; // refused a neighbor request since the last shuffle
     private readonly HashSet<PeerId> _repliedTo = []; // the subset of the pending peers that was sent a reply, not a request
     private readonly HashSet<PeerId> _repeatedRequests = []; // were sent a second reply since the last shuffle
-    private readonly HashSet<PeerId> _lateReplyExpected = [];
+    private readonly HashSet<PeerId> _lateReplyExpected = []; // evicted from the active view while their reply was outstanding
     private readonly HashSet<PeerId> _disconnectSent = [];
-    private readonly Dictionary<PeerId, PeerData> _peerData = [];
+    private readonly Dictionary<PeerId, PeerData> _peerData = []; // the encoded address that each peer advertises
     private readonly List<PeerId> _cleanupCandidates = [];
     private PeerData? _localPeerData = localPeerData;
     private bool _shuffleScheduled;

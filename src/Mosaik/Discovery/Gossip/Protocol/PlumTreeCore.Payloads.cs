@@ -3,7 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 // Receives, caches and requests payloads. Eager neighbors form the broadcast tree and are sent full payloads. Lazy neighbors are sent only
-// payload ids (IHave). Graft makes a link eager, and Prune makes it lazy. A payload's "round" is its hop count.
+// payload ids (IHave). Graft makes a link eager, and Prune makes it lazy. A payload's "round" is its hop count. A payload with swarm scope
+// is forwarded to the whole topic; any other payload is only for the sender's neighbors.
 internal sealed partial class PlumTreeCore
 {
     private void OnBroadcast(PeerId sender, BroadcastMessage message, TimeSpan now)

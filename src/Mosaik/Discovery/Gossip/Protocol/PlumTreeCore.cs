@@ -90,7 +90,7 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
         CheckInvariants();
     }
 
-    /// <summary>Originates a broadcast. The caller has checked its size.</summary>
+    /// <summary>Originates a broadcast, which receivers forward only if it has swarm scope. The caller has checked its size.</summary>
     public void Broadcast(ReadOnlyMemory<byte> content, GossipScope scope, TimeSpan now)
     {
         EnsureSweepScheduled();
@@ -237,5 +237,5 @@ internal sealed partial class PlumTreeCore(GossipOptions options, Func<PeerId, b
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Source(PeerId Peer, ushort Round);
+    private readonly record struct Source(PeerId Peer, ushort Round); // an advertising neighbor and the hop count that it reported
 }

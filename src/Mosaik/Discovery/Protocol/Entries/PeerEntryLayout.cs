@@ -46,7 +46,7 @@ internal readonly record struct PeerEntryLayout
     public bool IsRustPeer(ReadOnlySpan<byte> entry) =>
         !entry[ProtocolStart..NetworkStart].EndsWith(PeerEntry.DotNetSuffix);
 
-    /// <summary>Parses up to and including the peer id, which is enough to find the stored entry for comparison.</summary>
+    /// <summary>Parses through the peer id, which suffices to find the stored entry. A canonical reader selects the strict pass.</summary>
     public static bool TryReadHead(ref PostcardReader reader, out PeerEntryLayout layout)
     {
         layout = default;
@@ -133,9 +133,7 @@ internal readonly record struct PeerEntryLayout
         return true;
     }
 
-    /// <summary>A contiguous list of 32-byte ids.</summary>
-    /// <param name="Start">The offset of the first id.</param>
-    /// <param name="Count">The number of ids.</param>
+    /// <summary>A contiguous list of 32-byte ids that begins at the offset <paramref name="Start"/>.</summary>
     [StructLayout(LayoutKind.Auto)]
     internal readonly record struct IdSpan(int Start, int Count)
     {

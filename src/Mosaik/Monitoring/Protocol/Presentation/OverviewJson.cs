@@ -10,8 +10,8 @@ using Properties = (string Name, object? Value)[];
 namespace Mosaik.Monitoring.Protocol.Presentation;
 
 /// <summary>
-/// Formats a network overview as one line of JSON, with full ids. Unknown values are omitted. A name such as "problem.fix" denotes a
-/// renamed field, which is written under both its current and its former name.
+/// Formats a network overview as one line of JSON, with full ids. Unknown values are omitted. A dotted name such as "problem.fix" is not
+/// written literally: it identifies a renamed field, which JsonLine writes under both its current and its former name.
 /// </summary>
 internal static class OverviewJson
 {

@@ -34,10 +34,10 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
     /// <summary>The connection faults that the responsive nodes and the watcher currently report.</summary>
     public IReadOnlyList<FaultView> Faults { get; init; } = [];
 
-    /// <summary>The groups that are open on a node but suspended.</summary>
+    /// <summary>The groups that a node has opened but does not currently participate in.</summary>
     public IReadOnlyList<SuspensionView> Suspensions { get; init; } = [];
 
-    /// <summary>The members that report conflicting histories.</summary>
+    /// <summary>The members that report a split brain: conflicting histories of their group's log.</summary>
     public IReadOnlyList<MemberReport> Conflicts { get; init; } = [];
 
     /// <summary>
@@ -129,7 +129,7 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
 
     public UsageReport? Quotas { get; init; }
 
-    /// <summary>The conditions that the node's modules report.</summary>
+    /// <summary>The diagnostic findings that the node's modules report.</summary>
     public IReadOnlyList<Finding> Findings { get; init; } = [];
 }
 
@@ -246,7 +246,7 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>The number of voters that a write needs, or 0 if <see cref="Voters"/> is empty.</summary>
     public int Quorum { get; init; }
 
-    public int LostStateVoterCount { get; init; }
+    public int LostStateVoterCount { get; init; } // voters that have restarted without their state
 
     /// <summary>A member's explanation of the missing quorum. Null if there is a quorum or no member reports this.</summary>
     public string? MissingVotersText { get; init; }

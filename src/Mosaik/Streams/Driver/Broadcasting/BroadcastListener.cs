@@ -12,7 +12,7 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// <summary>
 /// The receiving half of a broadcast. It wraps a consumer whose queue contains both messages and disconnect markers, in order.
 /// </summary>
-/// <remarks>Only the single reader accesses the <see cref="ListenerCore"/>.</remarks>
+/// <remarks>Only the single reader accesses the <see cref="ListenerCore"/>, which detects duplicates and gaps (lost messages).</remarks>
 internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>, IAsyncDisposable
 {
     private readonly StreamContext _context;
@@ -51,7 +51,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
 
     public Type MessageType => typeof(T);
 
-    /// <summary>Reads the next message or gap marker, if one is available.</summary>
+    /// <summary>Reads the next message or gap, if available. An envelope without a header marks a disconnect or a loss.</summary>
     public bool TryRead(out BroadcastMessage<T> message)
     {
         while (_consumer.TryRead(out var envelope))
@@ -101,6 +101,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
             return CreateLossMarker(sender);
         }
 
+        // Senders replay their recent messages. Those that were first sent before this listener opened are not decoded.
         var predatesListener = header.Kind != BroadcastFrameKind.Message && header.Age > _context.Now - _openedAt;
         var envelope = new BroadcastEnvelope<T>(sender, header) { PredatesListener = predatesListener };
         if (predatesListener || header.Kind is BroadcastFrameKind.Opening or BroadcastFrameKind.Departure)
@@ -144,7 +145,6 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
     }
 }
 
-/// <summary>Log messages of broadcasts.</summary>
 internal static partial class BroadcastLog
 {
     [LoggerMessage(3040, LogLevel.Warning,
