@@ -25,11 +25,6 @@ internal static class Program
     private static readonly RootCommand Root = CreateRoot();
 
     /// <summary>Runs a command line, and converts each expected error to one line on stderr and an exit code.</summary>
-    /// <param name="args">The command line.</param>
-    /// <param name="variables">The environment.</param>
-    /// <param name="output">Receives help text and command output.</param>
-    /// <param name="stderr">Receives error messages.</param>
-    /// <param name="cancellation">Requests a graceful shutdown.</param>
     public static async Task<int> RunAsync(
         string[] args, IReadOnlyDictionary<string, string> variables, TextWriter output, TextWriter stderr, CancellationToken cancellation)
     {

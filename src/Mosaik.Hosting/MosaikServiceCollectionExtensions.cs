@@ -85,6 +85,7 @@ public static class MosaikServiceCollectionExtensions
         services.AddSingleton<IHostedService>(provider => new NodeService(provider, registration));
         if (registration.Key is null)
             services.AddHostedService<LiveSettingsService>();
+        // Insert at the front, so that the host stops this service last.
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService>(
             provider => new NodeDeparture(provider, provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey))));
         services.AddHealthChecks().Add(NodeHealthCheck.CreateLivenessCheck(registration)).Add(NodeHealthCheck.CreateReadinessCheck(registration));

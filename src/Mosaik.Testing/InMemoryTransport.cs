@@ -9,6 +9,7 @@ namespace Mosaik.Testing;
 /// <summary>The transport of one node on an <see cref="InMemoryTransportNetwork"/>.</summary>
 internal sealed class InMemoryTransport(InMemoryTransportNetwork network, TransportOptions options, IPEndPoint endPoint) : ITransport
 {
+    // QUIC transport error codes (RFC 9000 §20.1). Codes from 0x100 are TLS alerts.
     private const ulong NoApplicationProtocol = 0x178;
     private const ulong ConnectionRefused = 0x02;
     private const ulong BadCertificate = 0x12a;

@@ -103,7 +103,7 @@ internal static class SubCommand
 
     private static Criteria CreateCriteria(ParseResult parseResult)
     {
-        var criteria = Criteria.Default;
+        var criteria = Criteria.Default; // the empty member name below selects the whole message
         try
         {
             if (parseResult.GetValue(Equal) is { Length: > 0 } allowedValues)

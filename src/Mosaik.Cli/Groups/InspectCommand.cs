@@ -86,7 +86,7 @@ internal static class InspectCommand
                     + (change.Level > 1 ? $"; feature level {change.Level}" : "");
             if (entry.SequenceEqual(ConfigEntry.NoOp.Span))
                 return "no-op of a new leader";
-            entry = entry[Math.Min(entry.Length, 1)..];
+            entry = entry[Math.Min(entry.Length, 1)..]; // skip the byte that holds the entry kind
         }
 
         return $"command of {entry.Length} bytes: {Convert.ToHexStringLower(entry[..Math.Min(entry.Length, MaxPreviewBytes)])}{(entry.Length > MaxPreviewBytes ? "..." : "")}";

@@ -102,6 +102,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         WarnOfLikelyTypos();
         var settings = Settings;
         WarnOfUnusedSections($"{registration.Section}:Groups", registration.Components.Where(static p => p.Kind == "group").Select(static p => p.Name));
+        // Only the first registration lists the host's nodes, so this check runs once.
         if (registration.Nodes.Count > 0)
             WarnOfUnusedSections($"{MosaikBuilder.RootSection}:Networks", registration.Nodes.Select(static n => n.Key).OfType<string>());
         var name = settings.Network ?? registration.NetworkName ?? registration.Key

@@ -46,6 +46,7 @@ internal sealed partial class ConverterBuilder
         if (members.Count == 0 && !ReferenceEquals(state, UnionCaseState) && HiddenState.HasInstanceState(typeof(T)))
             throw CreateUnsupportedError<T>("none of its state is publicly readable and settable, so it would be deserialized empty");
         var converter = (PostcardConverter<T>)constructor.Accept(this, members)!; // VisitConstructor returns a converter
+        // Also probe members whose constructor may transform its argument, because deserialization would transform the value again.
         GetterProbe<T>[] probes =
         [
             .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayExposePrivateField(p))
@@ -129,6 +130,7 @@ internal sealed partial class ConverterBuilder
         return CreateReader(parameterShape.GetSetter(), converter, isOption);
     }
 
+    // Visitor states that make VisitProperty return a converter for Optional<T> or a probe, instead of a writer and a reader.
     private static readonly object OptionalValueState = new();
     private static readonly object GetterProbeState = new(), SerializedMemberProbeState = new();
 

@@ -3,7 +3,6 @@ using Mosaik.Quic.Streams;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>The kinds of connection events.</summary>
 internal enum ConnectionEventKind
 {
     /// <summary>The handshake is complete: peer key, ALPN and exporter are available, streams may be opened.</summary>
@@ -40,7 +39,6 @@ internal enum ConnectionEventKind
     Drained,
 }
 
-/// <summary>One event of a connection.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ConnectionEvent(ConnectionEventKind Kind, StreamEvent Stream = default);
 

@@ -74,7 +74,7 @@ internal sealed partial class QuicConnectionCore
         return _ids.Local.Contains(destination) ? _activePath : multipath.FindPath(destination, from);
     }
 
-    /// <summary>Returns a path's connection ids, or null if the path is abandoned or unknown.</summary>
+    /// <summary>Returns the connection ids of the path with the given path id, or null if that path is abandoned or unknown.</summary>
     private ConnectionIds? FindConnectionIds(ulong path) =>
         _activePath.Id == path ? _ids : _multipath?.Table.Find(path) is { IsAbandoned: false } slot ? slot.Ids : null;
 

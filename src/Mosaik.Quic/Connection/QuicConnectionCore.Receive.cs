@@ -109,6 +109,7 @@ internal sealed partial class QuicConnectionCore
     {
         packet.Level = level;
         packet.Space = (level == EncryptionLevel.OneRtt ? packet.ArrivalPath.ApplicationLevel : _levels[level]).Space;
+        // HasSample is false if the packet is too short for its header protection to be removed.
         if (packet.Header.HasSample && level != EncryptionLevel.OneRtt && _handshake.IsSourceIdMismatch(packet.Header))
         {
             Drop(packet, PacketDropReason.ConnectionIdMismatch);

@@ -70,7 +70,7 @@ internal sealed class StreamDriver
         var operation = _readOperation;
         if (_eventLoop.TryEnter())
         {
-            var isTurnPending = _eventLoop.IsTurnPending;
+            var isTurnPending = _eventLoop.IsTurnPending; // whether another thread is already due to run the event loop
             int bytesRead;
             QuicException? error;
             try
@@ -318,7 +318,7 @@ internal sealed class StreamDriver
             throw new InvalidOperationException("An incoming unidirectional stream cannot be written to.");
     }
 
-    // the largest QUIC varint
+    // A code must fit in a QUIC varint.
     private static void ValidateErrorCode(ulong code) => ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1);
 
     /// <summary>The stream's single, reusable read operation.</summary>
@@ -397,6 +397,7 @@ internal sealed class StreamDriver
     {
         protected override void CompleteOrWait()
         {
+            // NotifyWhenAcknowledged returns true if all data is already acknowledged, and otherwise requests an event.
             if (stream._writeError is { } error)
                 SetException(error);
             else if (stream._isRemoved)

@@ -6,11 +6,11 @@ namespace Mosaik.Quic.Paths;
 /// Validates a candidate server address on a client. Data continues to use the current path in the meantime (RFC 9000 §8.2, §9.1).
 /// </summary>
 /// <remarks>
-/// <para>Challenges are sent at times 0, T and 3T, and the attempt fails at 7T. T is the probe timeout or 999 ms, whichever is longer. A
-/// probe timeout without RTT samples is three times the assumed RTT, initially 333 ms. A response to any challenge validates both
-/// directions.</para> <para>If the address was learned from a received packet instead of the application, the anti-amplification limit
-/// applies until the address responds (RFC 9000 §8). The limit can force a challenge into a datagram of less than 1200 bytes. When such a
-/// challenge succeeds, a full-size challenge follows.</para>
+/// <para>Challenges are sent at times 0, T and 3T, and the attempt fails at 7T. T is the probe timeout, but at least 999 ms (three times
+/// the RTT assumed for an unmeasured path). A response to any challenge validates both directions.</para> <para>If the address was learned
+/// from a received packet instead of the application, the anti-amplification limit applies until the address responds (RFC 9000 §8). The
+/// limit can force a challenge into a datagram of less than 1200 bytes. When such a challenge succeeds, a full-size challenge
+/// follows.</para>
 /// </remarks>
 internal sealed class CandidatePath(PathAddress address, bool isRequested)
 {

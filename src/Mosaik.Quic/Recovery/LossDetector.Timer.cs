@@ -2,6 +2,7 @@ using Mosaik.Quic.Congestion;
 
 namespace Mosaik.Quic.Recovery;
 
+// The timer for time-based loss detection and probe timeouts (RFC 9002 §6.1.2, §6.2).
 internal sealed partial class LossDetector
 {
     private TimeSpan ApplyBackoff(TimeSpan period) =>
@@ -31,7 +32,7 @@ internal sealed partial class LossDetector
         if (HasAckElicitingInFlight)
         {
             if (Congestion.MaxDatagramSize > CongestionController.MinDatagramSize)
-                OnLargePacketLost(now);
+                OnLargePacketLost(now); // the path MTU may have shrunk
             (_, var space) = GetProbeTimeAndSpace(now);
             if (space is not null)
             {
@@ -140,7 +141,7 @@ internal sealed partial class LossDetector
     private void SetTimer(TimeSpan now)
     {
         _timerSetAt = now;
-        _timerIsStale = true;
+        _timerIsStale = true; // NextTimeout calls ComputeTimeout when it is next read
     }
 
     private TimeSpan? ComputeTimeout(TimeSpan now)

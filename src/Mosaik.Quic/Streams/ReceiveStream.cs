@@ -46,7 +46,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     /// <summary>The bytes that auto-tuning has added to the window.</summary>
     public ulong WindowGrowth { get; private set; }
 
-    /// <summary>The limit last announced.</summary>
+    /// <summary>The flow control limit (a stream offset) that was last announced to the peer.</summary>
     public ulong Limit => _credit.Limit;
 
     public ulong BytesRead => _credit.ConsumedBytes;
@@ -63,11 +63,6 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     public int AllocatedBytes => _reassembler.AllocatedBytes;
 
     /// <summary>Handles a STREAM frame and charges new bytes to the stream and connection windows.</summary>
-    /// <param name="offset">The stream offset of the data.</param>
-    /// <param name="data">The data.</param>
-    /// <param name="fin">Whether the stream ends after the data.</param>
-    /// <param name="connectionCredit">The connection-level flow control state.</param>
-    /// <param name="hasNewData">True when more can be read than before.</param>
     public QuicError? OnStream(
         ulong offset, ReadOnlySpan<byte> data, bool fin, ref ReceiveCredit connectionCredit, out bool hasNewData)
     {
@@ -82,7 +77,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
             DiscardUnread(ref connectionCredit);
             return null;
         }
-        var wasReadable = IsReadable && !fin;
+        var wasReadable = IsReadable && !fin; // a FIN counts as new even if data was already readable
         var readyEnd = _reassembler.ReadableEnd;
         if (!_reassembler.TryInsert(offset, data))
             return QuicError.ProtocolViolation;   // too many disjoint ranges
@@ -90,11 +85,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         return null;
     }
 
-    /// <summary>Handles RESET_STREAM.</summary>
-    /// <param name="code">The application error code.</param>
-    /// <param name="finalSize">The final size.</param>
-    /// <param name="connectionCredit">The connection-level flow control state.</param>
-    /// <param name="isAborted">Whether the reset took effect; false if all data or an earlier reset had already arrived.</param>
+    /// <summary>Handles RESET_STREAM. <paramref name="isAborted"/> is false if all data or an earlier reset had already arrived.</summary>
     public QuicError? OnReset(ulong code, ulong finalSize, ref ReceiveCredit connectionCredit, out bool isAborted)
     {
         isAborted = false;

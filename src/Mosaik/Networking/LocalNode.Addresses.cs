@@ -38,6 +38,7 @@ public sealed partial class LocalNode
         }
     }
 
+    // Connects back to a peer that came through a relay, which opens this node's NAT for a direct path (hole punching).
     private void StartReverseDial(PeerId peer)
     {
         _tasks.Start(() => _reverseDialer.RunAsync(peer, HasRelayedInbound, () => GetKnownAddresses(peer), _context.Termination));

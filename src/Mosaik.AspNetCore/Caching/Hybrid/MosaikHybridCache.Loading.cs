@@ -4,6 +4,7 @@ using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
+// A generation is the version number of a key or tag. A cached value is valid only while the generations that it depends on are current.
 /// <content>Loading a value after a local miss. A load's <c>Dependencies</c> start with the key's generation, then the tags'.</content>
 internal sealed partial class MosaikHybridCache
 {
@@ -83,7 +84,8 @@ internal sealed partial class MosaikHybridCache
 
         if (!settings.IsFlagClear(DisableUnderlyingData))
             return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
-        var dependencies = load.Dependencies = load.Dependencies[..ids.Length];
+        var dependencies = load.Dependencies = load.Dependencies[..ids.Length]; // keep only the key and the requested tags
+        // A tag's mark is the L2 record of its last removal. Restore missing marks first, so that the new entry is newer than they are.
         if (request.WritableL2 is not null)
             _ = await StartRestoringMarksAsync(request.WritableL2, request, dependencies[1..]).ConfigureAwait(false);
         var createdAt = GetNextTimestamp();

@@ -146,7 +146,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
         catch (SocketException)
         {
-            // The client has already disconnected, or the OS is out of sockets, so back off.
+            // The client has already disconnected, or the OS is out of sockets, so back off. The signal is never set: it is only a delay.
             await new Signal().WaitAsync(RetryDelay, _stopSource.Token).ConfigureAwait(false);
             return null;
         }
@@ -198,7 +198,6 @@ internal sealed class HttpResponder : IAsyncDisposable
         return null;
     }
 
-    /// <summary>An accepted connection.</summary>
     private sealed class ClientConnection(TcpClient client, CancellationTokenSource cancellation) : IDisposable
     {
         private volatile bool _hasRequest;

@@ -105,7 +105,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver)
         }
         catch (OperationCanceledException)
         {
-            // Canceled by StopAsync.
+            // Discovery is stopping.
         }
     }
 

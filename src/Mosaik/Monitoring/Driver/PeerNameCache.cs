@@ -19,7 +19,7 @@ internal sealed class PeerNameCache(LocalNode node)
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMinutes(10);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, (string Name, TimeSpan At)> _entries = [];
+    private readonly Dictionary<PeerId, (string Name, TimeSpan At)> _entries = []; // At: when last requested or updated
 
     /// <summary>Returns a peer's name, or an empty string if it is unknown.</summary>
     public string GetName(PeerId peer)

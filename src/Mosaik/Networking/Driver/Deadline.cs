@@ -63,7 +63,6 @@ internal sealed class Deadline : IDisposable
     /// <summary>Cancelled by the caller or by expiry.</summary>
     public CancellationToken Token { get; }
 
-    /// <summary>The caller's own token.</summary>
     public CancellationToken CallerToken { get; }
 
     /// <summary>Whether the deadline has expired. False if the caller has also cancelled, because cancellation takes precedence.</summary>

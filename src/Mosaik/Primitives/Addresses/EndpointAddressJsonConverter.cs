@@ -86,6 +86,7 @@ internal sealed class EndpointAddressJsonConverter : JsonConverter<EndpointAddre
         {
             return null;
         }
+        // Short data uses the zero-padded, fixed-length ("inline") wire encoding, which the Boolean argument below selects.
         Span<byte> inline = stackalloc byte[TransportAddress.Custom.InlineCapacity];
         inline.Clear();
         try

@@ -61,7 +61,10 @@ internal sealed partial class IncomingSubscription<T>
         return true;
     }
 
-    /// <summary>Receives until the link closes, and sends control messages concurrently.</summary>
+    /// <summary>
+    /// Receives until the link closes, and sends control messages concurrently. Only broadcasts have receive hooks. The hooks send their
+    /// own messages to the producer (the back channel), and create markers: queue items that stand for a loss or a disconnect.
+    /// </summary>
     private async ValueTask ReceiveAsync(Link link, ChannelInfo channel)
     {
         using var receiveCancellation = new CancellationTokenSource();
@@ -112,6 +115,7 @@ internal sealed partial class IncomingSubscription<T>
                 isCheckingLiveness = Interlocked.Exchange(ref _isLivenessCheckPending, 0) != 0;
                 if (Interlocked.Exchange(ref _isProgressReportPending, 0) == 0 && !isCheckingLiveness)
                     continue;
+                // An empty message serves as both the progress report and the liveness check.
                 await link.SendRawAsync(ReadOnlyMemory<byte>.Empty, receiveCancellation).ConfigureAwait(false);
                 if (!isCheckingLiveness)
                     continue;

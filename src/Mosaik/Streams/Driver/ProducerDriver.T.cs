@@ -45,7 +45,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private int _handleCount = 1;
     private (long Datums, long Bytes, long Missed) _closedSubscriptionTotals;
 
-    /// <summary>Creates a stream with one open handle.</summary>
+    /// <summary>Creates a stream with one open handle. <paramref name="alias"/> is the stream's id for Rust consumers, if it differs.</summary>
     public ProducerDriver(StreamContext context, StreamId streamId, StreamId? alias, ProducerOptions<T> options)
         : base(streamId, alias, typeof(T))
     {
@@ -71,7 +71,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _backgroundLoop = context.Scheduler.Start(RunBackgroundLoopAsync);
     }
 
-    /// <summary>The message type that spans and the status show.</summary>
+    /// <summary>The message type that is shown in tracing spans and status reports.</summary>
     public Type DisplayedType => _options.Framing?.MessageType ?? typeof(T);
 
     public override StreamTrafficCounters Counters
@@ -122,6 +122,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             return --_handleCount == 0;
     }
 
+    // isAddressable is true if the consumer supports messages to selected recipients.
     public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable)
     {
         CriteriaMatcher<T>? matcher = null;
@@ -138,7 +139,6 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         await link.CloseAsync(code).ConfigureAwait(false);
     }
 
-    /// <summary>Re-evaluates the access rules for all consumers.</summary>
     public void Reevaluate() => _gate?.ReevaluateAll();
 
     /// <summary>How long a closing stream waits for consumers to receive its accepted messages.</summary>

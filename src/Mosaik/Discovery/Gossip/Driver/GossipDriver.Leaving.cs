@@ -40,8 +40,8 @@ internal sealed partial class GossipDriver
     }
 
     /// <summary>
-    /// Leaves all topics, and queues a marker that finishes each connection's streams. A background task then waits until the peers have
-    /// acknowledged the final messages.
+    /// Leaves all topics, and makes each connection finish its streams after the queued messages. A background task then waits for each
+    /// connection's <c>Mark</c>, which completes when the peer has acknowledged all data or the connection has closed.
     /// </summary>
     private void BeginLeaving(Completion waitFinished)
     {

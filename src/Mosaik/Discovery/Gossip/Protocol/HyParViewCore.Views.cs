@@ -2,7 +2,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Updates the active view (the connected neighbors) and the passive view (the standby peers).
+// Updates the active view (the connected neighbors) and the passive view (the standby peers). MarkForCleanup only schedules a check of
+// whether a peer's state is still needed. Simulations set emulatesIrohGossip to behave exactly like the Rust library iroh-gossip.
 internal sealed partial class HyParViewCore
 {
     /// <summary>The number of peers that are suggested to a dropped neighbor, so that it can find a replacement.</summary>
@@ -57,6 +58,7 @@ internal sealed partial class HyParViewCore
         if (peer == localId && !emulatesIrohGossip)
             return;
         MarkForCleanup(peer);
+        // A pending peer has already been sent a Neighbor message.
         if (_pendingPeers.Add(peer))
             effects.Send(peer, new NeighborMessage(priority, _localPeerData));
     }

@@ -71,7 +71,7 @@ internal enum MemberReportFlags
 
     /// <summary>The member is a voter or is eligible to become a voter. Not set for learners.</summary>
     CanVote = 4,
-    IsStored = 8,
+    IsStored = 8, // the member stores the group on disk
 
     /// <summary>The member has stopped serving requests, because its history conflicts with an older history.</summary>
     IsFenced = 16,
