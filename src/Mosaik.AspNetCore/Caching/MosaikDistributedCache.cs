@@ -13,8 +13,8 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     private readonly Cache<string, byte[]> _cache = collections.Cache<string, byte[]>(name, settings);
 
     /// <summary>
-    /// A separate cache with a copy of FusionCache's tag removal records, so that ordinary values cannot evict them. The records must not
-    /// be lost, because FusionCache treats a missing record as "never removed".
+    /// A second copy of the records in which the FusionCache library notes that a tag was invalidated, kept apart so that ordinary values
+    /// cannot evict them. The records must not be lost, because FusionCache treats a missing record as "never invalidated".
     /// </summary>
     /// <remarks>
     /// If FusionCache is registered, this cache is opened at startup. If it were opened on first use, idle replicas would not replicate the

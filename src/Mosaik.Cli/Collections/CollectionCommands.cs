@@ -162,6 +162,7 @@ internal static class CollectionCommands
         var title = $"{kind} '{parseResult.GetRequiredValue(Name)}'";
         var maxWait = parseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
         var secret = GetSecret(parseResult);
+        // With --from, export that member's possibly stale copy, which needs no leader.
         if (parseResult.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(context, CollectionShape.GetKind(kind), parseResult.GetRequiredValue(Name), maxWait, cancellation).ConfigureAwait(false))
             return ExitCode.Success;
         using var timeoutCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -218,10 +219,11 @@ internal static class CollectionCommands
         CommandContext context, string kind, string title, UniqueId? secret, TimeSpan maxWait, CancellationToken timeoutCancellation, CancellationToken cancellation)
     {
         var (parseResult, dataType) = (context.ParseResult, CollectionShape.GetKind(kind));
-        var arguments = Array.ConvertAll(dataType.Roles, static role => role.ToUpperInvariant());
+        var arguments = Array.ConvertAll(dataType.Roles, static role => role.ToUpperInvariant()); // such as KEY and VALUE
         var assumedShape = new CollectionShape(dataType, Array.ConvertAll(arguments, a => GetArgumentType(parseResult.CommandResult, a)!)); // the parser has rejected unknown types
         if (kind == "table" && parseResult.GetResult(Value) is not { Implicit: false })
             assumedShape.Types[^1] = new RawType(DatumFormat.Json().WireName!); // WireName is null only for the postcard format
+        // Only the safety modes with a quorum have a digest.
         if (kind == "table" && parseResult.GetValue(Member) && parseResult.GetValue(SafetyOption)?.Digest is null)
             throw new UsageException("a table needs a quorum; with --member, pass --safety majority:N, where N is the number of replicas");
         if (parseResult.GetValue(Member))

@@ -33,6 +33,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         }
     }
 
+    /// <summary>For an application-defined (raw) key type, derives the key encoder from the members' schema or the type's name.</summary>
     public override void ApplyLayout(Layout? layout)
     {
         if (keyType is RawType)

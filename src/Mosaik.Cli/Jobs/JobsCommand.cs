@@ -81,6 +81,7 @@ internal static partial class JobsCommand
         async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
         {
             var (name, maxWait) = (context.ParseResult.GetRequiredValue(Queue), GetTimeout(context));
+            // With --from, or if the queue has no leader, 'export' reads one member's possibly stale copy.
             if (context.ParseResult.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(context, QueueType.Instance, name, maxWait, cancellation))
                 return ExitCode.Success;
             await using var queue = await OpenAsync(context, name, maxWait, cancellation);
@@ -108,6 +109,7 @@ internal static partial class JobsCommand
             var (shape, safety) = await new CollectionSearch(context, name, assumedShape, isExplicit: []) { Secret = secret }.FindAsync(timeout.Token);
             var options = new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false };
             queue = context.Network.Jobs.Open(new QueueIdentity(name, shape.WireNames[0]), options, null).Driver;
+            // An empty query returns the leader's log position, which the local copy must reach before it is read.
             var leaderResponse = await queue.Group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = Timeout.InfiniteTimeSpan }, timeout.Token);
             await queue.Group.When.Committed().Reaches(leaderResponse.Position).WaitAsync(timeout.Token);
             return queue;

@@ -27,8 +27,8 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
     private const int RowsPerChunk = 64;
 
     private readonly SortedDictionary<string, Row> _rows = new(StringComparer.Ordinal);
-    private int _version;
-    private long _revision;
+    private int _version; // chosen by Orleans, and only stored here
+    private long _revision; // incremented by Write and Clear, for optimistic concurrency
 
     public UniqueId Signature { get; } = UniqueId.From("mosaik.net/orleans/members/1");
 

@@ -47,10 +47,10 @@ internal sealed class Bbr : CongestionController
     private readonly WindowedMaxFilter _bandwidth = new(FilterRounds);      // bytes per tick
     private readonly WindowedMaxFilter _extraAckedBytes = new(FilterRounds);
     private (TimeSpan Shortest, TimeSpan SeenAt)? _minRtt;
-    private (long Number, long Delivered, long Lost) _round;
+    private (long Number, long Delivered, long Lost) _round; // in bytes: the total delivered before this round trip, and lost during it
     private (TimeSpan Start, long Bytes) _ackBurst;
-    private (double Bandwidth, int Rounds) _plateau;
-    private (int Phase, TimeSpan Start) _cycle;
+    private (double Bandwidth, int Rounds) _plateau; // the bandwidth when it last grew by 25%, and the rounds since
+    private (int Phase, TimeSpan Start) _cycle; // the step within ProbeBandwidth: 0 at 125%, 1 at 75%, 2 to 7 at 100%
     private (TimeSpan? End, long Round, long WindowBefore) _rttProbe;
     private bool _hasFilledPipe; // whether startup has reached the bandwidth of the path
     private long _windowLimit = long.MaxValue;

@@ -28,10 +28,6 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     private int _isScheduled;
     private int _pendingReaderCount;
 
-    /// <summary>Creates an idle event loop.</summary>
-    /// <param name="work">The steps of a turn.</param>
-    /// <param name="clock">The time source.</param>
-    /// <param name="scheduler">Runs the turns that are not run inline.</param>
     public EndpointEventLoop(IEventLoopSteps work, TimeProvider clock, TaskScheduler scheduler)
     {
         _steps = work;
@@ -62,7 +58,7 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     private int ExpectedWriterCount =>
         Math.Max(Volatile.Read(ref _pendingReaderCount), ReferenceEquals(Scheduler, TaskScheduler.Default) ? NodeWorkSlot.WaitingCount : 0);
 
-    bool IChainableContinuation.IsNodeWork => true;
+    bool IChainableContinuation.IsNodeWork => true; // a turn is library code, not application code
 
     public bool TryEnter()
     {
@@ -100,7 +96,7 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     /// <summary>Releases the lock after a write of <paramref name="length"/> bytes.</summary>
     public void LeaveAfterWrite(int length)
     {
-        // If more groups are about to run on this thread, one turn after the last group sends the messages of all groups together.
+        // If this thread is running a batch of Raft groups, append one turn to the batch, which sends all their messages together.
         Leave(ContinuationChain.TryAppendToBatch(this) ? SendAction.None : _policy.DecideAfterWrite(Now, length, ExpectedWriterCount, _steps.HasWork));
         _policy.OnWriteFinished(_timer.Elapsed);
     }
@@ -195,9 +191,10 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
         _lock.RequestTurn();
     }
 
+    /// <summary>Runs a turn as part of a chain: continuations that one thread runs in sequence instead of queuing them.</summary>
     void IChainableContinuation.Run()
     {
-        ContinuationChain.HasRunBuiltInStep = true;
+        ContinuationChain.HasRunBuiltInStep = true; // a receive thread allows library code more time than application code
         RequestTurn();
     }
 

@@ -41,10 +41,6 @@ internal sealed class EndpointSockets
     private TimeSpan? _reopenAt;
 
     /// <summary>Opens the sockets of the endpoint.</summary>
-    /// <param name="driver">The driver.</param>
-    /// <param name="options">The options with the addresses to bind.</param>
-    /// <param name="isKeyLogging">Whether TLS key logging is enabled.</param>
-    /// <param name="logger">The log.</param>
     /// <exception cref="SocketException">A socket cannot be bound.</exception>
     public EndpointSockets(QuicEndpointDriver driver, QuicOptions options, bool isKeyLogging, ILogger logger)
     {

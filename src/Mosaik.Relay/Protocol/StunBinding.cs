@@ -114,10 +114,7 @@ internal static class StunBinding
         return HeaderLength + AttributeHeaderLength + 4 + length;
     }
 
-    /// <summary>Reads the response to a request.</summary>
-    /// <param name="datagram">The received datagram.</param>
-    /// <param name="transactionId">The request's transaction id.</param>
-    /// <param name="address">The request's source endpoint as observed by the server.</param>
+    /// <summary>Reads this node's address, as the server observed it, from the response to the request with the given id.</summary>
     public static bool TryReadResponse(
         ReadOnlySpan<byte> datagram, ReadOnlySpan<byte> transactionId, [NotNullWhen(true)] out IPEndPoint? address)
     {

@@ -26,6 +26,7 @@ internal sealed class NodeEventLog
     /// <summary>Whether an event is routine, and is therefore evicted first.</summary>
     public static bool IsRoutine(NodeEvent item) => item.Kind is NodeEventKind.Joined or NodeEventKind.Left or NodeEventKind.NewLeader;
 
+    /// <summary>Whether a transient peer has left. <see cref="Add"/> marks such an event with <c>Number = 1</c>.</summary>
     public static bool IsTransientDeparture(NodeEvent item) => item is { Kind: NodeEventKind.Left, Number: 1 };
 
     /// <summary>Records an event. The caller must set <see cref="NodeEvent.At"/>.</summary>
@@ -65,7 +66,7 @@ internal sealed class NodeEventLog
             return _events.FindLast(item => IsLivenessEvent(item.Kind) && item.Peer == peer)?.Kind == NodeEventKind.Left;
     }
 
-    private static bool IsLivenessEvent(NodeEventKind kind) => kind <= NodeEventKind.Back; // joined, left, expired, down or up again
+    private static bool IsLivenessEvent(NodeEventKind kind) => kind <= NodeEventKind.Back; // Joined, Left, Forgotten (expired), Silent (down), Back (up)
 
     private static bool IsPathEvent(NodeEventKind kind) => kind is NodeEventKind.Relayed or NodeEventKind.Direct;
 

@@ -27,7 +27,7 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     private const int LegacyIrohMaxProbes = 3;
 
     private readonly List<Advertisement> _advertisements = [];
-    private readonly List<(ulong Number, IPEndPoint Address)> _peerAddresses = [];
+    private readonly List<(ulong Number, IPEndPoint Address)> _peerAddresses = []; // Number: the sequence number, or a REACH_OUT's round
     private IReadOnlyList<IPEndPoint> _localAddresses = [];
     private ulong _nextSequenceNumber;
     private ulong _round;

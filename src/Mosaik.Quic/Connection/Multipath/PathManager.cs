@@ -19,8 +19,8 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// <para>Frame and timer handlers only record state. <see cref="Update"/> acts on that state before anything is sent.</para>
 /// </remarks>
 /// <param name="isClient">Whether this side is the client.</param>
-/// <param name="table">The path ids.</param>
-/// <param name="scheduler">Schedules probes to the peer's candidate addresses.</param>
+/// <param name="table">Holds one slot per path id. A slot is unused, has an open path, or is abandoned.</param>
+/// <param name="scheduler">Schedules probes (PATH_CHALLENGE) to the peer's candidate addresses.</param>
 /// <param name="isRelayed">Identifies relayed addresses.</param>
 /// <param name="createPath">Creates the path for a slot.</param>
 /// <param name="events">Receives an event when a migration ends.</param>
@@ -29,8 +29,8 @@ internal sealed class PathManager(
     Func<PathSlot, PathAddress, ConnectionPath> createPath, ConnectionEventQueue events)
 {
     /// <summary>
-    /// The number of consecutive probe timeouts after which a path is marked as suspect (possibly failed). A single timeout usually
-    /// indicates only packet loss.
+    /// The number of consecutive loss recovery timeouts (PTO, RFC 9002 §6.2) after which a path is marked as suspect (possibly failed). A
+    /// single timeout usually indicates only packet loss.
     /// </summary>
     public const int SuspectProbeTimeouts = 2;
 
@@ -262,6 +262,7 @@ internal sealed class PathManager(
         if (path.Loss.ProbeTimeoutCount >= SuspectProbeTimeouts && path.SuspectSince is null)
             path.MarkSuspect(now);
         var address = path.Addresses.Current;
+        // A path becomes validated, permanently, when its address first passes validation.
         if (!path.IsValidated && address.IsValidated && !(isClient && (address.IsValidating || address.ValidationFailed)))
             OnValidated(slot, path);
         else if (isClient && (path.IsValidated ? now - path.SuspectSince >= SuspectTimeout && HasHealthyPath() : address.ValidationFailed && HasOtherPath(slot)))

@@ -9,7 +9,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>Connects discovery to the network's gossip topic: maintains the subscription, and receives and sends announcements.</summary>
+/// <summary>Subscribes to the network's gossip topic, and sends and receives announcements: peer entries and leave notifications.</summary>
 /// <remarks>
 /// A single loop reads announcements and first applies the cheap checks that need no signature verification. The remaining announcements
 /// are verified in batches, subject to a rate limit, and then submitted to the catalog. Verification does not block the main discovery
@@ -185,7 +185,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             rejection = UpsertResult.Throttled;
         if (rejection is null)
             _batch.Add(entry, sender);
-        else if (rejection is not (UpsertResult.Rejected or UpsertResult.Self))
+        else if (rejection is not (UpsertResult.Rejected or UpsertResult.Self)) // routine: not newer than the stored entry, or our own
             driver.RecordRejection(rejection.Value);
     }
 
@@ -199,7 +199,10 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             LogInvalidAnnouncement(sender, "a leave notification has an invalid signature");
     }
 
-    /// <summary>Verifies the batched entries and offers them to the catalog.</summary>
+    /// <summary>
+    /// Verifies the batched entries and offers them to the catalog. If a peer's entry is invalid, the next pass tries the other entries
+    /// that were batched for that peer (its fallbacks).
+    /// </summary>
     private async ValueTask FlushAsync()
     {
         while (_batch.Count > 0)

@@ -13,9 +13,6 @@ namespace Mosaik.Networking.Driver;
 /// (<see cref="OnLocalAddressChanged"/>). The first result, whether success or refusal, wins and cancels the other attempts. An instance can run only
 /// once.
 /// </remarks>
-/// <param name="connect">Performs one attempt.</param>
-/// <param name="timeProvider">The clock.</param>
-/// <param name="scheduler">Runs continuations.</param>
 internal sealed class HedgedDial(
     Func<CancellationToken, ValueTask<ITransportConnection>> connect, TimeProvider timeProvider, TaskScheduler scheduler)
 {

@@ -49,7 +49,6 @@ internal sealed class FrameWriter(ArrayPool<byte>? pool = null) : IBufferWriter<
         return true;
     }
 
-    /// <summary>Removes the current frame.</summary>
     public void CancelFrame() => _end = _frameStart;
 
     /// <summary>Discards all frames, and returns a large buffer to the pool.</summary>

@@ -55,9 +55,6 @@ internal sealed class MigrationSchedule
     }
 
     /// <summary>Dequeues the next address to try, if an attempt is due.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="address">The address.</param>
-    /// <param name="timeout">The timeout for the attempt.</param>
     public bool TryGetNextAttempt(TimeSpan now, out IPEndPoint? address, out TimeSpan timeout)
     {
         if (_remainingCandidates.Count == 0 && _candidates.Count > 0 && now >= _nextRoundAt)

@@ -9,7 +9,7 @@ namespace Mosaik.Streams.Protocol;
 /// <summary>Describes a subscription's next connection attempt.</summary>
 /// <param name="Delay">How long to wait before the next attempt.</param>
 /// <param name="TerminatesChannel">
-/// Whether the subscription's channel is terminated. If so, a new channel is created when a later attempt connects.
+/// Whether the channel (the subscription as the application sees it) is terminated. If so, a later connection creates a new channel.
 /// </param>
 /// <param name="NeedsCatalogSync">Whether to sync catalogs first, because the producer does not know this node.</param>
 internal readonly record struct NextAttempt(TimeSpan Delay, bool TerminatesChannel, bool NeedsCatalogSync);

@@ -36,7 +36,7 @@ internal static class GossipCodec
         var writer = new PostcardWriter(stackalloc byte[512]);
         try
         {
-            writer.WriteVariant((uint)message.Kind >> 8); // the layer
+            writer.WriteVariant((uint)message.Kind >> 8); // the protocol layer: 0 for membership, 1 for broadcast
             writer.WriteVariant((uint)message.Kind & 0xff);
             WriteBody(message, ref writer);
             return CreateFrame(writer.Written);
@@ -55,7 +55,7 @@ internal static class GossipCodec
     /// <summary>Returns the maximum content size, in bytes, for a broadcast that this node originates.</summary>
     public static int GetMaxContentLength(GossipScope scope, int maxMessageSize)
     {
-        var availableBytes = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // - 1 stays below the limit; neighbor-only broadcasts have no hop count
+        var availableBytes = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // - 1 stays below the limit; only swarm-wide broadcasts have a hop count
         var length = availableBytes - 1;
         while (length + GetVarintLength(length) > availableBytes)
             length--;

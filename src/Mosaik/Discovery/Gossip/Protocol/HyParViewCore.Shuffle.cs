@@ -7,6 +7,7 @@ internal sealed partial class HyParViewCore
 {
     private void StartShuffle()
     {
+        // The shuffle timer also expires these records of recent Neighbor and Disconnect exchanges.
         _refusingPeers.Clear(); // peers that refused a neighbor request may have capacity by now
         _repeatedRequests.Clear();
         _lateReplyExpected.Clear();
@@ -28,7 +29,7 @@ internal sealed partial class HyParViewCore
     private void OnShuffle(PeerId sender, ShuffleMessage message)
     {
         if (message.Origin == localId && !emulatesIrohGossip)
-            return; // correct peers never forward a shuffle to its origin
+            return; // correct peers never forward a shuffle to its origin; only the simulator emulates Rust's iroh-gossip
         var nodes = DropOversizedPeerData(sender, message.Nodes);
         var ttl = Math.Min(message.Ttl, options.ShuffleRandomWalkLength);
         if (ttl == 0 || _activeView.Count <= 1)

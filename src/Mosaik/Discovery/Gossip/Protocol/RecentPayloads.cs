@@ -23,7 +23,6 @@ internal sealed class RecentPayloads
     private long _oldestCachedPosition;
     private long _nextPosition;
 
-    /// <summary>The number of ids.</summary>
     public int IdCount { get; private set; }
 
     public int CachedCount { get; private set; }

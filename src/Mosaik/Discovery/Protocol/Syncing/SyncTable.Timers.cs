@@ -3,7 +3,8 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-// This part of the table manages the per-peer timers, which retry failed catalog syncs and schedule periodic syncs.
+// This part of the table manages the per-peer timers for catalog syncs. A retry follows a failure, a resync follows a lost connection, a
+// refresh is a periodic sync, and a recheck tests whether a bootstrap or missing peer needs another sync.
 internal sealed partial class SyncTable
 {
     /// <summary>How long to wait for a new neighbor's announcement before syncing with it.</summary>
@@ -96,8 +97,7 @@ internal sealed partial class SyncTable
         peer.LastFailureAt = now;
         if (outcome == SyncOutcome.DifferentNetwork)
             return; // not retried automatically
-        // This node depends on such peers (bootstrap, dialed or missing) to join the network, so their backoff starts at 2 s, like that of
-        // gossip joins.
+        // This node needs bootstrap, dialed and missing peers to join the network, so their backoff starts at 2 s, as for gossip joins.
         double initialBackoffSeconds = peer.IsRetriedWithoutEntry(now) ? 2 : 1;
         var backoffSeconds = Math.Min(60, initialBackoffSeconds * Math.Pow(2, Math.Min(peer.FailureCount, 6)));
         peer.FailureCount++;

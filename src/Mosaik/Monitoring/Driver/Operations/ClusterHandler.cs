@@ -103,6 +103,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
         if (FindRejectionReason(link, request, group) is { } rejectionReason)
             return ([], rejectionReason);
         LogRequested(groups.Context.Logger, group.GroupId, link.RemoteId, request.Operation);
+        // The undo time is the restore time that reverts this node's last rollback, in Unix milliseconds, or 0 if there is none.
         return request.Operation switch
         {
             ClusterOperation.Recover => ([], await group.RecoverAsync().ConfigureAwait(false)),

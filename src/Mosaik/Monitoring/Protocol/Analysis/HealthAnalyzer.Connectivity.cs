@@ -5,7 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 // Rules for settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names. A fault is a
-// failed connection that a node reports, and its target is the other side. Level.Healthy marks a mere notice.
+// failed connection that a node reports, and its target is the other side. Level.Healthy marks a mere notice. Later rules skip the nodes
+// and groups that a problem has explained. A group with TargetVoterCount == 0 needs no quorum.
 internal sealed partial class HealthAnalyzer
 {
     private const string DiscoveryLogHint = "The log of each node says why it finds no peer (events 2022, 2040, 2041).";

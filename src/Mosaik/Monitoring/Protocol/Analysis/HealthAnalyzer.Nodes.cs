@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 // Rules for nodes that are down or cannot reach each other. Explained nodes and groups are already part of an earlier rule's problem. A
-// group with Quorum == 0 needs no quorum or is not bootstrapped yet, and a group with a Store is a collection.
+// group with Quorum == 0 needs no quorum or, if it has a MissingVotersText, is not bootstrapped yet. A group with a Store is a collection.
 internal sealed partial class HealthAnalyzer
 {
     private const string CheckNetworkHint = "check firewalls, network policies and routes";

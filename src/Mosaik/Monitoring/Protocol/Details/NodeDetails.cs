@@ -19,7 +19,7 @@ internal sealed record NodeDetails
     /// <summary>The node's memory and disk quota usage, or null if it is not reported.</summary>
     public UsageReport? Quotas { get; init; }
 
-    /// <summary>The conditions that the node's modules report.</summary>
+    /// <summary>The problems and notices that the node's modules have diagnosed themselves.</summary>
     public IReadOnlyList<Finding> Findings { get; init; } = [];
 
     /// <summary>The node's tags and their names. Tags that are known only by id are omitted.</summary>
@@ -31,7 +31,7 @@ internal sealed record NodeDetails
     /// <summary>The details of each group, in the same order as <see cref="NodeFigures.Groups"/>. Empty if omitted from the report.</summary>
     public IReadOnlyList<GroupDetails> Groups { get; init; } = [];
 
-    /// <summary>The node's groups that have conflicting histories.</summary>
+    /// <summary>The node's groups whose members have logs from different bootstraps, restores or recoveries.</summary>
     public IReadOnlyList<MemberReport> Conflicts { get; init; } = [];
 
     /// <summary>The results of the node's reachability probes to its peers.</summary>

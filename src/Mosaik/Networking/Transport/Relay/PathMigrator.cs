@@ -13,11 +13,6 @@ namespace Mosaik.Networking.Transport.Relay;
 /// unresponsive path. Both sides migrate together, transparently to the connection's users. A multipath QUIC connection mostly selects its
 /// own paths, so in that case this class only supplies the peer's addresses from the catalog.
 /// </summary>
-/// <param name="connection">The connection.</param>
-/// <param name="peer">The remote peer.</param>
-/// <param name="getPaths">Returns the peer's currently known direct addresses and relays.</param>
-/// <param name="options">Provides the clock and the scheduler.</param>
-/// <param name="logger">Logs migrations.</param>
 #pragma warning disable CA1001 // the CancellationTokenSource has no timer, so it needs no disposal
 internal sealed class PathMigrator(
 #pragma warning restore CA1001

@@ -12,7 +12,7 @@ namespace Mosaik.Networking.Transport.Routers;
 /// Negotiates port guessing, a technique for traversing a symmetric NAT, with peers whose connections remain relayed
 /// (docs/protocol/routers.md#port-guessing). Once a direct path is found, all connections to that peer use it.
 /// </summary>
-/// <remarks>Thread-safe.</remarks>
+/// <remarks>One side opens many ports on its NAT, and the other sends datagrams to guessed ports until one arrives. Thread-safe.</remarks>
 /// <param name="endpoint">The QUIC endpoint that connects and sends guesses.</param>
 /// <param name="localAddress">The local address on which ports are opened.</param>
 /// <param name="options">The node's transport options.</param>

@@ -11,7 +11,10 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// the connections with the failure detector. A lease is a period during which a sender may rely on its copy of a peer's subscriptions.
 /// Thread-safe.
 /// </summary>
-/// <remarks>Lock order: the broadcast sender's lock, then this lock.</remarks>
+/// <remarks>
+/// Each peer has a sending and a receiving link. Control messages travel against the data: they are written to the receiving link and
+/// arrive on the sending link. Lock order: the broadcast sender's lock, then this lock.
+/// </remarks>
 internal sealed class BroadcastRouter
 {
     private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(250);
@@ -65,8 +68,8 @@ internal sealed class BroadcastRouter
     }
 
     /// <summary>
-    /// Returns the send queues (backlogs) of the given peers. Nodes that run earlier releases are always included, because they must
-    /// receive every message.
+    /// Returns the send queues (backlogs) of the given peers. Peers whose older Mosaik version does not support addressed messages are
+    /// always included, because they must receive every message.
     /// </summary>
     public List<Backlog> GetRecipients(PeerId[] peers)
     {

@@ -13,7 +13,8 @@ internal enum ListenerOutput
 
 /// <summary>
 /// Tracks the last sequence number received from each sender of a broadcast, to discard duplicates and detect gaps
-/// (docs/protocol/streams.md#broadcasts).
+/// (docs/protocol/streams.md#broadcasts). A connection starts with an Opening header, whose sequence number is that of the newest message
+/// that can no longer be replayed. A graceful close ends with a Departure header, which refers to the sender's last message.
 /// </summary>
 internal sealed class ListenerCore
 {
@@ -25,9 +26,10 @@ internal sealed class ListenerCore
 
     /// <summary>Handles a received message.</summary>
     /// <param name="sender">The sender.</param>
-    /// <param name="header">The message's header.</param>
+    /// <param name="header">The message's header. A different session in an Opening header means that the sender was recreated.</param>
     /// <param name="predatesListener">
-    /// Whether the referenced message was sent before this node started listening. It is then neither delivered nor reported as a gap.
+    /// Whether the message with the header's sequence number was sent before this node started listening. It is then neither delivered nor
+    /// reported as a gap.
     /// </param>
     public ListenerOutput OnMessage(PeerId sender, in BroadcastHeader header, bool predatesListener)
     {

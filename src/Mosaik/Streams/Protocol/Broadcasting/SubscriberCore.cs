@@ -83,7 +83,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         AdvanceConfirmed(now);
     }
 
-    /// <summary>Handles an acknowledgement or a lease request from a sender.</summary>
+    /// <summary>Handles a sender's lease request, or its acknowledgement, whose value is the bitmap version that it has applied.</summary>
     public void OnMessage(SenderSession sender, ControlMessage message, TimeSpan now)
     {
         if (message.Epoch != sender.Epoch)
@@ -104,8 +104,8 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     }
 
     /// <summary>
-    /// Dequeues the next control message for a sender, or returns null. A lease is granted only after all bitmap changes made before the
-    /// lease request have been sent.
+    /// Dequeues the next control message for a sender, or returns null. An update carries version 0 if more words follow. A lease is
+    /// granted only after all bitmap changes made before the lease request have been sent.
     /// </summary>
     public ControlMessage? TakeMessage(SenderSession sender)
     {
