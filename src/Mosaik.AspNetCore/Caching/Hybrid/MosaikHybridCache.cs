@@ -285,7 +285,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         /// <summary>The <see cref="MemoryHandover.Epoch"/> of the storing cache, checked before a later cache reuses the entry.</summary>
         public int Epoch { get; set; }
 
-        /// <summary>When this server finished writing the value to the L2 cache, in UTC ticks, or 0.</summary>
+        /// <summary>The <see cref="TimeProvider.GetTimestamp"/> value when this server finished writing the value to L2, or 0.</summary>
         public long WrittenToL2At { get; set; }
     }
 
