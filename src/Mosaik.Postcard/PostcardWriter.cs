@@ -36,7 +36,9 @@ public ref partial struct PostcardWriter
     /// <summary>Whether errors record the member path. Enabled only when a failed write is repeated for diagnostics.</summary>
     internal bool TracksErrorPath { get; init; }
 
-    /// <summary>The destination. If it is an <see cref="ILimitedOutput"/>, its limit is checked whenever the buffer grows.</summary>
+    /// <summary>
+    /// The eventual destination of the bytes. If it is an <see cref="ILimitedOutput"/>, its limit is checked whenever the buffer grows.
+    /// </summary>
     internal object? Output { get; init; }
 
     internal readonly bool UsesPooledBuffer => _rentedBuffer is not null;

@@ -27,7 +27,7 @@ internal sealed partial class Backplane : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly TimeSpan _responseTimeout, _maxExitDelay;
     private readonly SignalRMetrics _metrics;
-    private readonly Signal _resultPending = new();
+    private readonly Signal _resultPending = new(); // wakes the loop that checks the servers that owe a client result
     private readonly Task _receiveLoop, _watchLoop;
 
     public Backplane(Network network, string hub, PendingInvocations invocations, MosaikSignalROptions options, ILogger logger)
@@ -127,6 +127,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
     }
 
+    /// <summary>Handles a message or a gap, which means that messages from the sender were lost.</summary>
     private void Handle(BroadcastMessage<HubDatum> message)
     {
         try
@@ -147,6 +148,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
     }
 
+    // Call is the request id. A server responds to a request with Taken if it has the client connection, and otherwise with Unknown.
     private void Handle(PeerId sender, HubDatum message)
     {
         switch (message)
@@ -186,7 +188,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         if (!_invocations.TryAdd(invocationId, invocation))
             invocation.Complete(CompletionMessage.WithError(invocationId, $"The connection's server has reached its limit of {PendingInvocations.Capacity} pending client results."));
         else if (!client.Post(HubClients.ToHubMessage(message.Payloads), message.Payloads))
-            _invocations.Remove(invocationId)?.Complete(null);
+            _invocations.Remove(invocationId)?.Complete(null); // null: there will be no result
     }
 
     private async Task RespondAsync(PeerId requester, ulong requestId, HubDatumKind kind, Task routingUpdate)

@@ -35,7 +35,9 @@ internal static class PeersCommand
         return command;
     }
 
-    /// <summary>With <c>--watch</c>, the command joins as a regular node that other nodes can see. Otherwise it joins as an observer.</summary>
+    /// <summary>
+    /// With <c>--watch</c>, the command joins as a regular node that other nodes can see. Otherwise it is a read-only observer.
+    /// </summary>
     private static NodeSettings CreateSettings(ParseResult parseResult) =>
         parseResult.GetValue(Watch) ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult) with { CompletionText = "the peers were listed" };
 
@@ -115,7 +117,7 @@ internal static class PeersCommand
     {
         const string homeAndClear = "\e[H\e[J", disableWrap = "\e[?7l", enableWrap = "\e[?7h"; // wrapped lines would break the table
         const int reservedLines = 4; // the title, a blank line, the column headers and the cursor line
-        const int maxEvents = 8; // path changes, shown below the table if there is space
+        const int maxEvents = 8; // path changes (event kinds Silent to Direct), shown below the table if there is space
         using var timer = new PeriodicTimer(RefreshInterval);
         do
         {

@@ -71,7 +71,7 @@ internal static class StatusCommand
             : ExitCode.Success;
     }
 
-    /// <summary>Returns why a group cannot accept writes, or null if it can or its state is unknown.</summary>
+    /// <summary>Returns why a group cannot accept writes, or null if it can or no member has reported a commit index.</summary>
     private static string? FindWriteBlocker(GroupView group) =>
         group.MissingVotersText ?? (group is { Leader: null, CommitIndex: not null } ? "it has no leader" : null);
 

@@ -92,7 +92,7 @@ internal readonly struct DateTimeCodec : IValueCodec<DateTime>
         if (!RustTimestamp.TryRead(ref reader, out var ticks))
             return false;
         var text = reader.Slice(start, reader.Position);
-        var isText = text[0] == text.Length - 1;
+        var isText = text[0] == text.Length - 1; // a string starts with its one-byte length; a SystemTime does not
         value = new DateTime(ticks, ticks == 0 || (isText && text.EndsWith(UnspecifiedSuffix)) ? DateTimeKind.Unspecified : DateTimeKind.Utc);
         if (isText && text.EndsWith(LocalSuffix))
             value = value.ToLocalTime();
@@ -114,7 +114,7 @@ internal static class RustTimestamp
     public static bool TryRead(ref PostcardReader reader, out long utcTicks)
     {
         // The first varint identifies the format. A timestamp string starts with a one-byte length. A SystemTime starts with its seconds,
-        // which need at least two bytes for any time from 1970-01-01 00:02:08 onward.
+        // which need at least two bytes for any time from 1970-01-01 00:02:08 onward. A canonical (strict) reader accepts only strings.
         var isSystemTime = !reader.IsCanonical && !reader.IsAtEnd && reader.Unread[0] >= ContinuationBit;
         return isSystemTime ? TryReadSystemTime(ref reader, out utcTicks) : Rfc3339.TryRead(ref reader, out utcTicks, requireOffset: reader.IsCanonical);
     }

@@ -5,7 +5,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Writes and reads one case of a union.</summary>
+/// <summary>Writes and reads one case of a union. An outermost (top-level) value may lack trailing members when it is read.</summary>
 internal abstract class UnionCase<TUnion>(int tag)
 {
     public uint Tag { get; } = (uint)tag;

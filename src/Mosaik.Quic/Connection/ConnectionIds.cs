@@ -11,7 +11,7 @@ namespace Mosaik.Quic.Connection;
 /// </summary>
 internal sealed class ConnectionIds
 {
-    private readonly IConnectionOwner _owner;
+    private readonly IConnectionOwner _owner; // the endpoint
     private readonly QuicConnectionCore _connection;
     private StatelessResetToken? _registeredToken;
     private bool _isActive;
@@ -45,7 +45,7 @@ internal sealed class ConnectionIds
 
     public bool HasPendingFrames => Local.HasPendingFrames || Remote.HasPendingFrames;
 
-    /// <summary>Creates an empty set for another path of this connection. It is inactive until <see cref="Activate"/>.</summary>
+    /// <summary>Creates an empty set for another path. It registers no reset token until <see cref="Activate"/>.</summary>
     public ConnectionIds CreateForPath(uint pathId) => new(this, pathId);
 
     /// <summary>

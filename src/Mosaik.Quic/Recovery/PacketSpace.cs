@@ -15,7 +15,9 @@ internal sealed class PacketSpace
     private readonly PacketNumberSkipper? _skipper;
     private int _consecutiveAckOnlyCount;
 
-    /// <summary>Creates a space. It skips packet numbers if <paramref name="random"/> is given (1-RTT only).</summary>
+    /// <summary>
+    /// Creates a space. If <paramref name="random"/> is given (1-RTT only), it skips packet numbers to detect optimistic ACK attacks.
+    /// </summary>
     public PacketSpace(PacketSpaceId id, RandomSource? random = null)
     {
         Id = id;

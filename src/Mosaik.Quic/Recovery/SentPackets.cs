@@ -30,7 +30,6 @@ internal sealed class SentPackets
 
     public int Capacity => _ring.Length;
 
-    /// <summary>Outstanding packets that elicit an ACK.</summary>
     public int AckElicitingCount { get; private set; }
 
     /// <summary>Outstanding packets that do not elicit an ACK.</summary>

@@ -53,20 +53,17 @@ internal sealed class SendSchedulingPolicy
     private bool _isBatching;
 
     /// <summary>Whether a writer should spin briefly for the lock instead of queuing its write.</summary>
-    /// <param name="length">The bytes to be written.</param>
     public static bool ShouldSpinToWrite(int length) => length <= MaxInlineBytes;
 
     /// <summary>Whether a scheduled turn is queued after the pending readers instead of before them.</summary>
-    /// <param name="pendingReaders">The number of pending readers.</param>
     public static bool ShouldQueueAfterReaders(int pendingReaders) => pendingReaders >= BatchingThreshold;
 
     public void OnReaderNotified(TimeSpan now) => _lastReaderNotifiedAt = now;
 
-    /// <summary>Decides how to send a write: inline if it is small, follows an idle gap, and is not part of a batch of responses.</summary>
-    /// <param name="now">When the write started.</param>
-    /// <param name="length">The bytes written.</param>
-    /// <param name="pendingReaders">The number of pending readers.</param>
-    /// <param name="hasWork">Whether there is anything to send.</param>
+    /// <summary>
+    /// Decides how to send a write that started at <paramref name="now"/>: inline if it is small, follows an idle gap, and is not part of a
+    /// batch of responses.
+    /// </summary>
     public SendAction DecideAfterWrite(TimeSpan now, int length, int pendingReaders, bool hasWork)
     {
         _consecutiveWrites = now.Ticks > _lastWriteEndTicks + MinIdleGap.Ticks ? 0 : Math.Min(_consecutiveWrites + 1, MaxConsecutiveWrites);
@@ -93,7 +90,6 @@ internal sealed class SendSchedulingPolicy
     /// Decides how to send after an operation other than a read or a write. The turn is always scheduled, so that consecutive operations
     /// share one turn.
     /// </summary>
-    /// <param name="hasWork">Whether there is anything to send.</param>
     public static SendAction DecideAfterOtherOperation(bool hasWork) => hasWork ? SendAction.Schedule : SendAction.None;
 
     /// <summary>

@@ -86,7 +86,6 @@ internal sealed class ByteQueue(BlockPool pool)
         return length;
     }
 
-    /// <summary>Drops everything before <paramref name="offset"/>.</summary>
     public void DiscardBefore(ulong offset)
     {
         Start = offset;

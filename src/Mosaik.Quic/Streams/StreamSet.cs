@@ -29,7 +29,7 @@ internal sealed partial class StreamSet : IDisposable
     private readonly BlockPool _pool;
     private readonly int _unsentLimit;
     private readonly int _unacknowledgedLimit;
-    private readonly int _writeResumeThreshold;
+    private readonly int _writeResumeThreshold; // blocked writers resume when the unacknowledged bytes drop to this number
     private readonly ulong _maxStreamWindow;
     private readonly ulong _maxConnectionWindow;
     private readonly Dictionary<ulong, StreamState> _streams = [];

@@ -25,7 +25,6 @@ internal abstract record TlsSettings
     /// <summary>The encoded local transport parameters.</summary>
     internal required ReadOnlyMemory<byte> TransportParameters { get; init; }
 
-    /// <summary>Where random bytes and ephemeral keys come from.</summary>
     internal required RandomSource Random { get; init; }
 
     /// <summary>The cipher suites to offer or accept. A server selects by the client's order of preference.</summary>

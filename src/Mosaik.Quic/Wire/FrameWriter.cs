@@ -44,7 +44,6 @@ internal ref struct FrameWriter(Span<byte> destination)
         return Math.Min(maxLength, desiredLength);
     }
 
-    /// <summary>Fills <paramref name="length"/> bytes with PADDING.</summary>
     public bool TryWritePadding(int length)
     {
         if (RemainingBytes < length)
@@ -144,7 +143,7 @@ internal ref struct FrameWriter(Span<byte> destination)
         return true;
     }
 
-    /// <summary>Writes an extension frame with a varint and an address.</summary>
+    /// <summary>Writes an extension frame with a varint and an address. The frame type for IPv6 is the IPv4 type plus 1.</summary>
     public bool TryWriteAddress(ulong ipv4Type, ulong number, IPEndPoint address)
     {
         Span<byte> bytes = stackalloc byte[16 + 2];

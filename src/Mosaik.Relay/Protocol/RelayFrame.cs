@@ -41,7 +41,6 @@ internal readonly ref struct RelayFrame
     /// </summary>
     public ReadOnlySpan<byte> Id { get; private init; }
 
-    /// <summary>The ECN bits of the datagrams.</summary>
     public Ecn Ecn { get; private init; }
 
     /// <summary>The length of every datagram except the last; 0 for a single datagram.</summary>

@@ -11,7 +11,6 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
     private int _datagramCount;
     private long _queuedBytes;
 
-    /// <summary>The number of queued datagrams.</summary>
     public int Count => _datagramCount;
 
     public long DroppedCount { get; private set; }

@@ -40,9 +40,9 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
     /// time it receives the confirmation.
     /// </summary>
     /// <param name="id">The authenticated node id.</param>
-    /// <param name="supportsStatus">Whether the client uses protocol version 2.</param>
+    /// <param name="supportsStatus">Whether the client understands Status frames, which protocol version 2 added.</param>
     /// <param name="connection">The client's transport.</param>
-    /// <param name="now">The time.</param>
+    /// <param name="now">The current monotonic time.</param>
     public RelayServerClient Add(RelayId id, bool supportsStatus, IRelayConnection connection, TimeSpan now)
     {
         var client = new RelayServerClient(id, supportsStatus, connection, _budget, random, now)

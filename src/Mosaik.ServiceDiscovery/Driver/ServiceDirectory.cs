@@ -117,6 +117,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         {
             var (servers, isAwaitingFirstPeer, change) = FindAndProbeServers(name);
             var liveServers = Array.FindAll(servers, static s => s.IsAlive == true);
+            // If no server is known to be alive, wait for the first peer or for pending probes (IsAlive is null).
             var timeout = isAwaitingFirstPeer && servers.Length == 0 ? JoinTimeout - TimeProvider.System.GetElapsedTime(_startedAt)
                 : liveServers.Length == 0 && servers.Any(static s => s.IsAlive is null) ? ServerProbe.ResponseTimeout
                 : TimeSpan.Zero;

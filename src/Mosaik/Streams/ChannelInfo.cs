@@ -96,7 +96,7 @@ public sealed class ChannelInfo
     /// <summary>A task that completes when the channel is terminated. The task never fails.</summary>
     public Task Disconnected => _terminated.WaitAsync().AsTask();
 
-    /// <summary>The newest known peer entry of the remote node, which conditions evaluate. Guarded by the channel set's lock.</summary>
+    /// <summary>The remote node's newest known peer entry, which <c>When</c> conditions evaluate. Guarded by the channel set's lock.</summary>
     internal PeerEntry CurrentPeer { get; set; }
 
     /// <summary>Distinguishes successive subscriptions between the same two nodes.</summary>
@@ -137,7 +137,7 @@ public sealed class ChannelInfo
         Volatile.Write(ref _bytes, _bytes + bytes);
     }
 
-    /// <summary>Records how many of the messages and bytes that were counted as sent were not delivered.</summary>
+    /// <summary>Records the sent but undelivered messages and bytes, which are subtracted from the public counters.</summary>
     internal void SetUndelivered(long messageCount, long bytes)
     {
         Volatile.Write(ref _undeliveredCount, messageCount);

@@ -28,11 +28,7 @@ internal sealed class ReceiveLoop : IDisposable
     private int _rentedCount;
     private volatile bool _isClosing;
 
-    /// <summary>Starts the receive thread.</summary>
-    /// <param name="socket">A bound socket.</param>
-    /// <param name="receiver">Handles the datagrams.</param>
-    /// <param name="name">The name of the thread.</param>
-    /// <param name="busyPollDuration">How long to poll for the next datagram before blocking.</param>
+    /// <summary>Starts the receive thread for a bound socket. It polls for up to <paramref name="busyPollDuration"/> before blocking.</summary>
     public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string name, TimeSpan busyPollDuration)
     {
         (_socket, _receiver, _busyPollDuration) = (socket, receiver, busyPollDuration);
@@ -57,11 +53,13 @@ internal sealed class ReceiveLoop : IDisposable
         _supervisor.Dispose();
     }
 
+    /// <summary>Runs one receive thread. The generation is 0 for the first thread, and increases with each replacement.</summary>
     private void Run(long generation)
     {
         var clock = TimeProvider.System;
         var isOpen = true;
-        // This is a replacement thread. The previous thread is stuck in an application continuation and has not called OnDrained yet.
+        // The supervisor started this thread because the previous thread is stuck in an application continuation. Make its overdue
+        // OnDrained call, which lets the endpoint send its responses.
         if (generation > 0)
             _receiver.OnDrained();
         var polling = new AdaptivePolling(_busyPollDuration);
@@ -122,6 +120,7 @@ internal sealed class ReceiveLoop : IDisposable
         var count = CollectBatch(filledCount, ref datagramCount);
         if (count == 0)
             return datagramCount == 0 || !_isClosing; // closing the socket can look like an empty datagram
+        // Collect the continuations of the reads that this batch completes, so that Run can execute them on this thread.
         if (_supervisor.CanRunInline)
             ContinuationChain.BeginCollecting(_supervisor.Batch);
         _receiver.OnReceivedBatch(_batch.AsSpan(0, count));

@@ -9,7 +9,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-// This part of the driver runs catalog syncs and round-trip time probes. Concurrent requests to sync with the same peer can share a sync.
+// This part of the driver runs catalog syncs and round-trip time probes. Concurrent requests to sync with the same peer can share a sync. A
+// background sync is started by the discovery protocol instead of by a caller.
 internal sealed partial class DiscoveryDriver
 {
     /// <summary>
@@ -21,6 +22,7 @@ internal sealed partial class DiscoveryDriver
     private readonly Dictionary<PeerId, List<SyncWaiter>> _nextSyncWaiters = [];
 
     // The user-specified peers whose first sync has not finished. If that sync fails, a warning is logged to reveal a wrong address or id.
+    // A node with groups may log at a lower level, because its health check already reports missing peers.
     private readonly HashSet<PeerId> _peersAwaitingFirstSync = [];
 
     /// <summary>Exchanges catalogs with a peer. <see cref="SyncTable"/> decides whether the call can share a running sync.</summary>
@@ -69,7 +71,7 @@ internal sealed partial class DiscoveryDriver
 
     /// <summary>
     /// Called just before a sync sends the local catalog snapshot. From then on, new callers cannot share the sync. Returns false if the
-    /// sync should be abandoned for now and retried later.
+    /// sync should be postponed, which keeps all nodes from syncing with a bootstrap peer at the same time.
     /// </summary>
     public ValueTask<bool> TryBeginSendingSnapshotAsync(long syncId, CancellationToken cancellationToken) => InvokeAsync(
         _ =>
@@ -178,6 +180,7 @@ internal sealed partial class DiscoveryDriver
     private void OnSyncFinished(SyncStart start, SyncRun run, Exception? error, DiscoveryTime now)
     {
         _runningSyncs.Remove(start.SyncId);
+        // A clock skew error counts as a success, because the catalogs were merged before the skew was measured.
         var outcome = error switch
         {
             null when run.IsDeferred => SyncOutcome.Deferred,

@@ -37,7 +37,7 @@ internal sealed partial class DnsPeerSearch(
 
     public string Name => "DNS discovery";
 
-    private bool IsIsolated => discovery.IsIsolated;
+    private bool IsIsolated => discovery.IsIsolated; // no gossip neighbors or, for a read-only observer, an empty catalog
 
     public void OnOnline()
     {

@@ -32,7 +32,7 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
 
     protected override async Task SearchAsync(DhtNode dht)
     {
-        // publishedAt is MinValue until the first attempt to publish.
+        // lastPublishedAt is MinValue until the first attempt to publish.
         var (pollAt, publishAt, publishedAt) = (Node.Now, Node.Now + (MaxInitialDelay * Options.Random.NextDouble()), TimeSpan.MinValue);
         var publishedAddresses = ImmutableArray<TransportAddress>.Empty;
         var wasIsolated = true;
@@ -86,6 +86,7 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
             var peerCount = Discovery.State.CountPeers(Discovery.WallMs);
             if (GetNextSequence(storedItem?.Sequence) is not { } sequence)
                 return false;
+            // Drop this node's entry and the expired entries. Sequence numbers are write times in microseconds, so they give the age.
             var otherEntries = SharedRecord.ReduceTimeToLive(entries, Node.Id, sequence, storedItem?.Sequence ?? sequence);
             if (otherEntries.Count == entries.Count && _record.IsFull(otherEntries) && !IsIsolated && peerCount > LargeNetworkPeerCount
                 && Options.Random.NextDouble() < 1 - ((double)LargeNetworkPeerCount / peerCount))

@@ -8,8 +8,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol;
 
 /// <summary>
-/// Encodes a status report (docs/protocol/figures.md#the-response), whose types are named <c>Figures</c>. <c>Datum</c> and <c>Machine</c>
-/// are the type names of a message and a state machine. Bytes after the known fields are ignored, so that later versions can add fields.
+/// Encodes a status report, <see cref="NodeFigures"/> (docs/protocol/figures.md#the-response). <c>Datum</c> is a message's type name,
+/// <c>Machine</c> is a state machine's type name, and bonds are connections between group members. Bytes after the known fields are
+/// ignored, so that later versions can add fields.
 /// </summary>
 /// <remarks>Names are displayed on terminals and web pages, so unsafe characters are replaced with question marks.</remarks>
 internal static class StatusCodec

@@ -23,9 +23,7 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
 
     private TimeSpan Now => timeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Waits until a connection attempt to a peer is allowed, which is usually immediately.</summary>
-    /// <param name="peer">The peer.</param>
-    /// <param name="cancellationToken">Cancels the wait, which may otherwise last indefinitely.</param>
+    /// <summary>Waits until a connection attempt to a peer is allowed: usually immediately, but possibly until cancellation.</summary>
     public async ValueTask WaitAsync(PeerId peer, CancellationToken cancellationToken)
     {
         var cutoff = Now + MaxQueueTime;

@@ -10,7 +10,8 @@ namespace Mosaik.Networking.Driver;
 
 /// <summary>
 /// A transport decorator that returns only connections whose peer has proved that it has the network key
-/// (docs/protocol/links.md#the-network-key). It sits below all protocols, so no protocol can skip the check.
+/// (docs/protocol/links.md#the-network-key). It sits below all protocols, so no protocol can skip the check. The client sends an offer (a
+/// fixed marker followed by its proofs), and the server responds with its own proof.
 /// </summary>
 /// <param name="inner">The underlying transport, which the node owns.</param>
 /// <param name="key">The network key that both sides must have.</param>

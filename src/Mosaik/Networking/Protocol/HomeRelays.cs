@@ -25,9 +25,7 @@ internal sealed class HomeRelays(IEnumerable<string> urls)
     /// <summary>The relay that the node publishes to peers, or null.</summary>
     public string? PublishedUrl => _publishedRelay?.Url;
 
-    /// <summary>Records the result of a probe.</summary>
-    /// <param name="url">The relay.</param>
-    /// <param name="latency">The response time, or null if the probe failed.</param>
+    /// <summary>Records the result of a probe. The latency is null if the probe failed.</summary>
     public void OnProbed(string url, TimeSpan? latency)
     {
         var relay = Find(url);

@@ -133,6 +133,7 @@ internal sealed class CustomProtocolAcceptor(
         try
         {
             link = await inbound.AcceptLinkAsync(infiniteDeadline, termination).ConfigureAwait(false);
+            // If the peer chose this variant of the protocol name, both sides first compare their message layouts (schemas).
             if (link.Alpn == layouts?.Alpn)
             {
                 if (await layouts.ExchangeAsync(link, infiniteDeadline).ConfigureAwait(false) is { } conflict)

@@ -19,7 +19,7 @@ internal sealed partial class ProducerDriver<T>
             return SendResult.Closed;
         if (!_isOnline)
             return SendResult.Offline;
-        PublishEffects effects = default;
+        PublishEffects effects = default; // work deferred until the lock is released, such as waking the subscriptions' write loops
         SendResult result;
         var frame = EncodeIfSubscribed(message);
         for (; ; frame = Encode(message))
@@ -103,7 +103,7 @@ internal sealed partial class ProducerDriver<T>
         return WaitInQueueAsync(pending, cancellationToken);
     }
 
-    /// <summary>Fails the pending sends of a disposed handle.</summary>
+    /// <summary>Fails the pending sends of a disposed handle. Other handles of the same producer are unaffected.</summary>
     public void FailPendingSends(ProducerHandle handle)
     {
         List<PendingSend<T>> failedSends;
@@ -170,7 +170,7 @@ internal sealed partial class ProducerDriver<T>
     private bool TryPublish(T message, SharedFrame? frame, ref PublishEffects effects)
     {
         if (frame is null)
-            return effects.IsUndelivered = _core.ActiveCount == 0;
+            return effects.IsUndelivered = _core.ActiveCount == 0; // without subscribers, the message is accepted but undelivered
         Publish(message, frame, ref effects);
         if (effects.HasWritersToWake)
             effects.PreferInlineWrite(_context.Now);

@@ -31,7 +31,7 @@ internal sealed class FanOutCore
 
     private TimeSpan? _blockedSince;
     private bool _isBackpressureSuspended;
-    private List<Backlog>? _nextRecipients;
+    private List<Backlog>? _nextRecipients; // the recipients of the first queued send; null means all subscriptions
 
     public FanOutCore(int bufferSize, long maxBufferedBytes, LagPolicy policy, TimeSpan stallTimeout)
     {
@@ -43,7 +43,6 @@ internal sealed class FanOutCore
         _stallTimeout = stallTimeout > MaxStallTimeout ? InfiniteTimeout : stallTimeout;
     }
 
-    /// <summary>The number of subscriptions that currently receive messages.</summary>
     public int ActiveCount => _activeBacklogs.Count;
 
     /// <summary>
@@ -62,7 +61,7 @@ internal sealed class FanOutCore
 
             // A subscription whose filter rarely matches never falls behind, so it must not disable backpressure. Publishing therefore
             // continues only if the subscriptions with free space together match at least half as many messages as the busiest full
-            // subscription.
+            // subscription. Match rates range from 0 to 1, so a sum of 0.5 is always enough.
             var (availableRate, maxFullRate) = (0f, 0f);
             foreach (var backlog in _activeBacklogs)
             {

@@ -24,11 +24,7 @@ internal sealed class ReevaluationCore<TKey>
     /// <summary>The time at which the next peer is due, or null if none is scheduled.</summary>
     public TimeSpan? NextDueAt => _immediateQueue.Count > 0 ? TimeSpan.MinValue : _schedule.Count > 0 ? _schedule.Min.At : null;
 
-    /// <summary>Records an evaluation, replacing any re-evaluation that was pending for the peer.</summary>
-    /// <param name="key">The peer.</param>
-    /// <param name="now">Monotonic time.</param>
-    /// <param name="dependsOnRtt">Whether a change of the round-trip time matters.</param>
-    /// <param name="expiresAt">The monotonic time at which a ticket expires, if any.</param>
+    /// <summary>Records an evaluation, replacing any pending re-evaluation of the peer. Both times are monotonic.</summary>
     public void OnEvaluated(TKey key, TimeSpan now, bool dependsOnRtt, TimeSpan? expiresAt)
     {
         if (!_peers.TryGetValue(key, out var peer))
@@ -47,7 +43,6 @@ internal sealed class ReevaluationCore<TKey>
         CheckInvariants();
     }
 
-    /// <summary>Makes a peer due immediately.</summary>
     public void MarkDue(TKey key)
     {
         if (!_peers.TryGetValue(key, out var peer) || peer.IsDueImmediately)
@@ -56,7 +51,6 @@ internal sealed class ReevaluationCore<TKey>
         _immediateQueue.Enqueue(key);
     }
 
-    /// <summary>Makes all peers due immediately.</summary>
     public void MarkAllDue()
     {
         foreach (var key in _peers.Keys)

@@ -55,6 +55,7 @@ internal sealed partial class GossipConnection(ITransportConnection transport, G
     /// <summary>The due time of the next idle check. Timers cannot be canceled, so an idle timer with any other due time is ignored.</summary>
     public TimeSpan? IdleCheckAt { get; set; }
 
+    /// <summary>Whether a timer is checking that the full send queue makes progress.</summary>
     public bool IsStallTimerRunning { get; set; }
 
     public int InvalidMessageIdCount { get; set; }

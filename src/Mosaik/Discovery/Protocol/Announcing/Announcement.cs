@@ -70,9 +70,11 @@ internal static class Announcement
     {
         if (entry.NetworkId != state.Network)
             return UpsertResult.DifferentNetwork;
+        // Version.Update is the time of the entry's last update, in Unix milliseconds like nowMs.
         if (!UpsertRules.IsWithinDrift(entry.Version.Update, state.GetTimeLimits(nowMs)))
             return entry.Version.Update > nowMs ? UpsertResult.FromFuture : UpsertResult.Outdated;
         var rejection = state.Precheck(entry, nowMs);
+        // Verify an entry that has this node's id but was not created by this process: another process may be using the same identity.
         return rejection == UpsertResult.Self && !isOwnVersion(entry.Version) ? null : rejection;
     }
 

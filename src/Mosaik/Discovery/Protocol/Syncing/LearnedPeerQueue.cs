@@ -36,7 +36,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     private readonly List<PeerId> _queue = [];
     private readonly HashSet<PeerId> _queuedIds = [];
     private double _tokens = MaxTokens;
-    private TimeSpan _refilledAt;
+    private TimeSpan _refilledAt; // also serves as the current time in TryTake
     private TimeSpan? _firstQueuedAt;
     private TimeSpan _longDelay;
     private int _emptySyncCount;
@@ -53,7 +53,6 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <summary>Randomly decides whether to include a peer in the sample. The probability is 32 divided by the catalog size.</summary>
     public bool IsRandomlySelected() => CatalogSize <= EntriesPerToken || random.NextBelow(CatalogSize) < EntriesPerToken;
 
-    /// <summary>Queues a peer unless it is already queued.</summary>
     public void Add(PeerId id)
     {
         if (_queuedIds.Add(id))
@@ -114,7 +113,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <summary>Resets the count of empty syncs, because more unknown peers may exist.</summary>
     public void OnNewPeersFound() => _emptySyncCount = 0;
 
-    /// <summary>Counts a sync that found no new peer. Returns true if the queue should be drained.</summary>
+    /// <summary>Counts a sync that found no new peer. Returns true if the queue should be discarded with <see cref="Drain"/>.</summary>
     public bool RecordEmptySync() => ++_emptySyncCount >= EmptySyncsBeforeDrain;
 
     /// <summary>Empties the queue and returns the removed peers. With a small catalog, the first call keeps one peer for a final sync.</summary>

@@ -31,6 +31,7 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
         var (data, reporterNames) = (item.Data, Phrases.FormatList(similarEvents.SelectMany(static similarEvent => similarEvent.Reporters).Select(overview.GetNodeName)));
         var (peer, subject) = (data.Peer is { } id ? overview.GetNodeName(id) : "a node", data.Subject is null ? "" : Phrases.FormatList(similarEvents.Select(similarEvent => GetSubjectName(overview, similarEvent.Data))));
         var isReportedLocally = item.Reporters.Contains(localId);
+        // TakenBack is a rollback. A collection (a group with a store) merges the rolled-back writes, so its event is not a problem.
         var (level, text, cause) = data.Kind switch
         {
             NodeEventKind.Joined => (Level.Healthy, $"{peer} joined", ""),

@@ -72,6 +72,6 @@ internal sealed partial class HealthAnalyzer
     private IEnumerable<EventView> GetRecentEvents(NodeEventKind kind, TimeSpan maxAge) =>
         _overview.Events.Where(item => item.Data.Kind == kind && _overview.At - item.At < maxAge);
 
-    /// <summary>Whether a node has been running without a restart since an event.</summary>
+    /// <summary>Whether a node has run without a restart since an event, with <see cref="RecentWindow"/> as the tolerance.</summary>
     private bool HasRunSince(PeerId node, EventView item) => _overview.At - item.At <= _nodes.GetValueOrDefault(node)?.Uptime + RecentWindow;
 }

@@ -9,10 +9,13 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>Encodes the name section of a status report, and all later sections (docs/protocol/figures.md#details).</summary>
+/// <summary>
+/// Encodes the optional sections of a status report, from the node's name onward (docs/protocol/figures.md#details). Each section starts
+/// with a tag byte.
+/// </summary>
 internal static class DetailsCodec
 {
-    /// <summary>The maximum length of lists such as the tags, a stream's consumers and the probe results.</summary>
+    /// <summary>The maximum length of lists such as the node's tags (labels), a stream's consumers and the probe results.</summary>
     public const int MaxListLength = 64;
 
     private const byte NameTag = 0xb2, DetailsTag = 0xb3, ConfigurationTag = 0xb4;

@@ -136,7 +136,6 @@ internal abstract record ClusterReply
         protected override void Write(ref PostcardWriter writer) => writer.WriteByte(5);
     }
 
-    /// <summary>A batch of exported items.</summary>
     internal sealed record Batch(IReadOnlyList<ExportedItem> Items) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)

@@ -17,6 +17,7 @@ internal sealed class NodeSamples
     /// <summary>The latest sample, or null if the node has sent no report.</summary>
     public StatusSample? Newest => _samples is [.., var last] ? last : null;
 
+    /// <summary>The next status request asks for the events after this sequence number. It is 0 after the node has restarted.</summary>
     public ulong LastEventSequence { get; private set; }
 
     public void Add(NodeFigures report, TimeSpan receivedAt)

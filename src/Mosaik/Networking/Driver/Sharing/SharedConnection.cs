@@ -36,13 +36,13 @@ internal sealed class SharedConnection
 
     private readonly Lock _lock = new();
     private readonly SortedDictionary<long, StreamConnection> _links = []; // sorted, so that links close in a deterministic order
-    private readonly HashSet<StreamConnection> _admittedLinks = [];
+    private readonly HashSet<StreamConnection> _admittedLinks = []; // the inbound links that the handler has accepted
     private readonly TimeSpan _idleTimeout;
     private readonly ITimer _idleTimer;
     private int _pendingOpenCount;
     private int _streamLimit = InitialStreamLimit;
     private long _lastReceivedAt;
-    private long _portClosedAt;
+    private long _portClosedAt; // a timestamp, or 0 if the port was never reported closed
     private bool _isClosing;
 
     /// <summary>Takes ownership of a connection. Call <see cref="RunAsync"/> to serve it.</summary>
@@ -57,10 +57,7 @@ internal sealed class SharedConnection
     /// <summary>Raised when <see cref="IsPortClosed"/> becomes true. Handlers must not block.</summary>
     public event EventHandler? PortClosed;
 
-    /// <summary>
-    /// Whether the peer's host has reported that the peer's UDP port is closed, and no data has been received since. The report's timestamp
-    /// is 0 if there was no report.
-    /// </summary>
+    /// <summary>Whether the peer's host has reported that the peer's UDP port is closed, and no data has been received since.</summary>
     public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var closedAt && Context.TimeProvider.GetElapsedTime(closedAt, LastReceivedAt) < MaxReadLag;
 
     public LinkContext Context { get; }

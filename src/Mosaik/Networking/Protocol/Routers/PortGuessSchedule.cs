@@ -57,7 +57,7 @@ internal sealed class PortGuessSchedule(PeerId localId)
 
     public void OnPathFound(PeerId peer, IPEndPoint path) => GetOrAddEntry(peer).Path = path;
 
-    /// <summary>Records the outcome of an attempt, and schedules the cooldown and the next attempt.</summary>
+    /// <summary>Records the outcome of an attempt, and schedules the cooldown and the next attempt. A busy peer is retried sooner.</summary>
     public void CompleteAttempt(TimeSpan now, PeerId peer, bool isDialler, PortGuessOutcome outcome, int sentDatagrams)
     {
         if (isDialler)

@@ -42,7 +42,7 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
     /// <summary>The number of sent datagrams that created an entry in the local NAT's table.</summary>
     public int SentCount { get; private set; }
 
-    /// <summary>Handles a non-QUIC datagram on the node's main port. Thread-safe and non-blocking.</summary>
+    /// <summary>Handles a non-QUIC datagram on the node's main port, which a null port denotes. Thread-safe and non-blocking.</summary>
     public void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram) => OnReceived(sender, datagram, port: null);
 
     /// <summary>Opens ports and waits for a guess to hit one. The endpoint then uses that port to reach the peer.</summary>

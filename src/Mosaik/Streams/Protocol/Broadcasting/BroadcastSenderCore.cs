@@ -45,7 +45,10 @@ internal sealed class BroadcastSenderCore(ulong session)
         Trim(now);
     }
 
-    /// <summary>Returns the preamble for a new connection: an Opening header and the replayed messages.</summary>
+    /// <summary>
+    /// Returns the preamble for a new connection: an Opening header with the sequence number and age of the newest message that can no
+    /// longer be replayed, followed by the replayed messages.
+    /// </summary>
     /// <param name="now">The time.</param>
     /// <param name="listener">
     /// The listener's id, to omit messages addressed to other peers. Null replays every message, which is required for earlier releases,

@@ -9,8 +9,8 @@ internal enum ControlKind : byte
     Probe = 0,
 
     /// <summary>
-    /// Sent by a subscriber: the changed 64-bit words of its topic subscription bitmap. The value is the bitmap's version, or 0 if more
-    /// words follow in another message.
+    /// Sent by a subscriber: the changed 64-bit words of the bitmap that tells publishers which topics it subscribes to. The value is the
+    /// bitmap's version, or 0 if more words follow in another message.
     /// </summary>
     Update = 1,
 
