@@ -168,6 +168,7 @@ public sealed class SimulatedLinks
             if (IsBlockedLocked(from, to, conditions))
                 return null;
             var latency = SampleLatencyLocked(conditions);
+            // Reliable messages must not be dropped, so a huge datagram size makes the queue practically unlimited.
             var arrival = latency + (conditions.Bandwidth is null
                 ? now
                 : Enqueue(from, to, conditions with { MaxDatagramSize = int.MaxValue / MinQueueDatagrams }, now, bytes) ?? now);

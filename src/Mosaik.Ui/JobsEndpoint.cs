@@ -60,6 +60,7 @@ internal static class JobsEndpoint
     private static JsonTree FindJob(DashboardRequest request, JobDriver queue)
     {
         var (id, number, group) = (request.GetQueryText("id"), request.GetQueryNumber("job"), request.GetQueryText("group"));
+        // Each consumer group has its own copy of a job.
         var job = number is { } jobNumber ? queue.Read(replica => JobQueries.FindCopies(replica, jobNumber).FirstOrDefault(copy => group is null || copy.ConsumerGroup == group))
             : id is not null ? queue.Read(replica => JobQueries.FindStatus(replica, id))
             : throw new BadHttpRequestException("The request must have the parameter 'job' or 'id'.");
@@ -77,6 +78,7 @@ internal static class JobsEndpoint
             .AddList("rows", rows.Skip(start).Take(PageSize).Select(static row => ToJson(row.Queue, row.Schedule)));
     }
 
+    // An unloaded replica has dropped jobs from memory, so its lists are incomplete.
     private static bool IsOffline(JobDriver queue) => !queue.Group.IsOnline || queue.Read(static replica => replica.IsUnloaded);
 
     // A job that has left the queue has no consumer group and no payload.

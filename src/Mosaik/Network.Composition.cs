@@ -36,6 +36,7 @@ namespace Mosaik;
 /// <content>Creates the node's transport and subsystems.</content>
 public sealed partial class Network
 {
+    // Seeds are the configured peers. Known holds a seed's id and literal addresses; its Hosts still need to be resolved.
     private IEnumerable<(EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts)> SeedsWithId =>
         _options.Peers.Where(static p => !PeerSetting.HasDnsPrefix(p)).Select(EndpointAddress.ParseWithHosts).Where(p => p.Known.Id != Local.Id);
 
@@ -203,6 +204,7 @@ public sealed partial class Network
 
     private GroupsSubsystem AddGroups()
     {
+        // The budget measures the machine's real resources only if neither the scheduler nor the disk is simulated.
         var context = new GroupsContext(Discovery, CreateLogger("Groups"))
         {
             Options = _options.Groups,
@@ -246,7 +248,7 @@ public sealed partial class Network
         {
             Local.StartBackgroundTask(new HealthReporter(Local, _monitor.CreateWatcher, MosaikDiagnostics.GetMeter(_options.MeterFactory), CreateLogger("Health")).RunAsync);
             if (_options.Replicas > 1)
-                Local.WaitingLogLevel = LogLevel.Information;
+                Local.WaitingLogLevel = LogLevel.Information; // the health reporter already warns about long waits for replicas
         }
 
         if (_options.Name is not null)

@@ -82,6 +82,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         finally
         {
             Backplane.Requests.Remove(request);
+            // Cancel the invocation on the server that owns the connection if no result arrived, or that server became unreachable.
             if ((!request.Result.IsCompleted || request.IsOwnerLost) && request.Recipients.Count > 0)
                 Backplane.Post(request.Recipients, new HubDatum(HubDatumKind.Withdraw, [invocationId], [], []));
         }

@@ -5,9 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Mdns.Driver;
 
-/// <summary>Runs mDNS discovery on all network interfaces. A single loop owns one <see cref="MdnsCore"/> per interface.</summary>
-/// <param name="options">The settings and callbacks of the local node.</param>
-/// <param name="multicast">The multicast transport, which the driver disposes.</param>
+/// <summary>Runs mDNS discovery. A single loop owns one <see cref="MdnsCore"/> per network interface. Disposes the transport.</summary>
 internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multicast) : IAsyncDisposable
 {
     private const int ReceiveQueueCapacity = 256; // datagrams; excess datagrams are dropped

@@ -21,7 +21,7 @@ internal static class MdnsMessage
     public const int MaxReceiveLength = 1472;
 
     private const int MaxAddresses = 32;
-    private const ushort ResponseFlags = 0x8400;
+    private const ushort ResponseFlags = 0x8400; // QR (response) and AA (authoritative answer)
     private const string LocalDomain = "local";
 
     /// <summary>Encodes a PTR query for the service.</summary>

@@ -129,7 +129,6 @@ internal static class Rfc3339
         WriteDigits(text, 1, text.Length - 1, text.Length == 4 ? ticks / TicksPerMillisecond : text.Length == 7 ? ticks / 10 : ticks * 100);
     }
 
-    /// <summary>Writes a number with leading zeros.</summary>
     private static void WriteDigits(Span<byte> text, int index, int digits, int value)
     {
         for (var i = index + digits - 1; i >= index; i--)
@@ -139,7 +138,6 @@ internal static class Rfc3339
         }
     }
 
-    /// <summary>Parses a number with a fixed count of digits.</summary>
     private static bool TryParseDigits(scoped ReadOnlySpan<byte> text, int index, int digits, out int value)
     {
         value = 0;

@@ -13,6 +13,7 @@ internal static partial class VarintRuns
 
     private static bool IsAvx512Supported => Avx512Vbmi2.IsSupported;
 
+    // Encodes each integer as two bytes, low 7 bits first, and then removes the unused second bytes. Signed integers are zigzag encoded.
     // Returns the number of bytes written, or 0 if an integer needs more than two bytes.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int TryWriteWide<T>(ref T source, ref byte destination)
@@ -32,8 +33,8 @@ internal static partial class VarintRuns
         return WideBlockSize + BitOperations.PopCount(needsTwoBytes.ExtractMostSignificantBits());
     }
 
-    // Returns the number of varints that end in this block. Returns 0 if a varint is longer than two bytes, or if canonical input is
-    // required and a varint has an overlong encoding.
+    // Decodes each byte, with its predecessor, as if it ended a varint, and then keeps only the lanes where one does end. Returns their
+    // count, or 0 if a varint is longer than two bytes, or if canonical input is required and a varint has an overlong encoding.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int TryReadWide<T>(ref byte source, ref T destination, bool requireCanonical)
         where T : unmanaged

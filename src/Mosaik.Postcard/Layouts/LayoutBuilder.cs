@@ -23,6 +23,7 @@ internal sealed class LayoutBuilder
         foreach (var (role, use, converter) in roles)
         {
             members.Add(CreateMember(role, converter, (ulong)use));
+            // Keys are compared by their bytes, so they cannot gain fields and need no defaults. A member's Type is a node index.
             if (use != LayoutUse.Key)
                 AddDefaults(members[^1].Type, []);
         }

@@ -55,6 +55,7 @@ internal sealed partial class ConnectionDriver
             _unresponsiveWaiters[i].CompleteIfReady();
     }
 
+    // Copies the core's path state to fields that other threads can read without a lock.
     private void PublishPath()
     {
         var remote = Core.Path.Remote;

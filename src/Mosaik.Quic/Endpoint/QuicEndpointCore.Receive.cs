@@ -13,12 +13,7 @@ internal sealed partial class QuicEndpointCore
     /// <summary>The minimum destination id length in a client's first Initial packet (RFC 9000 §7.2).</summary>
     private const int MinFirstDestinationLength = 8;
 
-    /// <summary>Handles one datagram; its bytes are overwritten.</summary>
-    /// <param name="now">The current time.</param>
-    /// <param name="path">The source and destination addresses.</param>
-    /// <param name="ecn">The ECN mark.</param>
-    /// <param name="datagram">The datagram's bytes.</param>
-    /// <param name="connection">The connection that received the datagram, if any.</param>
+    /// <summary>Handles one datagram, overwriting its bytes, and outputs the connection that received it, if any.</summary>
     public DatagramOutcome HandleDatagram(
         TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram, out QuicConnectionCore? connection)
     {
@@ -107,6 +102,7 @@ internal sealed partial class QuicEndpointCore
         var originalDestination = header.DestinationConnectionId;
         ConnectionId? retrySource = null;
         ReadOnlySpan<byte> token = datagram.Slice(header.TokenRange.Offset, header.TokenRange.Length);
+        // The token can come from an earlier connection's NEW_TOKEN frame or from a Retry packet. Either validates the address.
         var isValidated = TryRedeemToken(now, path, token);
         switch (RetryToken.Validate(
             _addressValidationKey, now, path.Remote, header.DestinationConnectionId, token, out var tokenDestination))

@@ -15,9 +15,6 @@ namespace Mosaik.Quic.Paths;
 /// the caller passes the RTT estimator and congestion controller of <see cref="Current"/> to
 /// <see cref="LossDetector.OnPathChanged"/>.</para>
 /// </remarks>
-/// <param name="initialPath">The path in use.</param>
-/// <param name="random">Generates challenge data.</param>
-/// <param name="createController">Creates a congestion controller for a datagram size.</param>
 internal sealed class PathMigration(PathState initialPath, RandomSource random, Func<int, CongestionController> createController)
 {
     public const int MaxChangesPerSecond = 4;
@@ -80,7 +77,7 @@ internal sealed class PathMigration(PathState initialPath, RandomSource random, 
         var sameHost = to.HasSameHost(oldPath.Address);
         Current = new PathState(
             to,
-            isValidated: oldPath.IsValidated && to == oldPath.Address,   // only our local address changed
+            isValidated: oldPath.IsValidated && to == oldPath.Address,   // == ignores our local address, so only that has changed
             random,
             sameHost ? oldPath.Rtt : new RttEstimator(),
             sameHost ? oldPath.Congestion : createController(PathState.MinDatagramSize));

@@ -95,7 +95,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         var writer = new TlsWriter(512);
         WriteEncryptedExtensions(writer, alpn);
         if (_settings.Certificate is null)
-            WriteCertificateRequest(writer);
+            WriteCertificateRequest(writer); // raw public keys are mutual; with a server certificate, the client is anonymous
         WriteAuthentication(writer, signerIsServer: true, schedule.ServerHandshakeTraffic, _settings.Certificate);
         DeriveApplicationSecrets(schedule);
         SendCrypto(EncryptionLevel.Handshake, writer.WrittenMemory);

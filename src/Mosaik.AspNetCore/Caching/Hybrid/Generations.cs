@@ -65,6 +65,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// </summary>
     public bool IsKnownAbsent(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
 
+    // This server's generations are (seed + n) << 1, plus the flag bit, for n up to _allocatedCount.
     public bool IsCreatedLocally(Dependency dependency) => (dependency.Generation - (seed << 1)) >> 1 <= Volatile.Read(ref _allocatedCount);
 
     public bool IsCurrent(Dependency dependency) => cache.TryGet(dependency.Id, out var generation) && generation == dependency.Generation;
@@ -80,9 +81,10 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         return true;
     }
 
-    /// <summary>Gets the current generations, and creates those that no server has. Call it before loading the value.</summary>
-    /// <param name="ids">The keys and tags.</param>
-    /// <param name="lifetime">How long the value will be cached.</param>
+    /// <summary>
+    /// Gets the current generations of keys and tags, and creates those that no server has. Call it before loading a value that will be
+    /// cached for <paramref name="lifetime"/>.
+    /// </summary>
     public Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime) =>
         Task.WhenAll(ids.Select(async id => new Dependency(id, await GetOrAddAsync(id, AllocateGeneration(), null, TimeMath.Max(lifetime, MinIdleLifetime)).ConfigureAwait(false))));
 
@@ -93,9 +95,9 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         await cache.SetAsync(newGeneration.Id, newGeneration.Generation, null, TimeMath.Max(lifetime, MinIdleLifetime), CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>
-    /// Agrees with the other servers on a time at which the tag's generation already existed. This time is later than all previous removals
-    /// of the tag. Servers use it to restore the tag's removal mark (the removal time stored in the L2 cache). If they wrote different
-    /// times, they would invalidate each other's entries.
+    /// Agrees with the other servers on a time (UTC ticks) for restoring a tag's removal mark: the removal time stored in the L2 cache,
+    /// which invalidates older entries. The tag's generation already existed at the agreed time, so all previous removals are earlier.
+    /// Servers that wrote different times would invalidate each other's entries.
     /// </summary>
     public async Task<long> AgreeOnTimeAsync(Dependency tag, long now) =>
         (long)await GetOrAddAsync((tag.Generation << 2) | 3, (ulong)now, RaceWindow, null).ConfigureAwait(false);

@@ -19,6 +19,7 @@ internal static class HybridRegistration
     public static void Replace(IServiceCollection services, string name)
     {
         var earlierReplacement = services.Select(static s => s.IsKeyedService ? null : s.ImplementationInstance).OfType<UnkeyedReplacement>().LastOrDefault();
+        // Skip caches that are already replaced. The unkeyed cache stays a candidate if it was only replaced as a precaution (see below).
         var candidates = services
             .Where(s => s.ServiceType == typeof(HybridCache) && (s.IsKeyedService ? IsBuiltIn(s) : earlierReplacement is not { IsUnambiguous: true })).ToList();
         if (candidates is not [.., var lastRegistration])

@@ -36,10 +36,11 @@ internal sealed partial class MosaikHybridCache
         }
 
         if (request.IsShareable && !_sharedValues.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
-            HybridLog.OpenNetwork(_logger);
+            HybridLog.OpenNetwork(_logger); // values are not replicated in a network that accepts unknown peers
         var isShareable = payload is not null && request.IsShareable;
         var shouldStoreInL2 = isShareable && request.L2 is not null && FitsSecondLevel(bytes);
         var isShared = shouldStoreInL2 || (isShareable && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
+        // A new generation (version number) of the key invalidates the old value on all servers.
         var (pendingSet, generation) = (new Completion(), _generations.Create(request.Id, isShared));
         Task publishTask, restoreTask = Task.CompletedTask;
         ValueTask previousSet;
@@ -54,6 +55,7 @@ internal sealed partial class MosaikHybridCache
         {
             await previousSet.ConfigureAwait(false);
             var tagGenerations = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
+            // Marks are the tags' removal times in L2. Restore missing marks first, so that the entry's timestamp is later.
             if (request.WritableL2 is not null)
                 restoreTask = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
             var lifetime = shouldStoreInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
@@ -82,7 +84,10 @@ internal sealed partial class MosaikHybridCache
 
     private ValueTask WaitForPendingSetAsync(string key) => _pendingSets.TryGetValue(key, out var pendingSet) ? pendingSet.WaitAsync(CancellationToken.None) : default;
 
-    /// <summary>Changes the generation of a key on all servers, and then removes the replicated value of the previous generation.</summary>
+    /// <summary>
+    /// Changes the generation of a key on all servers, and then removes the replicated value of the previous generation. Servers of early
+    /// releases, which have no generations, receive <paramref name="legacyKind"/> instead.
+    /// </summary>
     private async Task ChangeGenerationAsync(string key, InvalidationKind legacyKind, Func<Task> change)
     {
         var previousGeneration = _generations.Find(Generations.GetKeyId(key));

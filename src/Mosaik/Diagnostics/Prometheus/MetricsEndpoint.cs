@@ -47,7 +47,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
         _listener.Start();
     }
 
-    /// <summary>Starts to serve the metrics of a network.</summary>
+    /// <summary>Serves a network's metrics. With <paramref name="waitsForPort"/>, a port that is in use is retried in the background.</summary>
     /// <returns>A registration to dispose when the node stops.</returns>
     /// <exception cref="MetricsEndpointException">The address cannot be opened.</exception>
     public static Registration Open(IPEndPoint endPoint, NetworkId network, bool waitsForPort = false)

@@ -39,7 +39,7 @@ internal static class CatalogSync
             if (!await driver.TryBeginSendingSnapshotAsync(start.SyncId, deadline.Token).ConfigureAwait(false))
             {
                 await CloseAsync(link).ConfigureAwait(false);
-                return;
+                return; // the sync is postponed, and will be retried
             }
 
             // An observer (a read-only node) sends only its own entry. Sending its whole catalog could change which nodes the peer knows.
@@ -66,6 +66,7 @@ internal static class CatalogSync
                 driver.RecordRttSample(start.Peer, rtt);
             DiscoveryLog.Synced(driver.Logger, start.Peer, changedCount, scan.UnchangedCount);
             await CloseAsync(link).ConfigureAwait(false);
+            // A version contains the sender's wall clock time. If that suggests clock skew, confirm it with a measurement.
             if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.ClockSkew.ExceedsTolerance(version)
                 && await driver.ClockSkew.MeasureAsync(start.Peer, cancellationToken).ConfigureAwait(false) is { } clockSkew)
             {

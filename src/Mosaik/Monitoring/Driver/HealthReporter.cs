@@ -11,7 +11,7 @@ namespace Mosaik.Monitoring.Driver;
 /// <summary>Runs the evaluation of <c>mosaik status</c> in the background, and publishes the result to the log and the metrics.</summary>
 internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings, Watcher> createWatcher, Meter meter, ILogger logger)
 {
-    /// <summary>The limit on label combinations, which is needed because peers supply the codes.</summary>
+    /// <summary>Limits the label combinations, because peers supply the codes that identify findings (problems and notices).</summary>
     private const int MaxSeries = 256;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);

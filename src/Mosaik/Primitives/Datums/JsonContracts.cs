@@ -38,7 +38,11 @@ internal static class JsonContracts
         || ((property.ObjectCreationHandling ?? type.PreferredPropertyObjectCreationHandling ?? type.Options.PreferredObjectCreationHandling) == JsonObjectCreationHandling.Populate
             && property.Get is not null && !property.PropertyType.IsValueType && property.PropertyType != typeof(string));
 
-    /// <summary>Whether the application has excluded a property from writing or from reading, with an attribute, an option or a modifier.</summary>
+    /// <summary>
+    /// Whether the application has excluded a property from writing or from reading, with an attribute, an option or a modifier. A property
+    /// that is not deserialized counts as excluded if it has a public setter, is a list of pending domain events, or falls under an
+    /// IgnoreReadOnly option. Those options do not apply to collections.
+    /// </summary>
     public static bool IsIgnored(this JsonTypeInfo type, JsonPropertyInfo property) => property.Get is null
         || property.GetIgnoreCondition() is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenReading or JsonIgnoreCondition.WhenWriting
         || (!type.IsDeserialized(property) && property.AttributeProvider switch

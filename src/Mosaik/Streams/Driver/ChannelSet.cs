@@ -6,7 +6,7 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>The channels (subscriptions) of one producer or consumer, and the conditions that observe them.</summary>
+/// <summary>The channels (subscriptions) of one producer or consumer, and awaitable conditions such as "two are connected".</summary>
 /// <remarks>
 /// Every addition, removal, state change and peer entry update is reported to the registered conditions, in order. Each condition keeps a
 /// running count of matching channels, so the cost does not depend on the number of channels. A condition is weakly referenced unless it is
@@ -15,7 +15,7 @@ namespace Mosaik.Streams.Driver;
 internal sealed class ChannelSet(TaskScheduler scheduler)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<long, ChannelInfo> _channels = [];
+    private readonly Dictionary<long, ChannelInfo> _channels = []; // keyed by Generation, a channel's sequential id
     private readonly List<WeakReference<ChannelCondition>> _conditions = [];
     private readonly HashSet<ChannelCondition> _awaitedConditions = [];
     private ImmutableArray<ChannelInfo>? _snapshot = [];

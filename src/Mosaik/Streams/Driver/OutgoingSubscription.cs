@@ -37,22 +37,16 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private ValueTask _inlineWrite;
     private volatile bool _hasInlineWrite;
 
-    private IFramedConnection? _framedConnection;
-    private int _preambleBytes;
+    private IFramedConnection? _framedConnection; // the framing layer: hooks of a protocol on top of the stream, such as a broadcast
+    private int _preambleBytes; // sent before the backlog: the StartStream response and the framing layer's first messages
     private int _isClosing;
     private volatile bool _isDraining;
     private volatile bool _isDrained;
 
-    /// <summary>Registers the subscription for all later messages. The caller must hold the producer's lock.</summary>
-    /// <param name="producer">The owning producer.</param>
-    /// <param name="link">The link to the consumer.</param>
-    /// <param name="peer">The consumer's entry.</param>
-    /// <param name="core">The fan-out to register with.</param>
-    /// <param name="requestedStreamId">The stream id that the consumer requested.</param>
-    /// <param name="criteria">The consumer's filter.</param>
-    /// <param name="filterIndex">
-    /// The filter's index in the producer's criteria table, or <c>NoFilter</c> if the producer does not filter.
-    /// </param>
+    /// <summary>
+    /// Registers the subscription for all later messages. The caller must hold the producer's lock. <paramref name="filterIndex"/> is the
+    /// index of the consumer's filter in the producer's criteria table, or <c>NoFilter</c> if the producer does not filter.
+    /// </summary>
     public OutgoingSubscription(
         ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore core, StreamId requestedStreamId, Criteria criteria, int filterIndex)
     {
@@ -148,7 +142,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <summary>Completes when the link is closed and the channel has terminated.</summary>
     public ValueTask WhenClosedAsync(CancellationToken cancellationToken = default) => _closeCompletion.WaitAsync(cancellationToken);
 
-    /// <summary>Serves the consumer until either side closes.</summary>
+    /// <summary>Serves the consumer until either side closes. An addressable consumer supports messages to selected recipients.</summary>
     public async Task RunAsync(bool isAddressable)
     {
         try
@@ -201,6 +195,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private async Task RunWriteLoopAsync(Queue<byte[]> preamble)
     {
         var context = _producer.Context;
+        // Each marker announces a protocol extension that Rust nodes lack. The layout block is the schema of the message type.
         var startMessage = new StreamHandshake(context.NetworkId, _requestedStreamId).Encode(
             context.Options.EmulatesRust ? []
                 : [.. Backlog.FilterIndex == Backlog.NoFilter ? [] : CriteriaCodec.Marker, .. StreamHandshake.BackpressureMarker,

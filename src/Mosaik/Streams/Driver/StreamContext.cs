@@ -87,7 +87,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
         new ChannelSet(Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" },
         new ConditionSource(isMet: false, Scheduler) { Time = TimeProvider, Subject = $"stream {stream}" });
 
-    /// <summary>Creates a channel with a generation number that is unique within the node.</summary>
+    /// <summary>Creates a channel (one subscription). Its generation is a sequential id that is unique within the node.</summary>
     public ChannelInfo CreateChannel(StreamId stream, PeerId producer, PeerId consumer, PeerEntry peer, Criteria criteria) =>
         new(Interlocked.Increment(ref _generation), stream, producer, consumer, peer, TimeProvider, Scheduler, criteria);
 

@@ -5,17 +5,19 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// Incrementally counts the connected channels that match one condition. A channel change costs O(1), because the predicates run only once
-/// per channel and peer entry.
+/// Incrementally counts the connected channels (subscriptions) whose peers match all predicates. A channel change costs O(1), because the
+/// predicates run only once per channel and peer entry.
 /// </summary>
 /// <remarks>Not thread-safe: the owner of the channels must serialize the calls.</remarks>
 internal sealed class ChannelCounter(int minCount, bool isInverted, ImmutableArray<Func<PeerEntry, bool>> predicates)
 {
-    private readonly Dictionary<long, bool?> _resultsByChannel = [];
+    private readonly Dictionary<long, bool?> _resultsByChannel = []; // keyed by Generation (the channel's id); null if a predicate threw
     private int _matchCount;
     private int _errorCount;
 
-    /// <summary>Whether the condition is met. It is false while a predicate throws for a connected channel.</summary>
+    /// <summary>
+    /// Whether the minimum count is reached (if inverted: is not reached). False while a predicate throws for a connected channel.
+    /// </summary>
     public bool IsMet => _errorCount == 0 && _matchCount >= minCount != isInverted;
 
     /// <summary>The last exception that a user's predicate threw.</summary>

@@ -49,8 +49,8 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
 
     /// <summary>Reads all slots and pings the nodes in them.</summary>
     /// <returns>
-    /// The slots that this node may overwrite, whether a slot already has this node's current address, and whether a live peer was found.
-    /// The last value is always false if a slot lists this node.
+    /// The slots that this node may overwrite, whether a slot already has this node's current address, and whether a live peer was found
+    /// while no slot lists this node.
     /// </returns>
     private async ValueTask<(List<SlotState> Claimable, bool IsPublished, bool HasFound)> ScanAsync(DhtNode dht)
     {

@@ -193,7 +193,7 @@ internal sealed partial class GossipDriver
             return;
         peer.SendingConnection = null;
         peer.ReceiveOnlyConnections.Add(connection);
-        connection.SendQueue.EnqueueFinishMarker();
+        connection.SendQueue.EnqueueFinishMarker(); // closes the outbound streams after the queued messages
         foreach (var other in peer.ReceiveOnlyConnections)
             SetUse(other, Use.Lingering);
     }

@@ -54,11 +54,11 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     private const double MaxBackoffSeconds = 60;
 
     private readonly SortedSet<PeerId> _neighbors = [];
-    private readonly HashSet<PeerId> _selectedPeers = [];
+    private readonly HashSet<PeerId> _selectedPeers = []; // chosen for a join since the last round; also scratch space during a round
     private readonly List<PeerId> _queuedJoins = []; // peers to join when the current attempt times out
     private readonly HashSet<PeerId> _pendingJoins = []; // joined while isolated, with no response yet
     private readonly HashSet<PeerId> _unreachableBootstrapPeers = [];
-    private PeerVersion _publishedVersion;
+    private PeerVersion _publishedVersion; // the local entry's version; Update is its timestamp, in Unix milliseconds
     private PeerVersion? _announcedVersion;
     private TimeSpan? _announcedAt;
     private int _uninformedPeerCount; // peers that were running at the last announcement but did not receive it
@@ -100,10 +100,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         RestartBackoff(now.Monotonic);
     }
 
-    /// <summary>Handles a new version of the local entry.</summary>
-    /// <param name="version">Its version.</param>
-    /// <param name="isOversized">Whether it is too large for gossip.</param>
-    /// <param name="now">The current time.</param>
+    /// <summary>Announces a new version of the local entry, unless this node is isolated.</summary>
     public void OnPublished(PeerVersion version, bool isOversized, DiscoveryTime now)
     {
         _publishedVersion = version;

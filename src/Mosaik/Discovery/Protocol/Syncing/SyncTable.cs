@@ -59,7 +59,9 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
         set => _learnedQueue.CatalogSize = value;
     }
 
-    /// <summary>Whether gossip distributes this node's entry. If so, syncs are needed only to recover entries that gossip has missed.</summary>
+    /// <summary>
+    /// Whether gossip distributes this node's entry, so that no periodic refresh is needed and syncs only recover missed entries.
+    /// </summary>
     private bool UsesGossip => _refreshInterval is null;
 
     private bool CanStartLearnedPeerSync => !UsesGossip || _runningSyncs.GetCount(SyncKind.Learned) < MaxLearnedPeerSyncs;
@@ -118,7 +120,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     /// <summary>Whether the table tracks the peer. False for a peer that is known only because the application supplied its entry.</summary>
     public bool Contains(PeerId id) => _peers.ContainsKey(id) || _skippedPeers.Contains(id);
 
-    /// <summary>Retries a missing peer until <see cref="StopReconnecting"/> is called.</summary>
+    /// <summary>Retries a missing peer (one that has disappeared unexpectedly) until <see cref="StopReconnecting"/> is called.</summary>
     public void StartReconnecting(PeerId id, TimeSpan now)
     {
         FindOrAdd(id).IsMissing = true;
@@ -298,7 +300,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     /// </summary>
     private static void Skip(PeerSyncState peer) => peer.SetPhase(SyncPhase.Synced);
 
-    /// <summary>Skips the remaining learned peers after several consecutive syncs have found no new peer.</summary>
+    /// <summary>Handles a sync that found no new peer. After several in a row, the remaining learned peers are skipped.</summary>
     private void OnEmptySync()
     {
         if (!UsesGossip || !_learnedQueue.RecordEmptySync())

@@ -52,13 +52,13 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         foreach (var member in keptSide.Members)
         {
             var result = await SendAsync(member.Node, ClusterOperation.Keep, member, conflict.GetHistoriesToDiscard(keptSide), static _ => false, cancellationToken).ConfigureAwait(false);
-            rejectionReason = rejectionReason is null ? null : result;
+            rejectionReason = rejectionReason is null ? null : result; // stays null once any member has accepted
         }
 
         return rejectionReason;
     }
 
-    /// <summary>Reads a member's copy of a collection. <c>Content</c> is null if the member rejected the request.</summary>
+    /// <summary>Reads a member's copy of a collection. <c>Content</c> is the export's header, or null if the request was rejected.</summary>
     public async Task<(ClusterReply.ExportHeader? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(MemberReport member, CancellationToken cancellationToken)
     {
         var (content, items) = (default(ClusterReply.ExportHeader), new List<ExportedItem>());

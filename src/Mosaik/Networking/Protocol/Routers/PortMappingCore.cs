@@ -93,7 +93,8 @@ internal sealed class PortMappingCore
     }
 
     /// <summary>
-    /// Updates the observed address between attempts. A change probably means that the router restarted, so the port is mapped again.
+    /// Updates the IP address at which peers see this node, between attempts. A change probably means that the router restarted, so the
+    /// port is mapped again.
     /// </summary>
     public void OnAddressObserved(IPAddress address)
     {

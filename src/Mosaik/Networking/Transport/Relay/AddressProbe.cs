@@ -46,11 +46,7 @@ internal sealed class AddressProbe(TransportOptions options)
         }
     }
 
-    /// <summary>Queries one relay using STUN.</summary>
-    /// <param name="endpoint">The endpoint that sends the query.</param>
-    /// <param name="host">The relay's host.</param>
-    /// <param name="port">The relay's STUN port.</param>
-    /// <param name="cancellationToken">Cancels the query.</param>
+    /// <summary>Queries a relay's STUN port from <paramref name="endpoint"/>.</summary>
     /// <returns>The observed address, or null if the relay does not respond.</returns>
     public async Task<IPEndPoint?> QueryStunAsync(QuicEndpoint endpoint, string host, int port, CancellationToken cancellationToken)
     {
@@ -80,12 +76,7 @@ internal sealed class AddressProbe(TransportOptions options)
         }
     }
 
-    /// <summary>Queries one relay using QUIC, as iroh nodes do. Calls must not overlap.</summary>
-    /// <param name="endpoint">The endpoint that sends the query.</param>
-    /// <param name="host">The relay's host name, which must match its certificate.</param>
-    /// <param name="port">The relay's QUIC port.</param>
-    /// <param name="logger">Logs failures.</param>
-    /// <param name="cancellationToken">Cancels the query.</param>
+    /// <summary>Queries a relay using QUIC, as iroh nodes do. The host name must match the certificate. Calls must not overlap.</summary>
     /// <returns>The observed address, or null if there is no authenticated response.</returns>
     public async Task<IPEndPoint?> QueryQuicAsync(QuicEndpoint endpoint, string host, int port, ILogger logger, CancellationToken cancellationToken)
     {

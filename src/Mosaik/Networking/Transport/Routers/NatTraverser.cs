@@ -45,7 +45,7 @@ internal sealed class NatTraverser : IAsyncDisposable
         }
     }
 
-    /// <summary>The port guesser, or null if port guessing is disabled.</summary>
+    /// <summary>Tries many ports to find a path through a symmetric NAT. Null if port guessing is disabled.</summary>
     public PortGuesser? Guesser { get; }
 
     /// <summary>
@@ -55,7 +55,6 @@ internal sealed class NatTraverser : IAsyncDisposable
     public IReadOnlyList<IPEndPoint> Addresses =>
         [.. new[] { _mapper?.MappedAddress, Volatile.Read(ref _observation) is { Behavior: not NatBehavior.Symmetric } observation ? observation.Address : null }.OfType<IPEndPoint>().Distinct()];
 
-    /// <summary>Starts address discovery and port mapping.</summary>
     public void Start()
     {
         _tasks.Start(() => _finder.RunAsync(OnAddressesObserved, _stop.Token));

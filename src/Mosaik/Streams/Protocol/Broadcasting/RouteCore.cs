@@ -2,8 +2,8 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
 /// A sender's copy of one listener's topic subscriptions, stored as a bitmap of at most 65,536 64-bit words
-/// (docs/protocol/streams.md#topics). The sender may rely on the copy only while it holds a lease from the listener. Without a lease, it
-/// must send the listener every message.
+/// (docs/protocol/streams.md#topics). The sender may rely on the copy only while it holds a lease, during which the listener confirms no
+/// new subscription without the sender's acknowledgement. Without a lease, it must send the listener every message.
 /// </summary>
 internal sealed class RouteCore
 {
@@ -11,7 +11,7 @@ internal sealed class RouteCore
     public static readonly TimeSpan LeaseDuration = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<ushort, ulong> _bitmapWords = [];
-    private ulong _epoch, _version;
+    private ulong _epoch, _version; // the epoch identifies the listener's connection; the version is 0 until a whole bitmap arrives
     private TimeSpan _leaseExpiresAt, _renewAt;
     private bool _isAckPending, _isRequestPending;
 
@@ -47,12 +47,14 @@ internal sealed class RouteCore
                 _bitmapWords[index] = bits;
         }
 
+        // An update's value is the bitmap's version, or 0 if more words follow.
         if (update.Value > _version)
             (_version, _isAckPending) = (update.Value, true);
     }
 
     public void OnGrant(ControlMessage grant, TimeSpan now)
     {
+        // A grant's value echoes the time of the request, in ticks of this node's clock.
         if (grant.Epoch == _epoch && grant.Value <= (ulong)now.Ticks)
             _leaseExpiresAt = TimeSpan.FromTicks((long)grant.Value) + LeaseDuration;
     }
