@@ -11,9 +11,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>Formats peers as a table or as JSON, from their peer entries and status reports.</summary>
-/// <param name="localNode">Provides the network paths.</param>
-/// <param name="overview">Provides the names and reachability.</param>
+/// <summary>Formats peers as a table or as JSON. Paths come from the local node; names and reachability come from the overview.</summary>
 internal sealed class PeerTable(LocalNode localNode, NetworkOverview overview)
 {
     private readonly Dictionary<PeerId, NodeView> _nodes = overview.Nodes.ToDictionary(static node => node.Id);

@@ -125,8 +125,8 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     }
 
     /// <summary>
-    /// Expires all entries after messages were missed. FusionCache cannot expire entries gradually, so the servers stagger the expiration:
-    /// each server first waits for a delay derived from its node id.
+    /// Expires all entries after a gap (missed messages). FusionCache cannot expire entries gradually, so the servers stagger the
+    /// expiration: each server first waits for a delay derived from its node id.
     /// </summary>
     private async Task ExpireAfterGapsAsync(Subscription subscription)
     {

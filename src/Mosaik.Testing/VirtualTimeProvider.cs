@@ -76,6 +76,7 @@ internal sealed class VirtualTimeProvider(DateTimeOffset start) : TimeProvider
             MoveTo(Math.Max(_nowTicks, time.Ticks));
     }
 
+    /// <summary>Counts a scheduler step. Returns the steps since the clock last advanced, for livelock detection.</summary>
     public int CountStep() => ++_stepsAtThisInstant;
 
     private void MoveTo(long ticks)

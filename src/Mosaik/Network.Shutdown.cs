@@ -48,8 +48,8 @@ public sealed partial class Network
         if (isGraceful && _streams is { } streams && streams.MustLinger())
         {
             // Receivers of a broadcast connect to the sender. Before refusing new connections, give receivers that are still connecting
-            // some time to get the messages that were already sent. If this step overruns its own timeout, it is abandoned at the next
-            // phase's deadline.
+            // some time to get the messages that were already sent. If this step overruns its own timeout (LingerFraction), it is abandoned
+            // at the next phase's deadline (VoteHandoverFraction).
             using var lingerDeadline = CreatePhaseDeadline(VoteHandoverFraction, _abort.Token);
             await WaitOrAbandonAsync(RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerFraction)), lingerDeadline.Token).ConfigureAwait(false);
         }
@@ -61,8 +61,8 @@ public sealed partial class Network
             Local.BeginLeaving();
             using var departureDeadline = CreatePhaseDeadline(DepartureFraction, _abort.Token);
 
-            // Peers disconnect when they receive the leave notification, so producers must drain their queues first. The notification's
-            // window is reserved from the remaining time, but draining gets at least half of that time.
+            // Peers disconnect when they receive the leave notification, so producers must drain their queues first. Part of the remaining
+            // time is reserved for sending the notification, but draining gets at least half.
             var discovery = _subsystems.OfType<DiscoveryDriver>().ToArray();
             var remainingTime = (_options.ShutdownTimeout * DepartureFraction) - _options.TimeProvider.GetElapsedTime(startedAt);
             var window = discovery.Length == 0 ? TimeSpan.Zero : _options.Discovery.GracefulDepartureWindow;

@@ -11,7 +11,7 @@ internal sealed partial class Backplane
     /// <summary>The maximum extension of a response timeout while data is being transferred to or from the server.</summary>
     private static readonly TimeSpan MaxTimeoutExtension = TimeSpan.FromMinutes(10);
 
-    /// <summary>Returns the connected servers that may host the client. <c>IsLikely</c> marks the last known host, or owner.</summary>
+    /// <summary>Returns the connected servers that may be the owner (host) of a client. <c>IsLikely</c> marks the last known owner.</summary>
     public List<(PeerId Peer, bool IsLikely)> GetCandidateServers(string connectionId) => _broadcast.GetSubscribers(HubNames.GetTopic(HubDatumKind.Connections, connectionId));
 
     /// <summary>Registers a request to all servers that may host the client, including servers that are still connecting.</summary>
@@ -91,6 +91,7 @@ internal sealed partial class Backplane
         {
             if (!hasPending)
                 await _resultPending.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+            // Sleep for one interval, or until the receive loop exits.
             await _receiveLoop.WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -3,7 +3,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>Tracks this server's pending requests for operations on client connections that other servers host. Thread-safe.</summary>
+/// <summary>Tracks pending requests for operations on client connections that another server (the owner) hosts. Thread-safe.</summary>
 /// <param name="lastId">
 /// The initial request id. It must exceed all ids used before this node restarted, because responses to those requests may still arrive.
 /// </param>
@@ -80,6 +80,7 @@ internal sealed class RemoteRequests(ulong lastId)
         {
             if (!_pendingRequests.TryGetValue(response.Call, out var request))
                 return;
+            // Unknown means that the sender does not host the connection.
             if (response.Kind == HubDatumKind.Unknown)
             {
                 RemovePendingServer(sender, request, isUnconfirmed: false);

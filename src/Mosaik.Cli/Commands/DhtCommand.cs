@@ -15,6 +15,7 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik dht</c>: lists the nodes that a network publishes in the DHT, and checks whether they respond.</summary>
 internal static class DhtCommand
 {
+    // The formats in which a network is published: one record that all nodes share, or 16 slots (compatible with Rust nodes).
     private const string SharedScheme = "shared", SlotsScheme = "slots";
 
     private static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(10);

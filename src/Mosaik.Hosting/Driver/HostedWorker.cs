@@ -22,7 +22,7 @@ internal sealed class HostedWorker<T>
         foreach (var handler in handlers)
             _routes.Add(handler.JobType, new(CreatePolicy(options, handler), (job, cancellationToken) => RunAsync(handler, job, cancellationToken)));
 
-        // The rest of the shutdown timeout is needed to cancel the handlers, return their jobs and leave the network.
+        // Draining gets only part of the shutdown timeout. The rest is needed to cancel handlers, return jobs and leave the network.
         var (shutdownTimeout, drainTimeout) = (provider.ShutdownTimeout, options.DrainTimeout);
         var isUnlimited = shutdownTimeout == Timeout.InfiniteTimeSpan;
         OptionCheck.Require(
@@ -31,8 +31,8 @@ internal sealed class HostedWorker<T>
         {
             DrainTimeout = drainTimeout ?? (isUnlimited ? TimeSpan.FromSeconds(15) : shutdownTimeout / 2),
 
-            // Each route keeps its own policy. This value only makes the worker request the queue's feature level (its protocol version)
-            // that supports discarding.
+            // Each route keeps its own retry and discard policy. This value only makes the worker request the queue's feature level (its
+            // protocol version) that supports discarding.
             DiscardsFailedJobs = _routes.Values.Any(static route => route.Policy.DiscardsFailedJobs),
         };
 

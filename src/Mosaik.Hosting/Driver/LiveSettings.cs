@@ -41,6 +41,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
             if (_map is null || _hasCaughtUp)
                 return !_hasCaughtUp;
             var isOnline = _map.When.Online().IsMet;
+            // A map at the default revision has no changes to apply yet.
             var isBehind = _map.Revision != default && IsBehind(_map);
             _hasCaughtUp = isOnline && !isBehind;
             return isBehind;
@@ -85,7 +86,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
     private static Dictionary<string, string?> ToSettings(IEnumerable<KeyValuePair<string, string>> entries)
     {
         // Configuration keys are case-insensitive. If map keys differ only in case, the same key wins on all servers, because maps are
-        // ordered.
+        // ordered. Keys in the "Mosaik" section, which configures the node itself, are ignored.
         var data = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
         foreach (var (key, value) in entries)
         {

@@ -54,11 +54,7 @@ internal sealed class DnsWriter
         _bytes.Add(0);
     }
 
-    /// <summary>Writes a resource record with the Internet class (IN).</summary>
-    /// <param name="name">The owner name.</param>
-    /// <param name="type">The type.</param>
-    /// <param name="timeToLive">The time to live, in seconds.</param>
-    /// <param name="writeData">A callback that writes the record's data. This method fills in the data length afterward.</param>
+    /// <summary>Writes a resource record of class IN. <paramref name="writeData"/> writes the data, whose length is filled in later.</summary>
     public void WriteRecord(string name, ushort type, uint timeToLive, Action<DnsWriter> writeData)
     {
         WriteName(name);

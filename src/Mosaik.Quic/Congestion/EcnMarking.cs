@@ -62,7 +62,7 @@ internal sealed class EcnMarking
     /// <param name="ackedCount">The number of newly acknowledged marked packets, on any path.</param>
     /// <param name="includesThisPath">Whether any of those packets was sent on this path.</param>
     /// <param name="sentCount">Marked packets sent in this packet number space.</param>
-    /// <param name="previousCounts">The previous ECN counts.</param>
+    /// <param name="previousCounts">The previous ECN counts. <c>Experienced</c> counts Congestion Experienced (ECN-CE) marks.</param>
     /// <param name="counts">The frame's ECN counts; all 0 if it has none.</param>
     public bool OnAcknowledged(
         ulong ackedCount, bool includesThisPath, ulong sentCount,

@@ -35,7 +35,7 @@ internal sealed class ConnectionHandshake(
     /// <summary>Whether our parameters offer multipath and NAT traversal.</summary>
     public bool OffersMultipath { get; init; }
 
-    /// <summary>Whether the connection is used only for address discovery, with an anonymous client.</summary>
+    /// <summary>Whether the connection serves only to tell an anonymous client its public address (address discovery).</summary>
     public bool IsAddressDiscovery { get; init; }
 
     /// <summary>The server's certificates, on an address discovery client.</summary>

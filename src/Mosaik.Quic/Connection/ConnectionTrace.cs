@@ -3,7 +3,6 @@ using Mosaik.Quic.Tls;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>The reason why a received packet was dropped.</summary>
 internal enum PacketDropReason
 {
     /// <summary>The header could not be read, the fixed bit was 0 or the version was not ours.</summary>

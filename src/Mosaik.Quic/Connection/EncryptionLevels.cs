@@ -6,7 +6,6 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>The result of decrypting a packet.</summary>
 internal enum DecryptionResult
 {
     Decrypted,

@@ -52,7 +52,6 @@ internal sealed class AesGcmIntrinsics : Aead
         }
     }
 
-    /// <summary>Whether the CPU supports the required instructions.</summary>
     internal static bool IsSupported =>
         BitConverter.IsLittleEndian && (X86Aes.IsSupported && Pclmulqdq.IsSupported || ArmAes.IsSupported);
 

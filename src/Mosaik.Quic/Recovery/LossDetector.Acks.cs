@@ -3,6 +3,7 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Recovery;
 
+// Processes ACK frames and detects losses. A packet was sent on the current path if it references the current congestion controller.
 internal sealed partial class LossDetector
 {
     private readonly SpuriousLossDetector _spuriousLosses = new();
@@ -133,7 +134,7 @@ internal sealed partial class LossDetector
                 LargePacketLossRounds = 0;
         }
         RemoveFromFlight(in packet);
-        // All older packets are already acknowledged or lost, so this ACK ends the current run of losses.
+        // All older packets are resolved, so this ACK ends the run of consecutive losses that would indicate persistent congestion.
         if (packetNumber == packetSpace.Sent.FirstNumber)
             packetSpace.LossRun.Reset();
         _handler.OnFramesAcknowledged(packetSpace.Id, packet.Frames.AsSpan());
@@ -151,10 +152,7 @@ internal sealed partial class LossDetector
         return IsHandshakeConfirmed && delay > PeerMaxAckDelay ? PeerMaxAckDelay : delay;
     }
 
-    /// <summary>
-    /// Declares packets lost, and returns whether the congestion window was reduced (RFC 9002 §A.10, §B.8). A packet belongs to the current
-    /// path if it references the current congestion controller.
-    /// </summary>
+    /// <summary>Declares packets lost, and returns whether the congestion window was reduced (RFC 9002 §A.10, §B.8).</summary>
     private bool DetectLostPackets(TimeSpan now, PacketSpace packetSpace)
     {
         packetSpace.LossTime = null;

@@ -20,7 +20,6 @@ internal sealed class RangeSet
 
     public int Count { get; private set; }
 
-    /// <summary>Gets a range by index. Ranges are sorted by offset.</summary>
     public ByteRange this[int index] => _ranges[_head + index];
 
     /// <summary>Adds the range [start, end).</summary>

@@ -9,7 +9,7 @@ internal sealed partial class StreamSet
             return error;
         if (stream?.Receive is not { } receiveStream)
             return null;
-        // Discarded data releases its connection credit immediately.
+        // Discarded data releases its connection flow control credit immediately, so a MAX_DATA frame may become due.
         _connectionFramesMayBeDue |= !receiveStream.CanGrantCredit || fin;
         if (receiveStream.OnStream(offset, data, fin, ref _receiveCredit, out var hasNewData) is { } violation)
             return violation;

@@ -27,6 +27,7 @@ internal sealed partial class StreamSet
         || _remoteStreamCounters[0].IsUpdateDue || _remoteStreamCounters[1].IsUpdateDue
         || _localStreamCounters[0].IsBlockedFramePending || _localStreamCounters[1].IsBlockedFramePending;
 
+    // Credit is withheld (the MAX_DATA limit is not raised) while the endpoint buffers too much unread data.
     private bool IsMaxDataDue => _maxDataLost || (!IsWithholdingCredit && _receiveCredit.IsUpdateDue);
 
     /// <summary>

@@ -45,7 +45,6 @@ internal static class ExtensionType
     internal const ushort QuicTransportParameters = 57;
 }
 
-/// <summary>Constants shared by several TLS messages.</summary>
 internal static class TlsConstants
 {
     /// <summary>The only supported version.</summary>

@@ -84,7 +84,7 @@ internal abstract partial class TlsHandshakeCore
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Finished);
-        // The key schedule exists since ServerHello. Application secrets may be derived only after the server's Finished message.
+        // ServerHello, which precedes Finished, has created the key schedule.
         KeySchedule!.ComputeFinished(trafficSecret, Transcript.GetCurrentHash(hash), writer.Reserve(Transcript.HashLength));
         writer.End(message);
         Transcript.Append(writer.GetWrittenSpan(start));

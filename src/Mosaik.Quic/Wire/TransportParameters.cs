@@ -113,7 +113,6 @@ internal sealed record TransportParameters
     /// </summary>
     public byte MaxPeerAddresses { get; set; }
 
-    /// <summary>Encodes the parameters in ascending id order.</summary>
     public byte[] Encode()
     {
         Span<byte> buffer = stackalloc byte[512];   // all known parameters at their longest stay below 300 bytes

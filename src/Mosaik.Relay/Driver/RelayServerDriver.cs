@@ -111,7 +111,6 @@ internal sealed class RelayServerDriver : IAsyncDisposable
 
     public bool IsAllowed(RelayId id) => _allowedPeers?.Contains(id) != false;
 
-    /// <summary>Runs <paramref name="read"/> under the lock.</summary>
     public T ReadUnderLock<T>(Func<RelayServerCore, RelayAdmission, T> read)
     {
         lock (_lock)

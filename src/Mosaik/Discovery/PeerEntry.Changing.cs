@@ -65,7 +65,7 @@ public sealed partial class PeerEntry
     public PeerEntry RemoveGroups(DateTimeOffset now, params ReadOnlySpan<GroupId> groups) =>
         UpdateIdList(_layout.Groups, groups, static id => id, isAdding: false, now);
 
-    /// <summary>Returns a copy of this entry with a ticket added.</summary>
+    /// <summary>Returns a copy of this entry with a ticket (a credential or other metadata) added.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="ticket">The ticket.</param>
     /// <returns>The new entry, or this entry if it already has a ticket with the same id.</returns>
@@ -114,6 +114,7 @@ public sealed partial class PeerEntry
         foreach (var item in items)
         {
             var id = getId(item);
+            // Add only absent ids, and remove only present ids. Like a binary search, Find returns ~insertionIndex for an absent id.
             if (list.Find(bytes, id.AsSpan()) < 0 == isAdding)
                 (changes ??= []).Add(id);
         }

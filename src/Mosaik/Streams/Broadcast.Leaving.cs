@@ -32,13 +32,14 @@ public sealed partial class Broadcast<T> : ILingeringBroadcast
 
     private bool HasStoppedLingering => Volatile.Read(ref _hasStoppedLingering) != 0;
 
+    // "Expected" peers have recently advertised the broadcast, but have not connected yet.
     private bool IsWaitingForPeers => !HasStoppedLingering && (_participants.IsAwaitingFirstCatalog || _participants.GetExpectedPeers().Count > 0);
 
     private bool HasRecentData => _sender.HasRecentMessages && HasDataToDeliver?.Invoke() != false;
 
     private bool MustLinger => HasRecentData && IsWaitingForPeers;
 
-    /// <summary>Waits until the catalog lists the other participants, for at most 5 s after the broadcast was opened.</summary>
+    /// <summary>Waits until discovery's peer catalog lists the other participants, for at most 5 s after the broadcast opened.</summary>
     internal ValueTask WaitForFirstCatalogAsync(CancellationToken cancellationToken) =>
         WaitWhileAsync(() => !HasStoppedLingering && _participants.IsAwaitingFirstCatalog, cancellationToken);
 

@@ -64,6 +64,7 @@ internal sealed class BucketTable(int capacity = BucketTable.DefaultCapacity)
             EvictFirstOrRequeue();
         var exists = _buckets.TryGetValue(command.Key, out var bucket);
         var decision = command.Limit.Acquire(bucket, command.Permits, now);
+        // There is nothing to store if the bucket is still full or the request was denied.
         if (decision.Bucket.End <= now || decision.Wait > 0)
             return decision;
         if (!exists)

@@ -19,7 +19,7 @@ internal enum LimitKind
 /// <param name="Kind">How permits are replenished.</param>
 /// <param name="Permits">The maximum number of available permits.</param>
 /// <param name="Period">The replenishment period or window length.</param>
-/// <param name="Parts">The tokens per period or segments per window.</param>
+/// <param name="Parts">For a token bucket, the tokens added per period. For a window, the number of segments.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, int Parts)
 {
@@ -97,7 +97,8 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
 /// <summary>An immutable record of the permits consumed for one limit and key. The default value is a full bucket.</summary>
 /// <param name="End">The time at which all permits are replenished.</param>
 /// <param name="Count">
-/// For a window, the permits that are replenished at End. For a token bucket, End's round-up error, in 1/Parts of a tick.
+/// For a window, the permits that are replenished at End. For a token bucket, the amount by which End was rounded up to a whole tick, in
+/// units of 1/<see cref="Limit.Parts"/> tick.
 /// </param>
 /// <param name="Earlier">For a window, the segments that are replenished before End, in ascending order.</param>
 [StructLayout(LayoutKind.Auto)]

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 // This part of the driver performs the actions (effects) that DiscoveryCore, the I/O-free state machine, requests, and publishes this
-// node's peer entry.
+// node's peer entry. Hub delivers changes to local subscribers. A "duplicate" is another process that uses this node's id.
 internal sealed partial class DiscoveryDriver
 {
     private void ApplyEffects(DiscoveryTime now)

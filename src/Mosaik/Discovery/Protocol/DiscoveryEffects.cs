@@ -21,7 +21,7 @@ internal sealed class DiscoveryEffects
     /// <summary>The last known addresses of missing peers, to add to the address book before they are dialed.</summary>
     public List<EndpointAddress> RestoredAddresses { get; } = [];
 
-    /// <summary>Background syncs to start.</summary>
+    /// <summary>The catalog syncs (exchanges of peer entries with one peer) to start in the background.</summary>
     public List<SyncStart> Syncs { get; } = [];
 
     /// <summary>The peers whose round-trip time must be measured.</summary>

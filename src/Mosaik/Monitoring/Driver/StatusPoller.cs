@@ -130,6 +130,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
         }
         catch (MosaikException error) when (FindProtocolError(error)?.Code.Value == NoApplicationProtocol || error is LinkException { Kind: LinkErrorKind.Decode })
         {
+            // The peer is reachable, but does not offer the status protocol or sent a report that cannot be decoded.
             OnResponse(hasNoStatus: true, node.PathTo(peer), node.TryGetRtt(peer));
             return timing.ReconnectInterval;
         }

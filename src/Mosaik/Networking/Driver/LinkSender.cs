@@ -40,7 +40,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
     /// <param name="frameCount">
     /// The number of frame headers to subtract from the sent-bytes metric: one per frame, or 0 for the leading part of a frame.
     /// </param>
-    /// <param name="cancellationToken">Cancels the write and closes the link with code 102.</param>
+    /// <param name="cancellationToken">Cancels the write and closes the link with close code 102 (cancelled).</param>
     public ValueTask SendFramedAsync(ReadOnlyMemory<byte> frames, int frameCount, CancellationToken cancellationToken = default)
     {
         BeginSend();

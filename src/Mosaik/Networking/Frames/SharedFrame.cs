@@ -80,7 +80,6 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
     public void Seal() => BinaryPrimitives.WriteUInt32BigEndian(_buffer, (uint)PayloadLength);
 
     /// <summary>Commits the bytes written to <see cref="FreeSpan"/>, and seals the frame.</summary>
-    /// <param name="bytesWritten">The number of bytes written.</param>
     public void Seal(int bytesWritten)
     {
         Advance(bytesWritten);

@@ -122,8 +122,10 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         };
     }
 
+    /// <summary>Determines whether every configured seed is accounted for (the coverage) and, if not, explains why.</summary>
     private (PeerCoverage, string?) EvaluateCoverage(Catalog catalog, bool hasSynced)
     {
+        // Null if peers are configured but none has sent its catalog yet.
         var remainingSyncWait = discovery.InitialSync.GetRemainingTime();
         lock (_lock)
         {
@@ -151,6 +153,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     private static List<Seed> UpdateSeeds(List<Seed>? previousSeeds, IEnumerable<IPEndPoint> addresses) =>
         [.. addresses.Select(endPoint => previousSeeds?.Find(seed => seed.EndPoint.Equals(endPoint)) ?? new Seed(endPoint))];
 
+    /// <summary>A seed at which no node is known counts as unresponsive, unless a recent probe found its port closed.</summary>
     private bool IsUnresponsive(Seed seed) => seed.PortClosedUntil <= Now;
 
     private bool CanSendTo(IPEndPoint endPoint) => discovery.Node.Endpoint.LocalEndPoints is var sockets && (sockets.Count == 0

@@ -10,7 +10,7 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// </summary>
 /// <remarks>
 /// A peer has either a signed or an unsigned entry. An entry is "fresh" up to and including its expiry time. Queries ignore expired
-/// entries.
+/// entries. A tombstone keeps old entries of a departed peer from being added again. Times are in Unix milliseconds.
 /// </remarks>
 internal sealed record CatalogState
 {
@@ -104,7 +104,5 @@ internal sealed record CatalogState
         GetTimeLimits(nowMs, entry.IsRustPeer));
 }
 
-/// <summary>An unsigned entry that the local application inserted.</summary>
-/// <param name="Entry">The entry.</param>
-/// <param name="InsertedMs">The insertion time, from which the entry's expiry time is calculated.</param>
+/// <summary>An unsigned entry that the local application inserted. Its expiry time is calculated from the insertion time.</summary>
 internal sealed record UnsignedPeer(PeerEntry Entry, long InsertedMs);

@@ -4,9 +4,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 /// <summary>
-/// Finds the problems in a network, each with its cause, impact and fix (docs/operations/monitoring.md#findings). Rules for root causes run before rules
-/// for symptoms, and each rule skips the nodes and groups that an earlier rule has explained. For example, a crashed node is reported once,
-/// without an additional problem for each group that has lost a voter.
+/// Finds the problems in a network, each with its cause, impact and fix (docs/operations/monitoring.md#findings). Rules for root causes run
+/// before rules for symptoms, and each rule skips the nodes and groups that an earlier rule has explained. For example, a crashed node is
+/// reported once, without an additional problem for each group that has lost a voter. The "watcher" is the node that runs this analysis, a
+/// "finding" is a problem that a node reports itself, and "subjects" are the affected groups and streams.
 /// </summary>
 internal sealed partial class HealthAnalyzer
 {

@@ -8,7 +8,7 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
 /// Aggregates the members' status reports into one view per group. For nodes that send no status reports, group membership is taken from
-/// discovery.
+/// discovery. A sample is one received report. <c>CurrentSample</c> is a node's newest sample, or null unless the node is up.
 /// </summary>
 internal sealed class GroupViewBuilder
 {
@@ -157,6 +157,7 @@ internal sealed class GroupViewBuilder
     {
         public GroupConfiguration? Configuration => Node.CurrentSample?.FindConfiguration(Status.Id);
 
+        // Status.MissingVoters may be truncated. LongReasons then has the full text.
         public string? MissingVotersText => Node.CurrentSample?.Status.Details?.LongReasons.FirstOrDefault(item => item.Group == Status.Id).Reason ?? Status.MissingVoters;
     }
 

@@ -8,14 +8,8 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
 /// Builds network overviews from discovery data and status reports (docs/protocol/figures.md). It retains names, events and time series
-/// between overviews.
+/// between overviews. <paramref name="userSuppliedNames"/> label the streams, collections and tags for which no node reports a name.
 /// </summary>
-/// <param name="network">The network.</param>
-/// <param name="localId">The local node.</param>
-/// <param name="localName">The local node's name.</param>
-/// <param name="userSuppliedNames">
-/// User-supplied names of streams, collections or tags. A name is shown instead of the matching id if no node reports a name for that id.
-/// </param>
 internal sealed class WatchCore(NetworkId network, PeerId localId, string localName, IEnumerable<string> userSuppliedNames)
 {
     private const int MaxNames = 4096;
@@ -41,7 +35,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
 
     public ulong GetLastEventSequence(PeerId peer) => _samples.GetValueOrDefault(peer)?.LastEventSequence ?? 0;
 
-    /// <summary>Records a status report of a peer or of the local node.</summary>
+    /// <summary>Records a status report of a peer or of the local node. <paramref name="now"/> is the local node's uptime.</summary>
     public void OnReport(NodeFigures report, TimeSpan now)
     {
         GetOrAddSamples(report.Peer).Add(report, now);

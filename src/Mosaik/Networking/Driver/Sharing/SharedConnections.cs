@@ -6,8 +6,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver.Sharing;
 
 /// <summary>
-/// Multiplexes the links of one protocol over one connection per peer, regardless of which side opened it. A peer that does not support
-/// sharing gets one connection per link (docs/protocol/links.md#shared-connections). Thread-safe.
+/// Multiplexes the links (message channels) of one protocol over one connection per peer, regardless of which side opened it. A peer that
+/// does not support sharing gets one connection per link (docs/protocol/links.md#shared-connections). Thread-safe.
 /// </summary>
 /// <param name="node">This node.</param>
 /// <param name="connectionProtocol">The protocol of the shared connections.</param>
@@ -30,10 +30,7 @@ internal sealed class SharedConnections(
     /// <summary>A simulation hook that receives the stream or dedicated connection on which a link is about to open.</summary>
     public Action<ITransportConnection>? LinkOpening { get; set; }
 
-    /// <summary>Opens a link. The caller must send first.</summary>
-    /// <param name="address">The peer.</param>
-    /// <param name="allowSharing">False if the peer is known not to support sharing.</param>
-    /// <param name="cancellationToken">Cancels the attempt.</param>
+    /// <summary>Opens a link, on which the caller must send first. Disallow sharing if the peer is known not to support it.</summary>
     public async ValueTask<Link> OpenLinkAsync(EndpointAddress address, bool allowSharing, CancellationToken cancellationToken)
     {
         var connection = allowSharing
@@ -61,6 +58,7 @@ internal sealed class SharedConnections(
         }).ConfigureAwait(false);
     }
 
+    /// <summary>Returns a stream of the shared connection (wrapped as a connection), or else a dedicated connection.</summary>
     private async ValueTask<ITransportConnection> ConnectAsync(EndpointAddress address, CancellationToken cancellationToken)
     {
         var peer = address.Id;

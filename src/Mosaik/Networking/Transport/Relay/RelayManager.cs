@@ -21,7 +21,7 @@ internal sealed class RelayManager : IAsyncDisposable
     /// <summary>The maximum number of a peer's published relays that are tried.</summary>
     private const int MaxPeerRelays = 3;
 
-    /// <summary>The maximum number of relays that are queried for this node's observed address.</summary>
+    /// <summary>The maximum number of relays that are asked for this node's observed address (its public address as they see it).</summary>
     private const int MaxAddressServers = 4;
 
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(3);
@@ -61,7 +61,7 @@ internal sealed class RelayManager : IAsyncDisposable
     /// <summary>Receives the datagrams from all relays.</summary>
     public RelayInbox Inbox { get; } = new();
 
-    /// <summary>The relay through which peers can currently reach this node, or null.</summary>
+    /// <summary>The one home relay (primary or standby) that this node currently publishes to peers, or null.</summary>
     public string? HomeUrl => Volatile.Read(ref _homeUrl);
 
     /// <summary>Called on any thread when <see cref="HomeUrl"/> changes. Must not block or throw.</summary>

@@ -9,7 +9,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver.Broadcasting;
 
-/// <summary>The sending half of a broadcast. It wraps a producer and adds a sequence number to each message.</summary>
+/// <summary>
+/// The sending half of a broadcast. It wraps a producer and adds a sequence number to each message. Recent messages stay in a replay
+/// buffer, and are sent first (as the preamble) to each listener that connects. The buffer may grow larger during the initial join period,
+/// while this node is still discovering the other participants.
+/// </summary>
 /// <remarks>
 /// Lock order: this class's lock, then the producer's lock. The producer never calls <see cref="IConnectionFraming"/> methods while it
 /// holds its lock.
@@ -81,7 +85,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
     /// <summary>
     /// Sends a message to <paramref name="peers"/>, to the subscribers of <paramref name="topics"/>, or to all nodes if both are null.
     /// </summary>
-    /// <remarks>The wait cannot be cancelled, because listeners on earlier releases would see a skipped sequence number as a gap.</remarks>
+    /// <remarks>The send cannot be cancelled, because listeners on earlier releases treat a skipped sequence number as a loss.</remarks>
     public ValueTask SendAsync(T datum, PeerId[]? peers, Topic[]? topics)
     {
         var message = EncodeMessage(datum);
@@ -100,6 +104,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         Producer.TryComplete();
     }
 
+    // A listener is "addressable" if it supports messages to selected recipients, which earlier releases do not.
     public IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> preamble)
     {
         lock (_lock)
@@ -125,10 +130,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
             ArrayPool<byte>.Shared.Return(array);
     }
 
-    /// <summary>
-    /// Trims the replay buffer, which may grow larger while the node is joining. A timer calls this method, so the memory is freed even if
-    /// nothing more is sent.
-    /// </summary>
+    /// <summary>Trims the replay buffer after the join period, so that the memory is freed even if nothing more is sent.</summary>
     private void OnJoinPeriodElapsed()
     {
         lock (_lock)
