@@ -74,11 +74,11 @@ public sealed partial class MosaikRateLimits
         new Limit(LimitKind.Window, ValidatePositive(options.PermitLimit), ValidatePeriod(options.Window), Math.Min(ValidatePositive(options.SegmentsPerWindow), Limit.MaxSegments)),
         ValidateQueueLimit(options.QueueLimit, options.QueueProcessingOrder));
 
-    internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? policyFactory = null)
+    internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? optionsFactory = null)
     {
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(name);
-        if (name.Length == 0 && policyFactory is not null && _batcher.Context.Policy.IsStrict)
+        if (name.Length == 0 && optionsFactory is not null && _batcher.Context.Policy.IsStrict)
         {
             throw new ArgumentException(
                 "A shared rate limit must have a name, because unnamed policies with equal options share their permits. "
@@ -92,8 +92,8 @@ public sealed partial class MosaikRateLimits
         var hash = UniqueId.Hash(MemoryMarshal.AsBytes(text.AsSpan()));
         var bucket = new BucketKey(BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()), BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()[8..]));
         var limiter = new SharedLimiter(_batcher, bucket, limit, rule.Queue);
-        if (name.Length == 0 && policyFactory is not null)
-            WarnIfDuplicate(limit, policyFactory.Method, bucket, limiter);
+        if (name.Length == 0 && optionsFactory is not null)
+            WarnIfDuplicate(limit, optionsFactory.Method, bucket, limiter);
         return limiter;
     }
 
@@ -120,7 +120,7 @@ public sealed partial class MosaikRateLimits
     /// Warns if two policies share permits because neither passed a limit name. ASP.NET Core does not pass the policy name to a partition,
     /// so this class cannot separate the policies automatically.
     /// </summary>
-    private void WarnIfDuplicate(Limit limit, MethodInfo policyFactory, BucketKey bucket, SharedLimiter limiter)
+    private void WarnIfDuplicate(Limit limit, MethodInfo optionsFactory, BucketKey bucket, SharedLimiter limiter)
     {
         // Policies added by a loop or a helper method have the same factory. Detect them by finding two live limiters for the same bucket.
         var hasDuplicate = _recentLimiters.TryGetValue(bucket, out var otherLimiter) && !otherLimiter.IsDisposed;
@@ -128,8 +128,8 @@ public sealed partial class MosaikRateLimits
             _recentLimiters.Clear();
         _recentLimiters[bucket] = limiter;
         if (!_factories.TryGetValue(limit, out var firstFactory) && _factories.Count < MaxTrackedLimits)
-            firstFactory = _factories.GetOrAdd(limit, policyFactory);
-        if (firstFactory is not null && (firstFactory != policyFactory || hasDuplicate) && _factories.TryUpdate(limit, null, firstFactory))
+            firstFactory = _factories.GetOrAdd(limit, optionsFactory);
+        if (firstFactory is not null && (firstFactory != optionsFactory || hasDuplicate) && _factories.TryUpdate(limit, null, firstFactory))
             DuplicateLimits(_logger, limit.Permits);
     }
 }

@@ -51,14 +51,14 @@ internal sealed class CommandContext(Network network, ILoggerFactory logging, Pa
                 LoggerFactory = logging,
             };
             await using var network = await Network.StartAsync(settings.Network, options, cancellation).ConfigureAwait(false);
-            var context = new CommandContext(network, logging, parseResult, settings);
-            return await RunCommandAsync(network, token => command(context, token), cancellation).ConfigureAwait(false);
+            var node = new CommandContext(network, logging, parseResult, settings);
+            return await RunCommandAsync(network, token => command(node, token), cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
             // Ctrl+C or SIGTERM was received, and the node has shut down gracefully. If the command had a task to finish, report a failure
             // so that scripts can detect the interruption.
-            return settings.CompletionText is { } completionText ? throw new ToolException($"interrupted before {completionText}") : ExitCode.Success;
+            return settings.InterruptedBeforeText is { } completionText ? throw new ToolException($"interrupted before {completionText}") : ExitCode.Success;
         }
         catch (MosaikConfigurationException error) when (error.Message.Contains(DataDirectoryOptionName, StringComparison.Ordinal))
         {
@@ -75,17 +75,17 @@ internal sealed class CommandContext(Network network, ILoggerFactory logging, Pa
     private static string GetTopLevelName(Command command) =>
         command.Parents.OfType<Command>().FirstOrDefault() is { } parent and not RootCommand ? GetTopLevelName(parent) : command.Name;
 
-    private static async Task PrintAddressAsync(LocalNode context, ParseResult parseResult, NodeSettings settings)
+    private static async Task PrintAddressAsync(LocalNode node, ParseResult parseResult, NodeSettings settings)
     {
-        var (startedAt, stop) = (TimeProvider.System.GetTimestamp(), context.Termination);
-        while (settings.Options.Relay.Urls.Count > 0 && !context.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(startedAt) < RelayTimeout)
+        var (startedAt, stop) = (TimeProvider.System.GetTimestamp(), node.Termination);
+        while (settings.Options.Relay.Urls.Count > 0 && !node.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(startedAt) < RelayTimeout)
         {
             await Task.Delay(PollInterval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (stop.IsCancellationRequested)
                 return;
         }
         if (settings.ShowsAddress)
-            await parseResult.InvocationConfiguration.Error.WriteLineAsync(PeerText.Format(context.Address)).ConfigureAwait(false);
+            await parseResult.InvocationConfiguration.Error.WriteLineAsync(PeerText.Format(node.Address)).ConfigureAwait(false);
     }
 
     /// <summary>

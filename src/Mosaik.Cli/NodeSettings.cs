@@ -22,7 +22,7 @@ internal sealed record NodeSettings(NetworkId Network, NetworkOptions Options)
     /// The text that follows "interrupted before" in the error message when the command is interrupted, such as "the peers were listed".
     /// Null for a long-running command, which exits successfully when interrupted.
     /// </summary>
-    public string? CompletionText { get; init; }
+    public string? InterruptedBeforeText { get; init; }
 
     /// <summary>Reads the options that <see cref="NodeOptions.AddTo"/> has added.</summary>
     public static NodeSettings FromCommandLine(ParseResult parseResult) =>

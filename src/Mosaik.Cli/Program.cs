@@ -26,26 +26,26 @@ internal static class Program
 
     /// <summary>Runs a command line, and converts each expected error to one line on stderr and an exit code.</summary>
     public static async Task<int> RunAsync(
-        string[] args, IReadOnlyDictionary<string, string> variables, TextWriter output, TextWriter stderr, CancellationToken cancellation)
+        string[] args, IReadOnlyDictionary<string, string> environmentVariables, TextWriter output, TextWriter stderr, CancellationToken cancellation)
     {
         var parseResult = Root.Parse(args, ParserSettings);
         if (parseResult.UnmatchedTokens.Intersect(WindowsHelpSwitches, StringComparer.Ordinal).Any())
             parseResult = Root.Parse(args = [.. args.Select(static argument => WindowsHelpSwitches.Contains(argument) ? "--help" : argument)], ParserSettings);
-        string[] path = [.. GetCommandPath(parseResult.CommandResult.Command)];
+        string[] commandPath = [.. GetCommandPath(parseResult.CommandResult.Command)];
         try
         {
             if (parseResult.Action is not HelpAction)
-                parseResult = EnvironmentOptions.Apply(parseResult, path, args, variables, extendedArgs => Root.Parse(extendedArgs, ParserSettings));
+                parseResult = EnvironmentOptions.Apply(parseResult, commandPath, args, environmentVariables, extendedArgs => Root.Parse(extendedArgs, ParserSettings));
             if (parseResult.Errors.Count > 0)
                 throw new UsageException(UsageException.FormatFirstError(parseResult));
             return await parseResult.InvokeAsync(
                 new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null, Output = output, Error = stderr },
                 cancellation);
         }
-        catch (UsageException wrong)
+        catch (UsageException usageError)
         {
-            var command = string.Join(' ', ["mosaik", .. path]);
-            await stderr.WriteLineAsync(UntrustedText.SanitizeLine($"{command}: {wrong.Message.TrimEnd('.')} (see '{command} --help')"));
+            var command = string.Join(' ', ["mosaik", .. commandPath]);
+            await stderr.WriteLineAsync(UntrustedText.SanitizeLine($"{command}: {usageError.Message.TrimEnd('.')} (see '{command} --help')"));
             return ExitCode.Usage;
         }
         catch (IOException error) when (SystemConsole.Current.IsOutputClosedError(error))

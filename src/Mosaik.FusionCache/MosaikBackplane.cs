@@ -12,7 +12,7 @@ namespace Mosaik.FusionCache;
 /// <summary>The backplane of one FusionCache. It broadcasts messages in FusionCache's own format.</summary>
 internal sealed partial class MosaikBackplane(Network network, TimeProvider time, ILogger logger) : IFusionCacheBackplane, IAsyncDisposable, IDisposable
 {
-    private static readonly TimeSpan InvalidationSpread = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxExpirationDelay = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
     private Subscription? _subscription;
@@ -104,7 +104,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         }
         catch (Exception e)
         {
-            Unhandled(logger, e, subscription.Options.CacheName);
+            MessageHandlingFailed(logger, e, subscription.Options.CacheName);
             return null;
         }
     }
@@ -119,7 +119,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         catch (Exception e)
         {
             if (!subscription.Stopping.IsCancellationRequested)
-                Unhandled(logger, e, subscription.Options.CacheName);
+                MessageHandlingFailed(logger, e, subscription.Options.CacheName);
             subscription.OnMessagesMissed(sender);
         }
     }
@@ -130,7 +130,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     /// </summary>
     private async Task ExpireAfterGapsAsync(Subscription subscription)
     {
-        var (delay, delayTimer, stoppingToken) = (InvalidationSpread * (network.Local.Id.AsSpan()[0] / 256.0), new Signal(timeProvider: time), subscription.Stopping.Token);
+        var (delay, delayTimer, stoppingToken) = (MaxExpirationDelay * (network.Local.Id.AsSpan()[0] / 256.0), new Signal(timeProvider: time), subscription.Stopping.Token);
         var localOnlyOptions = new FusionCacheEntryOptions(TimeSpan.FromDays(10)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
         while (!stoppingToken.IsCancellationRequested)
         {
@@ -158,8 +158,8 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     private static partial void MissedMessages(ILogger logger, string cache, PeerId peer, TimeSpan delay);
 
     [LoggerMessage(7222, LogLevel.Warning,
-        "FusionCache {Cache} could not process a message from another server and treats the message as missed.")]
-    private static partial void Unhandled(ILogger logger, Exception error, string cache);
+        "FusionCache {Cache} could not process a message from another server and treats the message as missed.", EventName = "Unhandled")]
+    private static partial void MessageHandlingFailed(ILogger logger, Exception error, string cache);
 
     [LoggerMessage(7223, LogLevel.Error,
         "FusionCache {Cache} failed to expire its entries, so they may be stale until their TTL elapses. "

@@ -21,14 +21,14 @@ internal static class CanonicalJson
     /// <exception cref="MosaikConfigurationException">
     /// A claim uses a standard JWT claim name, such as <c>iss</c>, or contains a non-integer number.
     /// </exception>
-    public static (string Name, string Value)[] SerializeClaims(JsonObject claims, string property)
+    public static (string Name, string Value)[] SerializeClaims(JsonObject claims, string optionName)
     {
-        OptionCheck.RequireNotNull(claims, property);
+        OptionCheck.RequireNotNull(claims, optionName);
         var members = GetSortedMembers(JsonElement.Parse(claims.ToJsonString())).ToArray();
         foreach (var member in members)
         {
-            OptionCheck.Require(!RegisteredClaimNames.Contains(member.Name, StringComparer.Ordinal), property, $"must not contain the registered claim {member.Name}, which is configured separately");
-            OptionCheck.Require(!HasFraction(member.Value), property, $"contains a non-integer number in {member.Name}. Use a string instead");
+            OptionCheck.Require(!RegisteredClaimNames.Contains(member.Name, StringComparer.Ordinal), optionName, $"must not contain the registered claim {member.Name}, which is configured separately");
+            OptionCheck.Require(!HasFraction(member.Value), optionName, $"contains a non-integer number in {member.Name}. Use a string instead");
         }
 
         return Array.ConvertAll(members, static member => (member.Name, Serialize(member.Value)));

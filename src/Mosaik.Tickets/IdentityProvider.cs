@@ -57,7 +57,7 @@ public sealed class IdentityProvider : IAsyncDisposable
         options ??= new IdentityProviderOptions();
         OptionCheck.Require(KeyFetcher.IsSafe(issuer), nameof(issuer),
             "must be an https URL, or an http URL on the loopback interface");
-        OptionCheck.RequirePositiveUpTo(30, options.MinRefreshInterval, nameof(options.MinRefreshInterval)); // 30 days
+        OptionCheck.RequirePositiveUpToDays(30, options.MinRefreshInterval, nameof(options.MinRefreshInterval)); // 30 days
         OptionCheck.Require(options.RefreshInterval >= options.MinRefreshInterval, nameof(options.RefreshInterval), "must be at least MinRefreshInterval");
         OptionCheck.RequireNotNull(options.TimeProvider, nameof(options.TimeProvider));
         var fetcher = new KeyFetcher(issuer, options.HttpClient);

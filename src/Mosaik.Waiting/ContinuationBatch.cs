@@ -13,14 +13,14 @@ internal sealed class ContinuationBatch
 
     /// <summary>Adds a continuation. Returns false if the caller must schedule the continuation in another way.</summary>
     /// <param name="work">The continuation. It is refused unless it is node work, that is, Mosaik's own code.</param>
-    /// <param name="mayBeFirst">
+    /// <param name="mayAddToEmptyBatch">
     /// Whether to add to an empty batch. A running continuation must pass false, because the watchdog empties the batch only once.
     /// </param>
-    public bool TryAdd(IChainableContinuation work, bool mayBeFirst)
+    public bool TryAdd(IChainableContinuation work, bool mayAddToEmptyBatch)
     {
         lock (_lock)
         {
-            if (!work.IsNodeWork || _continuations.Count == Capacity || (_continuations.Count == 0 && !mayBeFirst))
+            if (!work.IsNodeWork || _continuations.Count == Capacity || (_continuations.Count == 0 && !mayAddToEmptyBatch))
                 return false;
             if (!_continuations.Contains(work))
                 _continuations.Enqueue(work);
@@ -34,7 +34,7 @@ internal sealed class ContinuationBatch
             return _continuations.TryDequeue(out var work) ? work : null;
     }
 
-    public void QueueAll()
+    public void MoveAllToOtherThreads()
     {
         while (TakeNext() is { } work)
             work.Queue();

@@ -93,7 +93,7 @@ internal static class ContinuationChain
     public static void BeginCollecting(ContinuationBatch batch) => (IsCollecting, Batch) = (!StarvationMonitor.IsStarved, batch);
 
     /// <summary>Schedules internal work after the other continuations of this thread's batch. Returns false if no continuation is waiting.</summary>
-    public static bool TryAppendToBatch(IChainableContinuation work) => Batch?.TryAdd(work, mayBeFirst: false) == true;
+    public static bool TryAppendToBatch(IChainableContinuation work) => Batch?.TryAdd(work, mayAddToEmptyBatch: false) == true;
 
     /// <summary>
     /// Moves the scheduled successor to the thread pool. Call this method if the current continuation keeps running instead of awaiting.
@@ -115,7 +115,7 @@ internal static class ContinuationChain
         if (!IsCollecting)
             return false;
         if (Successor is not null)
-            return Successor.IsNodeWork && Batch?.TryAdd(work, mayBeFirst: true) == true;
+            return Successor.IsNodeWork && Batch?.TryAdd(work, mayAddToEmptyBatch: true) == true;
         Successor = work;
         return true;
     }

@@ -184,7 +184,7 @@ public sealed partial class Network
         {
             Options = _options.Streams,
             IsFormatImplicit = _options.Policy.IsFormatImplicit,
-            RejectsUnsafeTickets = _options.Groups.Policy.IsStrict,
+            RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
             DefaultFormat = _options.Format,
             Metrics = new StreamMetrics(MosaikDiagnostics.GetMeter(_options.MeterFactory), NetworkId),
             GetFailure = () => Local.Failure,

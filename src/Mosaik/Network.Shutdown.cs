@@ -65,8 +65,8 @@ public sealed partial class Network
             // time is reserved for sending the notification, but draining gets at least half.
             var discovery = _subsystems.OfType<DiscoveryDriver>().ToArray();
             var remainingTime = (_options.ShutdownTimeout * DepartureFraction) - _options.TimeProvider.GetElapsedTime(startedAt);
-            var window = discovery.Length == 0 ? TimeSpan.Zero : _options.Discovery.GracefulDepartureWindow;
-            var drainTimeout = window < remainingTime / 2 ? remainingTime - window : remainingTime / 2;
+            var notificationTime = discovery.Length == 0 ? TimeSpan.Zero : _options.Discovery.GracefulDepartureWindow;
+            var drainTimeout = notificationTime < remainingTime / 2 ? remainingTime - notificationTime : remainingTime / 2;
             using (var drainDeadline = new Deadline(_options.TimeProvider, drainTimeout, "Draining", null, null, departureDeadline.Token))
                 await LeaveAsync(_subsystems.Except(discovery), drainDeadline.Token).ConfigureAwait(false);
             await LeaveAsync(discovery, departureDeadline.Token).ConfigureAwait(false);

@@ -8,11 +8,11 @@ public sealed class ContinuationChainTests
     {
         var batch = new ContinuationBatch();
         Work[] items = [.. Enumerable.Range(0, ContinuationBatch.Capacity).Select(static _ => new Work(isNodeWork: true))];
-        Assert.False(batch.TryAdd(new Work(isNodeWork: false), mayBeFirst: true));
-        Assert.False(batch.TryAdd(items[0], mayBeFirst: false));
-        Assert.True(batch.TryAdd(items[0], mayBeFirst: true));
-        Assert.All(items, item => Assert.True(batch.TryAdd(item, mayBeFirst: false)));
-        Assert.False(batch.TryAdd(new Work(isNodeWork: true), mayBeFirst: true));
+        Assert.False(batch.TryAdd(new Work(isNodeWork: false), mayAddToEmptyBatch: true));
+        Assert.False(batch.TryAdd(items[0], mayAddToEmptyBatch: false));
+        Assert.True(batch.TryAdd(items[0], mayAddToEmptyBatch: true));
+        Assert.All(items, item => Assert.True(batch.TryAdd(item, mayAddToEmptyBatch: false)));
+        Assert.False(batch.TryAdd(new Work(isNodeWork: true), mayAddToEmptyBatch: true));
         Assert.All(items, item => Assert.Same(item, batch.TakeNext()));
         Assert.Null(batch.TakeNext());
     }

@@ -40,7 +40,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private Task _watchTask = Task.CompletedTask;
     private Task _importTask = Task.CompletedTask;
     private TimeSpan _timeout;
-    private volatile bool _wasEmpty;
+    private volatile bool _wasEmptyAtLastRead;
     private bool _hasLoggedAdoption;
 
     /// <summary>A token that is cancelled when the keys next change.</summary>
@@ -106,7 +106,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var entries = Entries;
         if (entries.Count == 0 && AdoptReplacedKeys() is { } adoptedKeys)
             return adoptedKeys;
-        _wasEmpty = entries.Count == 0;
+        _wasEmptyAtLastRead = entries.Count == 0;
         return [.. ParseElements(entries).Select(static e => e.Element)];
     }
 
@@ -148,9 +148,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public void StoreElement(XElement element, string friendlyName)
     {
         ArgumentNullException.ThrowIfNull(element);
-        var isFirst = _wasEmpty && element.Name == "key" && ManagementOptions.AutoGenerateKeys;
+        var isFirst = _wasEmptyAtLastRead && element.Name == "key" && ManagementOptions.AutoGenerateKeys;
         NodeWork.Block(() => StoreAsync(element.ToString(SaveOptions.DisableFormatting), isFirst));
-        _wasEmpty = false;
+        _wasEmptyAtLastRead = false;
         NotifyChanged();
     }
 

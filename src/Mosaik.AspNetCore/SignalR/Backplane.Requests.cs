@@ -18,8 +18,8 @@ internal sealed partial class Backplane
     public async ValueTask<RemoteRequest> CreateRequestAsync(string connectionId, CancellationToken cancellationToken)
     {
         await _broadcast.WaitForFirstCatalogAsync(cancellationToken).ConfigureAwait(false);
-        var expectedPeers = _broadcast.ExpectedPeers; // read first, so that a server that connects meanwhile is not missed
-        return Requests.Add([.. GetCandidateServers(connectionId), .. expectedPeers.Select(static peer => (peer, false))]);
+        var connectingPeers = _broadcast.ExpectedPeers; // read first, so that a server that connects meanwhile is not missed
+        return Requests.Add([.. GetCandidateServers(connectionId), .. connectingPeers.Select(static peer => (peer, false))]);
     }
 
     /// <summary>
@@ -122,8 +122,8 @@ internal sealed partial class Backplane
     /// </summary>
     private bool CheckPendingServers(RemoteRequest request)
     {
-        var (expectedPeers, connectedPeers, isTransferring) = (_broadcast.ExpectedPeers, _broadcast.Listeners, false);
-        foreach (var server in Requests.GetPendingServers(request).Except(expectedPeers))
+        var (connectingPeers, connectedPeers, isTransferring) = (_broadcast.ExpectedPeers, _broadcast.Listeners, false);
+        foreach (var server in Requests.GetPendingServers(request).Except(connectingPeers))
         {
             var health = connectedPeers.Contains(server) ? _detector.Check(server) : PeerHealth.Disconnected;
             isTransferring |= health == PeerHealth.Transferring;

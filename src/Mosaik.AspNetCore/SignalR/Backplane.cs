@@ -28,7 +28,7 @@ internal sealed partial class Backplane : IAsyncDisposable
     private readonly TimeSpan _responseTimeout, _maxExitDelay;
     private readonly SignalRMetrics _metrics;
     private readonly Signal _resultPending = new(); // wakes the loop that checks the servers that owe a client result
-    private readonly Task _receiveLoop, _watchLoop;
+    private readonly Task _receiveLoop, _failureDetectionLoop;
 
     public Backplane(Network network, string hub, PendingInvocations invocations, MosaikSignalROptions options, ILogger logger)
     {
@@ -41,7 +41,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         Clients = new HubClients(_broadcast);
         _metrics = new SignalRMetrics(network.Groups.Context.Meter, network.NetworkId, SettingText.Visible(options.Prefix + hub));
         _receiveLoop = TaskScheduler.Default.StartApplicationCode(ReceiveAsync);
-        _watchLoop = TaskScheduler.Default.StartApplicationCode(WatchOwnersAsync);
+        _failureDetectionLoop = TaskScheduler.Default.StartApplicationCode(WatchOwnersAsync);
         _maxExitDelay = network.Streams.Options.DrainTimeout + ExitMargin;
         AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
     }
@@ -66,7 +66,7 @@ internal sealed partial class Backplane : IAsyncDisposable
     {
         AppDomain.CurrentDomain.ProcessExit -= OnProcessExit;
         await _broadcast.DisposeAsync().ConfigureAwait(false);
-        await Task.WhenAll(_receiveLoop, _watchLoop).ConfigureAwait(false);
+        await Task.WhenAll(_receiveLoop, _failureDetectionLoop).ConfigureAwait(false);
     }
 
     /// <summary>Flushes the queued messages if the process exits without disposing its host, as short-lived jobs may do.</summary>

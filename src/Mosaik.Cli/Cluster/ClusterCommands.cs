@@ -39,7 +39,7 @@ internal static class ClusterCommands
         GroupKeyOption.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
         command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the command was complete; run it again to see what is left" }, RunAsync, cancellation));
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the command was complete; run it again to see what is left" }, RunAsync, cancellation));
         return command;
 
         async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)

@@ -30,7 +30,7 @@ internal static class ClusterResolveCommand
 
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
-        var (node, stderr, choice) = (session.Context, session.Context.ParseResult.InvocationConfiguration.Error, session.Context.ParseResult.GetValue(Keep));
+        var (context, stderr, choice) = (session.Context, session.Context.ParseResult.InvocationConfiguration.Error, session.Context.ParseResult.GetValue(Keep));
         var conflicts = await FindConflictsAsync(session, cancellation);
         if (conflicts.Count == 0)
         {
@@ -39,7 +39,7 @@ internal static class ClusterResolveCommand
         }
 
         ClusterCommands.PrintTable(
-            node.ParseResult, ["group", "id", "side", "history", "created", "last", "state", "nodes", "action"],
+            context.ParseResult, ["group", "id", "side", "history", "created", "last", "state", "nodes", "action"],
             [.. conflicts.SelectMany(conflict => conflict.Plan.Sides.Select(side => FormatRow(session, conflict, side)))]);
         if (choice is null)
         {
@@ -57,7 +57,7 @@ internal static class ClusterResolveCommand
         }
 
         await ClusterCommands.ConfirmAsync(
-            node.ParseResult,
+            context.ParseResult,
             [
                 "The writes of a discarded history are not merged. A node with a disk sets its files aside, and a node without one loses them.",
                 "The waiting jobs of a discarded work queue will not run. Save them first with 'mosaik jobs export --from NODE'.",
@@ -69,7 +69,7 @@ internal static class ClusterResolveCommand
             // Another operator may have resolved the conflict differently while the confirmation prompt was open.
             var isUnchanged = currentConflicts.Exists(latest => latest.AnyMember.Group == anyMember.Group && latest.SideToKeep?.Id == sideToKeep?.Id);
             if (await ClusterCommands.TrySendRequestAsync(
-                node, anyMember, async () => isUnchanged && sideToKeep is not null ? await session.Client.KeepHistoryAsync(plan, sideToKeep, cancellation) : "its histories have changed in the meantime"))
+                context, anyMember, async () => isUnchanged && sideToKeep is not null ? await session.Client.KeepHistoryAsync(plan, sideToKeep, cancellation) : "its histories have changed in the meantime"))
                 resolvedGroups.Add(anyMember.Group);
         }
 

@@ -11,7 +11,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Cluster;
 
 /// <summary>Finds the running nodes of a network, and queries the state of their quorum-based groups.</summary>
-internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTimeout, UniqueId? secret, GroupKey? groupKey) : IAsyncDisposable
+internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTimeout, UniqueId? collectionSecret, GroupKey? groupKey) : IAsyncDisposable
 {
     private readonly Watcher _watcher = context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
     private PeerId[] _unresponsiveNodes = [];
@@ -95,5 +95,5 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
     public ValueTask DisposeAsync() => _watcher.DisposeAsync();
 
     private GroupKey? FindGroupKey(MemberReport member) =>
-        Array.Find<GroupKey?>([GroupKey.FromName(member.Store, secret), groupKey], key => key is not null && MemberReport.ComputeFingerprint(key) == member.KeyFingerprint);
+        Array.Find<GroupKey?>([GroupKey.FromName(member.Store, collectionSecret), groupKey], key => key is not null && MemberReport.ComputeFingerprint(key) == member.KeyFingerprint);
 }

@@ -23,13 +23,13 @@ internal static class CollectionCommands
     // Floats cannot be keys: equal numbers have several encodings, NaN equals nothing, and their order differs between implementations.
     private const string FloatType = "f64";
 
-    private static readonly Option<string> Key = CreateTypeOption(
+    private static readonly Option<string> KeyTypeOption = CreateTypeOption(
         "--key", "-k", "The type of the collection's keys. Default: the members' type, or string if they do not announce it.", "string", FloatType);
 
-    private static readonly Option<string> Value = CreateTypeOption(
+    private static readonly Option<string> ValueTypeOption = CreateTypeOption(
         "--value", "-V", "The type of the collection's values or elements. Default: the members' type, or string if they do not announce it.", "string");
 
-    private static readonly Option<string> Priority = CreateTypeOption(
+    private static readonly Option<string> PriorityTypeOption = CreateTypeOption(
         "--priority", "-P", "The type of the queue's priorities. Default: the members' type, or u64 if they do not announce it.", "u64", FloatType);
 
     private static readonly Option<Safety?> SafetyOption = new("--safety")
@@ -74,29 +74,29 @@ internal static class CollectionCommands
 
     public static IEnumerable<Command> Create()
     {
-        yield return Create("map", "Reads or changes a replicated map.", [Key, Value],
+        yield return Create("map", "Reads or changes a replicated map.", [KeyTypeOption, ValueTypeOption],
             new("get", "Prints the value of a key.", ["KEY"]),
             new("set", "Sets the value of a key.", ["KEY", "VALUE"]) { IsWrite = true },
             new("remove", "Removes a key.", ["KEY"]) { IsWrite = true }, Dump, Watch);
-        yield return Create("table", "Reads or changes a replicated table.", [Key, Value],
+        yield return Create("table", "Reads or changes a replicated table.", [KeyTypeOption, ValueTypeOption],
             new("get", "Prints the value of a key, or the whole row with --json.", ["KEY"]),
             new("set", "Sets the value of a key.", ["KEY", "VALUE"]) { IsWrite = true },
             new("remove", "Removes a key.", ["KEY"]) { IsWrite = true }, Dump, Watch);
-        yield return Create("set", "Reads or changes a replicated set.", [Value],
+        yield return Create("set", "Reads or changes a replicated set.", [ValueTypeOption],
             new("get", "Prints an element if the set contains it; otherwise exits with code 1.", ["ELEMENT"]),
             new("add", "Adds an element.", ["ELEMENT"]) { IsWrite = true },
             new("remove", "Removes an element.", ["ELEMENT"]) { IsWrite = true }, Dump, Watch);
-        yield return Create("vec", "Reads or changes a replicated list.", [Value],
+        yield return Create("vec", "Reads or changes a replicated list.", [ValueTypeOption],
             new("get", "Prints the element at an index.", ["INDEX"]),
             new("push", "Appends an element.", ["ELEMENT"]) { IsWrite = true },
             new("remove", "Removes the element at an index.", ["INDEX"]) { IsWrite = true }, Dump, Watch);
-        yield return Create("register", "Reads or changes a single replicated value.", [Value],
+        yield return Create("register", "Reads or changes a single replicated value.", [ValueTypeOption],
             new("get", "Prints the value.", []), new("set", "Replaces the value.", ["VALUE"]) { IsWrite = true },
             new("clear", "Removes the value.", []) { IsWrite = true }, Watch);
-        yield return Create("once", "Reads or sets a replicated write-once value.", [Value],
+        yield return Create("once", "Reads or sets a replicated write-once value.", [ValueTypeOption],
             new("get", "Prints the value.", []),
             new("set", "Sets the value, unless it is already set.", ["VALUE"]) { IsWrite = true }, Watch);
-        yield return Create("queue", "Reads or changes a replicated priority queue.", [Priority, Key, Value, Capacity],
+        yield return Create("queue", "Reads or changes a replicated priority queue.", [PriorityTypeOption, KeyTypeOption, ValueTypeOption, Capacity],
             new("get", "Prints the value of a key, or the whole entry with --json.", ["KEY"]),
             new("set", "Sets the priority and value of a key.", ["PRIORITY", "KEY", "VALUE"]) { IsWrite = true },
             new("remove", "Removes a key.", ["KEY"]) { IsWrite = true }, Dump, Watch);
@@ -144,7 +144,7 @@ internal static class CollectionCommands
             var settings = (parseResult.GetValue(StaleExport.From) is null ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult)) with
             {
                 ShowsAddress = parseResult.GetValue(Member) || verb == Watch,
-                CompletionText = verb == Watch ? null
+                InterruptedBeforeText = verb == Watch ? null
                     : verb == Import ? "the import was complete; some of the items may have been imported"
                     : verb.IsWrite ? "the write was confirmed; it may or may not have been applied"
                     : $"the {kind} was read",
@@ -221,7 +221,7 @@ internal static class CollectionCommands
         var (parseResult, dataType) = (context.ParseResult, CollectionShape.GetKind(kind));
         var arguments = Array.ConvertAll(dataType.Roles, static role => role.ToUpperInvariant()); // such as KEY and VALUE
         var assumedShape = new CollectionShape(dataType, Array.ConvertAll(arguments, a => GetArgumentType(parseResult.CommandResult, a)!)); // the parser has rejected unknown types
-        if (kind == "table" && parseResult.GetResult(Value) is not { Implicit: false })
+        if (kind == "table" && parseResult.GetResult(ValueTypeOption) is not { Implicit: false })
             assumedShape.Types[^1] = new RawType(DatumFormat.Json().WireName!); // WireName is null only for the postcard format
         // Only the safety modes with a quorum have a digest.
         if (kind == "table" && parseResult.GetValue(Member) && parseResult.GetValue(SafetyOption)?.Digest is null)
@@ -278,9 +278,9 @@ internal static class CollectionCommands
 
     private static (Option<string> Option, string Default) GetTypeOption(string argument) => argument switch
     {
-        "PRIORITY" => (Priority, "u64"),
-        "KEY" => (Key, "string"),
-        _ => (Value, "string"),
+        "PRIORITY" => (PriorityTypeOption, "u64"),
+        "KEY" => (KeyTypeOption, "string"),
+        _ => (ValueTypeOption, "string"),
     };
 
     /// <summary>Returns the type of an argument, or null if the type name is unknown. The parser reports unknown type names.</summary>

@@ -45,14 +45,14 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
 
     private (CollectionShape, Safety)? Find(Catalog catalog)
     {
-        var context = commandContext.Network.Collections.Context;
+        var collectionsContext = commandContext.Network.Collections.Context;
         var definition = new GroupDefinition(ComputeBaseId(assumedShape), GroupDefinition.GetCollectionFamily(Key), Safety ?? Safety.Available, "");
         if (catalog.Peers.Any(peer => peer.Groups.Contains(definition.Id)))
             return (assumedShape, definition.Safety);
 
-        context.Definitions.Peers.Refresh(() => context.Discovery.Driver.State);
+        collectionsContext.Definitions.Peers.Refresh(() => collectionsContext.Discovery.Driver.State);
         List<(GroupId Id, CollectionShape Shape, Safety Safety)> found = [];
-        foreach (var group in context.Definitions.Peers.Find(definition, includeInferred: true).DistinctBy(static group => (group.Id, group.Flags, group.Description)))
+        foreach (var group in collectionsContext.Definitions.Peers.Find(definition, includeInferred: true).DistinctBy(static group => (group.Id, group.Flags, group.Description)))
         {
             if (!group.HasFlags(GroupStateFlags.Bootstrapped) || group.HasFlags(GroupStateFlags.Suspended))
                 continue;

@@ -69,7 +69,7 @@ internal static class BenchStreamsCommand
         // With a local receiver, listen only on loopback.
         if (!isReceiver && options is { BindAddresses: [], Peers: [] })
             options = options with { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
-        return new(NetworkId.From(parseResult.GetRequiredValue(Network)), options) { ShowsAddress = isReceiver, CompletionText = "the benchmark finished" };
+        return new(NetworkId.From(parseResult.GetRequiredValue(Network)), options) { ShowsAddress = isReceiver, InterruptedBeforeText = "the benchmark finished" };
     }
 
     private static async Task<int> ReceiveAsync(CommandContext context, CancellationToken cancellation)

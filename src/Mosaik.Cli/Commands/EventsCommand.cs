@@ -28,7 +28,7 @@ internal static class EventsCommand
         };
         WatchOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = parseResult.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = parseResult.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
         return command;
     }
 

@@ -23,7 +23,7 @@ internal static class NetworkStatusCommand
         };
         WatchOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the nodes answered" }, RunAsync, cancellation));
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the nodes answered" }, RunAsync, cancellation));
         return command;
     }
 

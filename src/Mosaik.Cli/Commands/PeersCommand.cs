@@ -39,7 +39,7 @@ internal static class PeersCommand
     /// With <c>--watch</c>, the command joins as a regular node that other nodes can see. Otherwise it is a read-only observer.
     /// </summary>
     private static NodeSettings CreateSettings(ParseResult parseResult) =>
-        parseResult.GetValue(Watch) ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult) with { CompletionText = "the peers were listed" };
+        parseResult.GetValue(Watch) ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult) with { InterruptedBeforeText = "the peers were listed" };
 
     private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {

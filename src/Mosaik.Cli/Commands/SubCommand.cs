@@ -64,7 +64,7 @@ internal static class SubCommand
         });
         command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult,
-            NodeSettings.FromCommandLine(parseResult) with { CompletionText = parseResult.GetValue(Count) is { } count ? $"line {count} arrived" : null },
+            NodeSettings.FromCommandLine(parseResult) with { InterruptedBeforeText = parseResult.GetValue(Count) is { } count ? $"line {count} arrived" : null },
             SubscribeAsync,
             cancellation));
         return command;

@@ -29,7 +29,7 @@ internal static class TopCommand
         };
         WatchOptions.AddTo(command);
         command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult).WithRttProbes() with { CompletionText = ShouldPrintOnce(parseResult) ? "the report was printed" : null }, RunAsync, cancellation));
+            parseResult, NodeSettings.CreateForObserver(parseResult).WithRttProbes() with { InterruptedBeforeText = ShouldPrintOnce(parseResult) ? "the report was printed" : null }, RunAsync, cancellation));
         return command;
     }
 
@@ -63,13 +63,13 @@ internal static class TopCommand
         try
         {
             using var timer = new PeriodicTimer(RefreshInterval);
-            object? lastFrameKey = null;
+            object? lastRenderedState = null;
             for (var screen = new ScreenState(); screen is not null && await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false); screen = HandleKeys(screen))
             {
                 var (overview, (width, height)) = (watcher.Overview, GetTerminalSize());
-                if ((overview.At, screen, width, height).Equals(lastFrameKey))
+                if ((overview.At, screen, width, height).Equals(lastRenderedState))
                     continue;
-                lastFrameKey = (overview.At, screen, width, height);
+                lastRenderedState = (overview.At, screen, width, height);
                 var lines = OverviewRenderer.RenderLines(overview, width, Math.Max(1, height - 1), screen);
                 Console.Write(RenderFrame(lines, isStyled ? overview.Health.Level : null) + (height > 1 ? $"\e[{height};1H{TextWidth.Truncate(screen.Footer, width)}" : ""));
             }

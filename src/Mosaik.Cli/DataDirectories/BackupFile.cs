@@ -12,9 +12,9 @@ namespace Mosaik.Cli.DataDirectories;
 /// <summary>An archive of the files of one group (docs/protocol/backup.md). It does not contain the node identity key.</summary>
 /// <param name="Group">The group.</param>
 /// <param name="Network">The group's network.</param>
-/// <param name="NeedsSecret">Whether the node's identity key was configured instead of stored in its data directory.</param>
+/// <param name="NeedsConfiguredIdentityKey">Whether the node's identity key was configured instead of stored in its data directory.</param>
 /// <param name="Files">The files, verified against the backup's checksums.</param>
-internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSecret, FrozenDirectory Files) : IDisposable
+internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsConfiguredIdentityKey, FrozenDirectory Files) : IDisposable
 {
     private const uint FormatVersion = 1;
     private const int HeaderBytes = 96, HeaderChecksumOffset = 88, NameBytes = 24, FileHeaderBytes = NameBytes + sizeof(long), ChecksumBytes = sizeof(ulong);

@@ -79,9 +79,9 @@ internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network
     /// <summary>Returns the single group that matches an id prefix, a name or a state machine type.</summary>
     public GroupId ResolveGroup(string text)
     {
-        var store = StoreId.From(text).ToString();
+        var collectionId = StoreId.From(text).ToString();
         return GroupIds.Where(id => GroupIdPrefix.Matches(id, text) || (TryReadMetadata(id) is { } metadata
-                && (metadata.Name == text || metadata.Label == text || metadata.Label.Contains(store, StringComparison.Ordinal))))
+                && (metadata.Name == text || metadata.Label == text || metadata.Label.Contains(collectionId, StringComparison.Ordinal))))
             .ToArray() switch
         {
             [var match] => match,
@@ -107,7 +107,7 @@ internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network
 
     private List<RedoRecord> ReadRedoLog()
     {
-        using var root = FrozenDirectory.CaptureTextFile(Path, RedoFence.NodeName);
+        using var root = FrozenDirectory.CaptureTextFile(Path, RedoFence.NodeFileName);
         if (!RedoFence.IsSet(root) || IsInUse)
             return []; // no redo log is in effect, or the node is running and writes every batch to the group's own files as well
         var path = System.IO.Path.Combine(Path, RedoLog.FileName);

@@ -47,7 +47,7 @@ internal static class Recovery
             // original member may have voted or acknowledged entries after the backup was taken.
             var incarnation = Incarnation.Random(RandomSource.Cryptographic);
             foreach (var name in backup.Files.ListFiles().Where(FrozenDirectory.IsJournalFile))
-                Copy(backup.Files[name], directory, name, incarnation, cancellation);
+                CopyWithIncarnation(backup.Files[name], directory, name, incarnation, cancellation);
             var metadata = group.Metadata with { Condition = JournalCondition.Intact };
             metadata.Write(directory);
             if (group.HasVoterSet)
@@ -75,7 +75,7 @@ internal static class Recovery
         }
     }
 
-    private static void Copy(FrozenFile source, IDisk directory, string name, Incarnation incarnation, CancellationToken cancellation)
+    private static void CopyWithIncarnation(FrozenFile source, IDisk directory, string name, Incarnation incarnation, CancellationToken cancellation)
     {
         using var file = directory.CreateFile(name);
         foreach (var (offset, chunk) in source.ReadChunks(cancellation))

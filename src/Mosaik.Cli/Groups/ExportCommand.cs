@@ -38,7 +38,7 @@ internal static class ExportCommand
         var shape = CollectionShape.Parse(GroupFile.RemoveCollectionId(group.Metadata.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
         shape.ApplyLayout(group.Metadata.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
-        var state = shape.Kind.CreateOfflineReplica() is { } replica ? RebuildState(group, replica, shape.Kind.UsesLeaderTimestamps, cancellation)
+        var state = shape.Kind.CreateOfflineReplica() is { } replica ? RebuildOfflineReplica(group, replica, shape.Kind.UsesLeaderTimestamps, cancellation)
             : shape.Kind is CollectionKind kind
                 ? kind.Export(RebuildItems(group, new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation))
             : throw new ToolException($"the directory of a {shape.Kind.Name} cannot be exported; use 'mosaik group backup'");
@@ -63,7 +63,7 @@ internal static class ExportCommand
         return replica.Core.FreezeItems();
     }
 
-    private static ExportedState RebuildState(StoredGroup group, OfflineReplica replica, bool hasReplicatedClock, CancellationToken cancellation)
+    private static ExportedState RebuildOfflineReplica(StoredGroup group, OfflineReplica replica, bool hasReplicatedClock, CancellationToken cancellation)
     {
         // If the group has a replicated clock, the first snapshot chunk holds the clock's time, and each command starts with a timestamp.
         var clock = new AgreedClock();

@@ -35,8 +35,8 @@ internal static class InspectCommand
 
     private static int Run(ParseResult parseResult)
     {
-        var ((node, id), output) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Output);
-        using var directory = node.CaptureGroup(id);
+        var ((nodeDirectory, id), output) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Output);
+        using var directory = nodeDirectory.CaptureGroup(id);
         var checks = FileCheck.CheckAll(directory).ToList();
         var table = new TextTable(("FILE", 0), ("BYTES", 0), ("CONTENT", 0));
         foreach (var check in checks)

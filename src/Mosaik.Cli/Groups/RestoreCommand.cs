@@ -54,7 +54,7 @@ internal static class RestoreCommand
     private static NodeDirectory InitializeDirectory(string path, BackupFile backup, StoredGroup group, SecretKey? identityKey)
     {
         // An application with a configured identity would reject a directory with a generated key.
-        if (identityKey is null && (backup.NeedsSecret || group.Safety is Mosaik.Groups.Safety.StrictProfile))
+        if (identityKey is null && (backup.NeedsConfiguredIdentityKey || group.Safety is Mosaik.Groups.Safety.StrictProfile))
             throw new ToolException(
                 "the members of this group have configured identities; use --secret-file or --secret to give the "
                 + $"secret of the node that will use '{path}'");

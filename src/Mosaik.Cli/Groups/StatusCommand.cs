@@ -38,7 +38,7 @@ internal static class StatusCommand
         };
         NodeOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the members answered" }, RunAsync, cancellation));
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the members answered" }, RunAsync, cancellation));
         return command;
     }
 

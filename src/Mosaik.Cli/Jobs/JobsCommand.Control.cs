@@ -38,14 +38,14 @@ internal static partial class JobsCommand
 
     private static async Task RequeueOrRemoveAsync(CommandContext context, JobDriver queue, Verb verb, JobState state, CancellationToken cancellation)
     {
-        var group = ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)) is { Length: > 0 } groupName ? groupName : null;
+        var consumerGroup = ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)) is { Length: > 0 } groupName ? groupName : null;
         var noun = state == JobState.DeadLetter ? "dead letter" : $"{JobsText.FormatState(state)} job";
         long[] numbers = context.ParseResult.GetValue(IdOption) is { } id
             ? [GetRequiredJob(queue, id) is { State: <= JobState.DeadLetter } job ? job.Number : throw new ToolException($"the job '{id}' has already left the queue")]
             : [.. (context.ParseResult.GetValue(JobNumbers) ?? []).Distinct().DefaultIfEmpty()];
         var counts = await Task.WhenAll(numbers.Select(number => verb == Verb.Requeue
-            ? queue.RequeueAsync(state, group, number, cancellation).AsTask()
-            : queue.RemoveAsync(state, group, number, cancellation).AsTask()));
+            ? queue.RequeueAsync(state, consumerGroup, number, cancellation).AsTask()
+            : queue.RemoveAsync(state, consumerGroup, number, cancellation).AsTask()));
         var (action, total) = (verb == Verb.Requeue ? "requeued" : "removed", (long)counts.Sum());
         await WriteLinesAsync(context, [context.IsJsonOutput ? JsonLine.Format((action, total)) : $"{action} {total} {noun}{(total == 1 ? "" : "s")}"], "");
         if (numbers.Where((number, i) => number > 0 && counts[i] == 0).ToList() is [_, ..] missingNumbers)
@@ -59,11 +59,11 @@ internal static partial class JobsCommand
 
     private static async Task PrintPageAsync(CommandContext context, JobDriver queue)
     {
-        var (state, group) = (context.ParseResult.GetRequiredValue(StateArgument), ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)));
+        var (state, consumerGroup) = (context.ParseResult.GetRequiredValue(StateArgument), ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)));
         JobPage page;
         try
         {
-            page = queue.GetJobs(ParseState(state), group, context.ParseResult.GetValue(Limit) ?? 100, context.ParseResult.GetValue(PageTokenOption));
+            page = queue.GetJobs(ParseState(state), consumerGroup, context.ParseResult.GetValue(Limit) ?? 100, context.ParseResult.GetValue(PageTokenOption));
         }
         catch (ArgumentException)
         {

@@ -55,7 +55,7 @@ internal static partial class JobsCommand
         var command = new Command("list", "Prints the backlog, the age of the oldest job and the rates of all work queues.") { NodeOptions.Network, Wait };
         WatchOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, CompletionText = "the nodes answered" }, ListAsync, cancellation));
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the nodes answered" }, ListAsync, cancellation));
         return command;
     }
 
@@ -74,7 +74,7 @@ internal static partial class JobsCommand
         CollectionCommands.Secret.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
         command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, (parseResult.GetValue(StaleExport.From) is null ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult)) with { ShowsAddress = false, CompletionText = "the work queue answered" },
+            parseResult, (parseResult.GetValue(StaleExport.From) is null ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult)) with { ShowsAddress = false, InterruptedBeforeText = "the work queue answered" },
             RunAsync, cancellation));
         return command;
 

@@ -66,7 +66,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         // Do nothing in a simulation, which runs on a single thread and must not depend on the timing of garbage collection.
         if (Context.Scheduler is IContinuationScheduler || IsClosed)
             return;
-        Context.Scheduler.Post(() => NotifyLostAsync(caller, LossReason.Abandoned));
+        Context.Scheduler.Post(() => NotifyLostAsync(caller, LossReason.HandleLeaked));
         Close(claim);
     }
 
@@ -154,7 +154,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
             LocksLog.CallbackFailed(Logger, error, caller.DisplayName);
         }
 
-        if (lossReason == LossReason.Abandoned)
+        if (lossReason == LossReason.HandleLeaked)
             LocksLog.Abandoned(Logger, caller.DisplayName);
         else if (lossReason == LossReason.LeftGroup)
             LocksLog.LostByLeaving(Logger, caller.DisplayName);
@@ -166,7 +166,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     {
         LeaseExpired,
         LeftGroup,
-        Abandoned,
+        HandleLeaked,
     }
 
     /// <summary>Adapts the lock table to the state machine interfaces. A query returns the number of requests in the table.</summary>

@@ -51,14 +51,14 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
     private async ValueTask<IDistributedSynchronizationHandle?> AcquireOrNullAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (timeout == Timeout.InfiniteTimeSpan)
-            return (await RequestAsync(canWait: true, timeout, cancellationToken).ConfigureAwait(false)).Handle;
+            return (await RequestAsync(joinsQueue: true, timeout, cancellationToken).ConfigureAwait(false)).Handle;
 
         // A free lock must be acquired even with a very short timeout, so wait at least one lease duration for the response. The exception
         // is a lock group that too few replicas have joined: no response can arrive, so the caller's timeout applies unchanged.
         var (startedAt, responseTimeout) = (driver.Time.GetTimestamp(), timeout > driver.LeaseDuration || driver.Group.IsAwaitingReplicas ? timeout : driver.LeaseDuration);
         for (var elapsedBeforeAttempt = TimeSpan.Zero; ;)
         {
-            var (handle, hasResponse) = await RequestAsync(canWait: false, responseTimeout - elapsedBeforeAttempt, cancellationToken).ConfigureAwait(false);
+            var (handle, hasResponse) = await RequestAsync(joinsQueue: false, responseTimeout - elapsedBeforeAttempt, cancellationToken).ConfigureAwait(false);
             if (!hasResponse)
                 LocksLog.NoQuorumResponse(driver.Logger, SettingText.Visible(name), responseTimeout);
             var elapsed = driver.Time.GetElapsedTime(startedAt);
@@ -68,15 +68,15 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
             // Join the lock's queue only if the remaining time exceeds two round trips. A queued request that times out before its response
             // arrives would only block other waiters, so with less time left, retry without queueing.
             if (timeout - elapsed > 2 * (elapsed - elapsedBeforeAttempt))
-                return (await RequestAsync(canWait: true, timeout - elapsed, cancellationToken).ConfigureAwait(false)).Handle;
+                return (await RequestAsync(joinsQueue: true, timeout - elapsed, cancellationToken).ConfigureAwait(false)).Handle;
             elapsedBeforeAttempt = elapsed;
         }
     }
 
-    private async Task<(MosaikLockHandle? Handle, bool HasResponse)> RequestAsync(bool canWait, TimeSpan timeout, CancellationToken cancellationToken)
+    private async Task<(MosaikLockHandle? Handle, bool HasResponse)> RequestAsync(bool joinsQueue, TimeSpan timeout, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var (claim, caller) = driver.OpenClaim(name, _key, access, canWait);
+        var (claim, caller) = driver.OpenClaim(name, _key, access, joinsQueue);
         MosaikLockHandle? handle = null;
         try
         {

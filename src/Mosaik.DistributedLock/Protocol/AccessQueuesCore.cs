@@ -14,26 +14,26 @@ internal sealed class AccessQueuesCore
     private readonly Dictionary<(ulong Session, ulong Request), (string Resource, long Token)> _positions = [];
 
     /// <summary>Adds a request that the table has granted. Ignores duplicates and ordinary exclusive locks.</summary>
-    public void Add(ulong session, ulong request, string name, long token)
+    public void Add(ulong session, ulong request, string name, long fencingToken)
     {
-        if (AccessRequest.Parse(name) is not { } access || !_positions.TryAdd((session, request), (access.Resource, token)))
+        if (AccessRequest.Parse(name) is not { } access || !_positions.TryAdd((session, request), (access.Resource, fencingToken)))
             return;
         if (!_queues.TryGetValue(access.Resource, out var queue))
             _queues.Add(access.Resource, queue = new ResourceQueue());
-        queue.AllTokens.Add(token);
+        queue.AllTokens.Add(fencingToken);
         if (access.Kind != AccessKind.Read)
-            queue.NonReaderTokens.Add(token);
+            queue.NonReaderTokens.Add(fencingToken);
     }
 
     /// <summary>Whether the indexed request with the given fencing token has acquired its resource.</summary>
-    public bool IsAdmitted(AccessRequest access, long token)
+    public bool IsAdmitted(AccessRequest access, long fencingToken)
     {
         var queue = _queues[access.Resource];
         return access.Kind switch
         {
-            AccessKind.Permit => queue.AllTokens.Count <= access.MaxPermits || (token != queue.AllTokens.Max && token <= queue.AllTokens.ElementAt(access.MaxPermits - 1)),
-            AccessKind.Read => queue.NonReaderTokens.Count == 0 || queue.NonReaderTokens.Min > token,
-            _ => queue.AllTokens.Min == token,
+            AccessKind.Permit => queue.AllTokens.Count <= access.MaxPermits || (fencingToken != queue.AllTokens.Max && fencingToken <= queue.AllTokens.ElementAt(access.MaxPermits - 1)),
+            AccessKind.Read => queue.NonReaderTokens.Count == 0 || queue.NonReaderTokens.Min > fencingToken,
+            _ => queue.AllTokens.Min == fencingToken,
         };
     }
 

@@ -27,14 +27,14 @@ internal sealed partial class LockSessionCore
     /// </summary>
     public List<LockCommand> TakeCommands()
     {
-        var postponedClaims = _congestedUntil.Count > 0 ? RelieveCongestion() : null;
+        var throttledClaims = _congestedUntil.Count > 0 ? RelieveCongestion() : null;
         List<LockCommand> commands = [];
         List<Claim> rejectedClaims = [];
         var plannedCounts = new Dictionary<string, (int Total, int NonReaders)>(StringComparer.Ordinal);
         var needsRoundTrip = Now >= RenewalAt;
         foreach (var claim in _unsentRequests.TakeWhile(_ => commands.Count < MaxBatchSize).Select(number => _claims[number]))
         {
-            if (postponedClaims?.Contains(claim) == true)
+            if (throttledClaims?.Contains(claim) == true)
                 continue;
             if (claim is { CanWait: false, WasSent: false, AccessRequest: { } access } && !_accessQueues.TryReserve(access, plannedCounts))
             {
@@ -69,7 +69,7 @@ internal sealed partial class LockSessionCore
             ? new LockCommand(LockVerb.Renew, localSessionId, command.RenewedAt, _lease)
             : command;
 
-    private void RecordWastedGrant(Claim claim)
+    private void RecordGrantToAbandonedClaim(Claim claim)
     {
         claim.WastedGrantCount++;
         if (_congestedUntil.Count < MaxBatchSize)
@@ -84,7 +84,7 @@ internal sealed partial class LockSessionCore
     /// <returns>The new waiters that this batch omits, because their commands would only delay the releases.</returns>
     private HashSet<Claim> RelieveCongestion()
     {
-        HashSet<Claim> postponedClaims = [];
+        HashSet<Claim> throttledClaims = [];
         var queuedCounts = _claims.Values.Where(static claim => claim is { WasSent: true, Phase: ClaimPhase.Requested or ClaimPhase.AwaitingAdmission })
             .CountBy(static claim => claim.Target).ToDictionary();
         foreach (var claims in _unsentRequests.Select(number => _claims[number]).ToLookup(static claim => claim.Target).Where(claims => _congestedUntil.GetValueOrDefault(claims.Key) > Now))
@@ -94,7 +94,7 @@ internal sealed partial class LockSessionCore
             var waiters = claims.Where(static claim => claim is { CanWait: true, WasSent: false }).ToList();
             var permits = claims.Key is AccessRequest access ? access.Kind == AccessKind.Read ? MaxBatchSize : access.MaxPermits : 1;
             var limit = Math.Max(0, Math.Clamp(permits, 1, MaxBatchSize) + ExtraWaiterCount - queuedCounts.GetValueOrDefault(claims.Key));
-            postponedClaims.UnionWith(waiters.Skip(1).SkipLast(limit));
+            throttledClaims.UnionWith(waiters.Skip(1).SkipLast(limit));
             if (waiters.Count > limit + 1)
                 _congestedUntil[claims.Key] = Now + CongestionDuration;
             var abandonedClaims = claims.Where(static claim => claim is { IsAbandoned: true, WastedGrantCount: < MaxWastedGrants });
@@ -111,6 +111,6 @@ internal sealed partial class LockSessionCore
 
         foreach (var (target, _) in _congestedUntil.Where(entry => entry.Value <= Now))
             _congestedUntil.Remove(target);
-        return postponedClaims;
+        return throttledClaims;
     }
 }

@@ -127,7 +127,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         }
         else if (claim.IsAbandoned && (claim.AccessRequest is null || _accessQueues.IsAdmitted(claim.AccessRequest, fencingToken)))
         {
-            RecordWastedGrant(claim);
+            RecordGrantToAbandonedClaim(claim);
         }
         else if (claim.Phase == ClaimPhase.Requested)
         {
@@ -156,7 +156,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
             if (admittedClaim.Phase == ClaimPhase.AwaitingAdmission)
                 Grant(admittedClaim);
             else if (admittedClaim.IsAbandoned)
-                RecordWastedGrant(admittedClaim);
+                RecordGrantToAbandonedClaim(admittedClaim);
         }
 
         if (session != localSessionId || !_claims.TryGetValue(request, out var claim))

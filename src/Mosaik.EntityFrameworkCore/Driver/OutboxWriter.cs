@@ -30,7 +30,7 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
         }
 
         var address = store.GetAddress(queue);
-        GetRows(context).Add(new(StringComparer.Ordinal) { [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)), [Queue] = address, [CreatedAt] = queue.WallTime, [Job] = job });
+        GetRows(context).Add(new(StringComparer.Ordinal) { [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)), [Queue] = address, [CreatedAt] = queue.QuorumUnixTimeMs, [Job] = job });
         _queuesByContext.GetOrCreateValue(context).Add(address);
     }
 

@@ -129,7 +129,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     }
 
     private string FormatAddress(JobDriver queue, Guid? cluster) =>
-        OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId.Derive((UniqueId)groupsContext.NetworkId)) + cluster?.ToString()[^ClusterSuffixLength..];
+        OutboxForwarder.FormatAddress(queue, queue.Group.Definition.IdWithoutSafety.Derive((UniqueId)groupsContext.NetworkId)) + cluster?.ToString()[^ClusterSuffixLength..];
 
     private async Task<OutboxCursor> AddCursorAsync(DbContext db, string queue, CancellationToken cancellationToken)
     {

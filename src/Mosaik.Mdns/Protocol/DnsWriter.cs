@@ -55,13 +55,13 @@ internal sealed class DnsWriter
     }
 
     /// <summary>Writes a resource record of class IN. <paramref name="writeData"/> writes the data, whose length is filled in later.</summary>
-    public void WriteRecord(string name, ushort type, uint timeToLive, Action<DnsWriter> writeData)
+    public void WriteRecord(string name, ushort type, uint ttlSeconds, Action<DnsWriter> writeData)
     {
         WriteName(name);
         WriteUInt16(type);
         WriteUInt16(DnsType.Internet);
-        WriteUInt16((ushort)(timeToLive >> 16));
-        WriteUInt16((ushort)timeToLive);
+        WriteUInt16((ushort)(ttlSeconds >> 16));
+        WriteUInt16((ushort)ttlSeconds);
         WriteUInt16(0);
         var start = Length;
         writeData(this);

@@ -27,7 +27,7 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
     private const int RowsPerChunk = 64;
 
     private readonly SortedDictionary<string, Row> _rows = new(StringComparer.Ordinal);
-    private int _version; // chosen by Orleans, and only stored here
+    private int _orleansVersion; // chosen by Orleans, and only stored here
     private long _revision; // incremented by Write and Clear, for optimistic concurrency
 
     public UniqueId Signature { get; } = UniqueId.From("mosaik.net/orleans/members/1");
@@ -51,7 +51,7 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
                 break;
             case MembershipCommand.Clear:
                 _rows.Clear();
-                (_version, _revision) = (0, _revision + 1);
+                (_orleansVersion, _revision) = (0, _revision + 1);
                 break;
         }
 
@@ -61,11 +61,11 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
     public void Reset()
     {
         _rows.Clear();
-        (_version, _revision) = (0, 0);
+        (_orleansVersion, _revision) = (0, 0);
     }
 
     public MembershipSnapshot Query(MembershipQuery query) =>
-        new(_version, _revision, query.Silo is null ? [.. _rows.Values] : _rows.TryGetValue(query.Silo, out var row) ? [row] : []);
+        new(_orleansVersion, _revision, query.Silo is null ? [.. _rows.Values] : _rows.TryGetValue(query.Silo, out var row) ? [row] : []);
 
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
@@ -79,7 +79,7 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
         _rows.Clear();
         foreach (var chunk in pieces)
         {
-            (_version, _revision, var rows) = PostcardSerializer.Default.Decode<MembershipSnapshot>(chunk.Span, PostcardForm.Canonical);
+            (_orleansVersion, _revision, var rows) = PostcardSerializer.Default.Decode<MembershipSnapshot>(chunk.Span, PostcardForm.Canonical);
             foreach (var row in rows)
                 _rows.Add(row.Silo, row);
         }
@@ -103,7 +103,7 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
             _rows.Remove(oldestDeadRow.Silo);
         }
 
-        (_version, _revision) = (write.Version, _revision + 1);
+        (_orleansVersion, _revision) = (write.Version, _revision + 1);
         _rows[write.Row.Silo] = write.Row with { Revision = _revision, AliveAt = Math.Max(write.Row.AliveAt, existingRow?.AliveAt ?? 0) };
         return MembershipReply.Done;
     }

@@ -129,7 +129,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
     private readonly Func<TEnumerable, IEnumerable<T>> _enumerate;
     private readonly MutableCollectionConstructor<T, TEnumerable>? _create;
     private readonly EnumerableAppender<TEnumerable, T>? _append;
-    private readonly ParameterizedCollectionConstructor<T, T, TEnumerable>? _createFrom;
+    private readonly ParameterizedCollectionConstructor<T, T, TEnumerable>? _createFromSpan;
     private readonly bool _isSortedSet;
 
     public EnumerableConverter(
@@ -146,7 +146,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
         }
         else
         {
-            _createFrom = shape.GetParameterizedConstructor();
+            _createFromSpan = shape.GetParameterizedConstructor();
         }
     }
 
@@ -197,7 +197,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
         }
 
         reader.Leave();
-        value = _createFrom!(array); // not null when _append is null
+        value = _createFromSpan!(array); // not null when _append is null
         return true;
     }
 

@@ -23,7 +23,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         foreach (var role in localLayout.Roles)
         {
             if (otherLayout.FindRole(role.Name) is { } otherRole)
-                Visit(new TypePair(role.Type, otherRole.Type, (LayoutUse)role.Tag, IsOutermost: true, $"the {role.Name}"));
+                EnqueueOnce(new TypePair(role.Type, otherRole.Type, (LayoutUse)role.Tag, IsOutermost: true, $"the {role.Name}"));
         }
 
         var comparisonCount = 0;
@@ -40,7 +40,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         return null;
     }
 
-    private void Visit(TypePair pair)
+    private void EnqueueOnce(TypePair pair)
     {
         if (_visitedPairs.Add((pair.LocalType, pair.OtherType, pair.Use, pair.IsOutermost)))
             _pendingPairs.Enqueue(pair);
@@ -58,14 +58,14 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         // Size is an inline array's length, which must match, or an integer's width, which may change except in a key.
         if (localNode.Kind == NodeKind.Scalar ? localNode.Name != otherNode.Name : localNode.Size != otherNode.Size && (!localNode.IsInteger || pair.Use == LayoutUse.Key))
             return DescribeTypeChange(pair);
-        VisitElements(pair, localNode, otherNode);
+        EnqueueElements(pair, localNode, otherNode);
         return null;
     }
 
-    private void VisitElements(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
+    private void EnqueueElements(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
     {
         for (var i = 0; i < localNode.Members.Length; i++)
-            Visit(pair with { LocalType = localNode.Members[i].Type, OtherType = otherNode.Members[i].Type, IsOutermost = false });
+            EnqueueOnce(pair with { LocalType = localNode.Members[i].Type, OtherType = otherNode.Members[i].Type, IsOutermost = false });
     }
 
     // Applies the more lenient rules for stream messages. The producer and the consumer may be different programs, so they may use
@@ -75,11 +75,11 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         if (localNode.Kind == NodeKind.Opaque || otherNode.Kind == NodeKind.Opaque)
             return true;
         if (localNode is { Kind: NodeKind.Record, Members: [var localField] })
-            Visit(pair with { LocalType = localField.Type });
+            EnqueueOnce(pair with { LocalType = localField.Type });
         else if (otherNode is { Kind: NodeKind.Record, Members: [var otherField] })
-            Visit(pair with { OtherType = otherField.Type });
+            EnqueueOnce(pair with { OtherType = otherField.Type });
         else if (localNode.Kind is NodeKind.Sequence or NodeKind.Set && otherNode.Kind is NodeKind.Sequence or NodeKind.Set)
-            VisitElements(pair, localNode, otherNode);
+            EnqueueElements(pair, localNode, otherNode);
         else
             return false;
         return true;
@@ -93,13 +93,13 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
 
     private string? CompareRecords(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
     {
-        var positions = new Dictionary<string, int>(StringComparer.Ordinal);
+        var otherPositions = new Dictionary<string, int>(StringComparer.Ordinal);
         for (var i = otherNode.Members.Length - 1; i >= 0; i--)
-            positions[otherNode.Members[i].Name] = i;
+            otherPositions[otherNode.Members[i].Name] = i;
         for (var i = 0; i < localNode.Members.Length; i++)
         {
             var name = localNode.Members[i].Name;
-            if (positions.TryGetValue(name, out var position) && (i >= otherNode.Members.Length || otherNode.Members[i].Name != name))
+            if (otherPositions.TryGetValue(name, out var position) && (i >= otherNode.Members.Length || otherNode.Members[i].Name != name))
                 return DescribeMove(localNode, otherNode, i, position);
         }
 
@@ -116,7 +116,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
                     + $"were written without this member would change their meaning. Restore the default, {MigrationAdvice}";
             }
 
-            Visit(new TypePair(member.Type, otherMember.Type, pair.Use, IsOutermost: false, $"{localNode.Name}.{member.Name}"));
+            EnqueueOnce(new TypePair(member.Type, otherMember.Type, pair.Use, IsOutermost: false, $"{localNode.Name}.{member.Name}"));
         }
 
         if (localNode.Members.Length == otherNode.Members.Length)
@@ -165,13 +165,13 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
     {
         var otherByTag = otherNode.Members.ToLookup(static member => member.Tag);
         var otherNamesAndTags = otherNode.Members.Select(static member => (member.Name, member.Tag)).ToHashSet();
-        var tags = otherNode.Members.DistinctBy(static member => member.Name, StringComparer.Ordinal)
+        var otherTagsByName = otherNode.Members.DistinctBy(static member => member.Name, StringComparer.Ordinal)
             .ToDictionary(static m => m.Name, static m => m.Tag, StringComparer.Ordinal);
         var unchangedMembers = localNode.Members.Where(member => otherNamesAndTags.Contains((member.Name, member.Tag))).ToList();
         var (unchangedNames, unchangedTags) = (unchangedMembers.Select(static m => m.Name).ToHashSet(StringComparer.Ordinal), unchangedMembers.Select(static m => m.Tag).ToHashSet());
         foreach (var member in localNode.Members)
         {
-            if (!unchangedNames.Contains(member.Name) && tags.TryGetValue(member.Name, out var tag))
+            if (!unchangedNames.Contains(member.Name) && otherTagsByName.TryGetValue(member.Name, out var tag))
             {
                 return $"{localNode.Name}.{member.Name} has the number {LayoutText.FormatTag(member.Tag)} in this release and {LayoutText.FormatTag(tag)} in "
                     + $"the other, so values would be misread. Restore the number and give new members unused numbers, {MigrationAdvice}";
@@ -182,7 +182,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
             if (!unchangedTags.Contains(member.Tag) && member.IsRemoved != otherMember.IsRemoved)
                 return DescribeReuse(localNode, member, otherMember);
             if (localNode.Kind == NodeKind.Union)
-                Visit(pair with { LocalType = member.Type, OtherType = otherMember.Type });
+                EnqueueOnce(pair with { LocalType = member.Type, OtherType = otherMember.Type });
         }
 
         if (pair.Use != LayoutUse.Key)

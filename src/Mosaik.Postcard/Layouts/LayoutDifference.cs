@@ -9,7 +9,7 @@ namespace Mosaik.Postcard.Layouts;
 /// </summary>
 internal sealed class LayoutDifference
 {
-    private const int None = LayoutMember.NoType;
+    private const int NoType = LayoutMember.NoType;
 
     private readonly Layout _localLayout;
     private readonly Layout _otherLayout;
@@ -24,11 +24,11 @@ internal sealed class LayoutDifference
     {
         (_localLayout, _converters, _otherLayout, _root) = (localLayout, converters, otherLayout, root);
         var parents = new Dictionary<(int, int), List<(int, int)>> { [root] = [] };
-        Queue<(int, int)> pending = new([root]), differingPairs = [];
+        Queue<(int, int)> pending = new([root]), pairsToPropagate = [];
         while (pending.TryDequeue(out var pair))
         {
             if (Differs(pair))
-                differingPairs.Enqueue(pair);
+                pairsToPropagate.Enqueue(pair);
             foreach (var child in GetChildren(pair))
             {
                 if (parents.TryAdd(child, []))
@@ -37,10 +37,10 @@ internal sealed class LayoutDifference
             }
         }
 
-        while (differingPairs.TryDequeue(out var pair))
+        while (pairsToPropagate.TryDequeue(out var pair))
         {
             if (_differingPairs.Add(pair))
-                parents[pair].ForEach(differingPairs.Enqueue);
+                parents[pair].ForEach(pairsToPropagate.Enqueue);
         }
     }
 
@@ -142,7 +142,7 @@ internal sealed class LayoutDifference
             var (member, counterpart) = (localNode.Members[i], FindCounterpart(localNode, otherNode, i));
             var (path, remainingBefore) = ($"{localNode.Name}.{member.Name}", reader.Unread.Length);
             var bytes = reader.Unread;
-            if (Walk(ref reader, (member.Type, counterpart?.Type ?? None), path) is { } unknownPart)
+            if (Walk(ref reader, (member.Type, counterpart?.Type ?? NoType), path) is { } unknownPart)
                 return unknownPart;
 
             // A field that the other release lacks is harmless only if it has its default value.

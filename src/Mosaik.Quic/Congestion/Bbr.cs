@@ -50,7 +50,7 @@ internal sealed class Bbr : CongestionController
     private (long Number, long Delivered, long Lost) _round; // in bytes: the total delivered before this round trip, and lost during it
     private (TimeSpan Start, long Bytes) _ackBurst;
     private (double Bandwidth, int Rounds) _plateau; // the bandwidth when it last grew by 25%, and the rounds since
-    private (int Phase, TimeSpan Start) _cycle; // the step within ProbeBandwidth: 0 at 125%, 1 at 75%, 2 to 7 at 100%
+    private (int Phase, TimeSpan Start) _gainCycle; // the step within ProbeBandwidth: 0 at 125%, 1 at 75%, 2 to 7 at 100%
     private (TimeSpan? End, long Round, long WindowBefore) _rttProbe;
     private bool _hasFilledPipe; // whether startup has reached the bandwidth of the path
     private long _windowLimit = long.MaxValue;
@@ -74,8 +74,8 @@ internal sealed class Bbr : CongestionController
     {
         BbrPhase.Startup => StartupGain,
         BbrPhase.Drain => 1 / StartupGain,
-        BbrPhase.ProbeBandwidth when _cycle.Phase == 0 => ProbeGain,
-        BbrPhase.ProbeBandwidth when _cycle.Phase == 1 => 2 - ProbeGain,
+        BbrPhase.ProbeBandwidth when _gainCycle.Phase == 0 => ProbeGain,
+        BbrPhase.ProbeBandwidth when _gainCycle.Phase == 1 => 2 - ProbeGain,
         _ => 1,
     };
 
@@ -152,7 +152,7 @@ internal sealed class Bbr : CongestionController
 
     private void UpdatePhase(TimeSpan now)
     {
-        var isPhaseOver = now - _cycle.Start > MinRtt;
+        var isPhaseOver = now - _gainCycle.Start > MinRtt;
         var isQueueEmpty = BytesInFlight <= Math.Max(BandwidthDelayProduct, MinPipeWindow);
         switch (Phase)
         {
@@ -162,9 +162,9 @@ internal sealed class Bbr : CongestionController
             case BbrPhase.Drain when isQueueEmpty:
                 BeginCycle(now);
                 break;
-            case BbrPhase.ProbeBandwidth when isPhaseOver || (_cycle.Phase == 1 && isQueueEmpty):
-                _cycle = ((_cycle.Phase + 1) % CyclePhaseCount, now);
-                if (_cycle.Phase == 0 && Window >= _windowLimit)
+            case BbrPhase.ProbeBandwidth when isPhaseOver || (_gainCycle.Phase == 1 && isQueueEmpty):
+                _gainCycle = ((_gainCycle.Phase + 1) % CyclePhaseCount, now);
+                if (_gainCycle.Phase == 0 && Window >= _windowLimit)
                     _windowLimit = (long)(_windowLimit * ProbeGain);
                 break;
             case BbrPhase.ProbeRtt:
@@ -178,7 +178,7 @@ internal sealed class Bbr : CongestionController
     /// together.
     /// </summary>
     private void BeginCycle(TimeSpan now) =>
-        (Phase, _cycle) = (BbrPhase.ProbeBandwidth, (2 + (int)((ulong)now.Ticks % (CyclePhaseCount - 2)), now));
+        (Phase, _gainCycle) = (BbrPhase.ProbeBandwidth, (2 + (int)((ulong)now.Ticks % (CyclePhaseCount - 2)), now));
 
     private void ProbeRtt(TimeSpan now)
     {

@@ -77,10 +77,10 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
         _epochStart = null;
     }
 
-    protected override void Restore() =>
+    protected override void RestoreStateBeforeReduction() =>
         (_maxWindow, _priorWindow, _renoWindow, _secondsToMaxWindow, _epochStart) = _beforeReduction;
 
-    protected override void Restart()
+    protected override void ResetAfterPersistentCongestion()
     {
         _maxWindow = 0;
         _epochStart = null;

@@ -73,7 +73,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
         SlowStartThreshold = savedState.Threshold;
         RecoveryStart = savedState.RecoveryStart;
         UndoneReductions++;
-        Restore();
+        RestoreStateBeforeReduction();
     }
 
     public sealed override void ConfirmReduction() => _beforeReduction = null;
@@ -83,7 +83,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
         Window = MinimumWindow;
         RecoveryStart = null;
         _beforeReduction = null;
-        Restart();
+        ResetAfterPersistentCongestion();
     }
 
     /// <summary>Grows the window in congestion avoidance.</summary>
@@ -95,8 +95,8 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
     protected abstract void Reduce(TimeSpan now);
 
     /// <summary>Restores the subclass's state from before the last reduction.</summary>
-    protected abstract void Restore();
+    protected abstract void RestoreStateBeforeReduction();
 
     /// <summary>Resets the subclass's state after persistent congestion.</summary>
-    protected abstract void Restart();
+    protected abstract void ResetAfterPersistentCongestion();
 }

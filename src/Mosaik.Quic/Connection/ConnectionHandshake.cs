@@ -25,7 +25,7 @@ internal sealed class ConnectionHandshake(
     private TlsHandshakeCore? _tls;
     private ConnectionId? _retrySource = retrySource;
     private ConnectionId? _peerInitialId;
-    private bool _hasTlsProgress;
+    private bool _hasNewTlsInput;
     private bool _handshakeDonePending;
     private byte[]? _newToken;              // kept until the client acknowledges NEW_TOKEN
     private bool _newTokenPending;
@@ -149,17 +149,17 @@ internal sealed class ConnectionHandshake(
                 return (QuicError)tls.ErrorCode;
             }
         }
-        _hasTlsProgress = true;
+        _hasNewTlsInput = true;
         reason = "";
         return null;
     }
 
     /// <summary>Returns whether TLS has received data since the last call.</summary>
-    public bool TryClearTlsProgress()
+    public bool ConsumeNewTlsInputFlag()
     {
-        if (!_hasTlsProgress)
+        if (!_hasNewTlsInput)
             return false;
-        _hasTlsProgress = false;
+        _hasNewTlsInput = false;
         return true;
     }
 
@@ -180,7 +180,7 @@ internal sealed class ConnectionHandshake(
             error ??= _peerInitialId is { IsEmpty: false } ? null : "multipath without connection ids";
             Extensions = FrameExtensions.Multipath | (parameters.MaxPeerAddresses > 0 ? FrameExtensions.NatTraversal : FrameExtensions.None);
         }
-        if (IsAddressDiscovery && parameters?.AddressDiscovery is { } role && role != LocalRole)
+        if (IsAddressDiscovery && parameters?.AddressDiscovery is { } role && role != LocalAddressDiscoveryRole)
             Extensions |= FrameExtensions.ObservedAddress;
         reason = error ?? "transport parameters";
         return error is null ? PeerParameters = parameters : null;
@@ -227,7 +227,7 @@ internal sealed class ConnectionHandshake(
 
     public void Dispose() => _tls?.Dispose();
 
-    private AddressDiscoveryRole LocalRole => IsClient ? AddressDiscoveryRole.Requester : AddressDiscoveryRole.Provider;
+    private AddressDiscoveryRole LocalAddressDiscoveryRole => IsClient ? AddressDiscoveryRole.Requester : AddressDiscoveryRole.Provider;
 
     private bool IsAwaitingServer => IsClient && _retrySource is null && !HasReceivedAuthenticPacket;
 
@@ -266,7 +266,7 @@ internal sealed class ConnectionHandshake(
             RetrySourceConnectionId = IsClient ? null : _retrySource,
             MaxDatagramFrameSize = settings.DatagramQueueLength > 0 ? ushort.MaxValue : 0ul,
             InitialMaxPathId = OffersMultipath ? PathTable.MaxPaths - 1 : null,
-            AddressDiscovery = IsAddressDiscovery ? LocalRole : null,
+            AddressDiscovery = IsAddressDiscovery ? LocalAddressDiscoveryRole : null,
             MaxPeerAddresses = OffersMultipath ? AddressExchange.MaxPeerAddresses : default,
         }).Encode();
         return settings.TestOptions.RewriteTransportParameters?.Invoke(encoded) ?? encoded;

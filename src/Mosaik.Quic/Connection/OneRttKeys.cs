@@ -54,7 +54,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     private ulong? _highestReadNumber;                    // highest number opened in the current read phase
     private int _packetsOpenedInPhase;
     private bool _readPhaseAcknowledged;            // we have sent an ACK for a packet of the current read phase
-    private ulong _firstWriteNumber;                      // first number that may be sealed with the current write keys
+    private ulong _firstWritePacketNumber;                      // first number that may be sealed with the current write keys
     private bool _writePhaseAcknowledged;           // the peer has acknowledged a packet of the current write phase
     private readonly ulong _updateAfterPackets = updateAfterPackets;
 
@@ -109,7 +109,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     /// Opens a payload in place. <paramref name="generation"/> is the read generation the packet was protected with.
     /// </summary>
     public OpenResult TryOpen(
-        TimeSpan now, TimeSpan threeProbeTimeouts, bool phase, ulong packetNumber, ulong nextWriteNumber,
+        TimeSpan now, TimeSpan threeProbeTimeouts, bool phase, ulong packetNumber, ulong nextWritePacketNumber,
         ReadOnlySpan<byte> header, Span<byte> payload, out ulong generation)
     {
         // The caller has checked CanRead.
@@ -129,7 +129,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
             generation = ReadGeneration - 1;
             return _previousReadKeys.TryOpen(packetNumber, header, payload) ? OpenResult.Opened : OpenResult.Failed;
         }
-        return TryOpenNextPhase(now, threeProbeTimeouts, packetNumber, nextWriteNumber, header, payload, out generation);
+        return TryOpenNextPhase(now, threeProbeTimeouts, packetNumber, nextWritePacketNumber, header, payload, out generation);
     }
 
     /// <summary>
@@ -137,7 +137,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     /// tried.
     /// </summary>
     public OpenResult TryOpenMultipath(
-        TimeSpan previousExpiry, bool phase, uint pathId, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
+        TimeSpan previousKeysExpireAt, bool phase, uint pathId, ulong packetNumber, ReadOnlySpan<byte> header, Span<byte> payload)
     {
         if (phase == ((ReadGeneration & 1) != 0))
         {
@@ -150,7 +150,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
             return OpenResult.Opened;
         if (!NextReadKeys.TryOpen(packetNumber, header, payload, pathId))
             return OpenResult.Failed;
-        RotateReadKeys(previousExpiry, packetNumber, nextWriteNumber: 0);
+        RotateReadKeys(previousKeysExpireAt, packetNumber, nextWritePacketNumber: 0);
         return OpenResult.OpenedWithUpdate;
     }
 
@@ -171,7 +171,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     /// </summary>
     public bool OnAcknowledged(ulong largest, ulong generation)
     {
-        if (WriteGeneration == 0 || largest < _firstWriteNumber)
+        if (WriteGeneration == 0 || largest < _firstWritePacketNumber)
             return true;
         _writePhaseAcknowledged = true;
         return generation >= WriteGeneration;
@@ -180,13 +180,13 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     /// <summary>
     /// Updates the write keys if the previous update is complete in both directions. The caller must check that the handshake is confirmed.
     /// </summary>
-    public bool TryUpdate(ulong nextWriteNumber)
+    public bool TryUpdate(ulong nextWritePacketNumber)
     {
         var previousComplete = WriteGeneration == ReadGeneration && (WriteGeneration == 0 || _writePhaseAcknowledged)
             && _previousReadKeys is null;
         if (_writeKeys is null || _readKeys is null || !previousComplete)
             return false;
-        RotateWriteKeys(nextWriteNumber);
+        RotateWriteKeys(nextWritePacketNumber);
         return true;
     }
 
@@ -219,7 +219,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     }
 
     private OpenResult TryOpenNextPhase(
-        TimeSpan now, TimeSpan threeProbeTimeouts, ulong packetNumber, ulong nextWriteNumber,
+        TimeSpan now, TimeSpan threeProbeTimeouts, ulong packetNumber, ulong nextWritePacketNumber,
         ReadOnlySpan<byte> header, Span<byte> payload, out ulong generation)
     {
         generation = ReadGeneration + 1;
@@ -236,7 +236,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
                 ViolationReason = "second key update before the first was acknowledged";
                 return OpenResult.UpdateViolation;
             }
-            RotateReadKeys(now + threeProbeTimeouts, packetNumber, nextWriteNumber);
+            RotateReadKeys(now + threeProbeTimeouts, packetNumber, nextWritePacketNumber);
             return OpenResult.OpenedWithUpdate;
         }
         if (_previousReadKeys is null || !_previousReadKeys.TryOpen(packetNumber, header, payload))
@@ -245,11 +245,11 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
         return OpenResult.UpdateViolation;
     }
 
-    private void RotateReadKeys(TimeSpan previousExpiry, ulong packetNumber, ulong nextWriteNumber)
+    private void RotateReadKeys(TimeSpan previousKeysExpireAt, ulong packetNumber, ulong nextWritePacketNumber)
     {
         DiscardPreviousKeys();
         _previousReadKeys = _readKeys;
-        PreviousKeysExpireAt = previousExpiry;
+        PreviousKeysExpireAt = previousKeysExpireAt;
         _readKeys = _nextReadKeys;
         _nextReadKeys = null;
         _packetsOpenedInPhase = 0;
@@ -258,16 +258,16 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
         _highestReadNumber = packetNumber;
         _readPhaseAcknowledged = false;
         if (WriteGeneration < ReadGeneration)
-            RotateWriteKeys(nextWriteNumber);
+            RotateWriteKeys(nextWritePacketNumber);
     }
 
-    private void RotateWriteKeys(ulong nextWriteNumber)
+    private void RotateWriteKeys(ulong nextWritePacketNumber)
     {
         var oldKeys = _writeKeys!;
         _writeKeys = oldKeys.DeriveNextGeneration();
         oldKeys.Dispose();
         WriteGeneration++;
-        _firstWriteNumber = nextWriteNumber;
+        _firstWritePacketNumber = nextWritePacketNumber;
         _writePhaseAcknowledged = false;
         PacketsSealed = 0;
     }

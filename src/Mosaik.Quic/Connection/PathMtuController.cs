@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Connection;
 
 /// <summary>Runs path MTU discovery for the current path and applies its result (RFC 9000 §14.3, §14.4).</summary>
 internal sealed class PathMtuController(
-    uint pathId, ConnectionSettings settings, ConnectionHandshake handshake, LossDetector loss, ConnectionTrace? trace)
+    uint pathId, ConnectionSettings settings, ConnectionHandshake handshake, LossDetector lossDetector, ConnectionTrace? trace)
 {
     /// <summary>Probing starts after this many sent bytes. Most connections are too short to benefit from larger datagrams.</summary>
     public const ulong MinBytesBeforeProbing = 100_000;
@@ -20,17 +20,17 @@ internal sealed class PathMtuController(
     private readonly IReadOnlyList<int> _forcedProbeSizes = settings.TestOptions.MtuProbeSizes;
     private int _remainingForcedProbes;
     private MtuDiscovery? _discovery;
-    private CongestionController? _discoveryController;     // identifies the measured path; a port change keeps the controller
+    private CongestionController? _measuredPathCongestion;     // identifies the measured path; a port change keeps the controller
 
     private MtuDiscovery Discovery
     {
         get
         {
-            if (_discovery is null || !ReferenceEquals(_discoveryController, loss.Congestion))
+            if (_discovery is null || !ReferenceEquals(_measuredPathCongestion, lossDetector.Congestion))
             {
-                _discoveryController = loss.Congestion;
+                _measuredPathCongestion = lossDetector.Congestion;
                 var peerLimit = handshake.PeerParameters?.MaxUdpPayloadSize ?? PathState.MinDatagramSize;
-                _discovery = new MtuDiscovery(_discoveryController.MaxDatagramSize, (int)Math.Min(peerLimit, (ulong)settings.MaxDatagramSize));
+                _discovery = new MtuDiscovery(_measuredPathCongestion.MaxDatagramSize, (int)Math.Min(peerLimit, (ulong)settings.MaxDatagramSize));
             }
             return _discovery;
         }
@@ -52,8 +52,8 @@ internal sealed class PathMtuController(
             return true;
         }
         (size, frame) = (0, default);
-        var congestion = loss.Congestion;
-        if (!shouldProbe || settings.MaxDatagramSize <= congestion.MaxDatagramSize || !loss.IsHandshakeConfirmed
+        var congestion = lossDetector.Congestion;
+        if (!shouldProbe || settings.MaxDatagramSize <= congestion.MaxDatagramSize || !lossDetector.IsHandshakeConfirmed
             || congestion.AvailableBytes < settings.MaxDatagramSize || !Discovery.TryTakeProbe(now, out size))
         {
             return false;
@@ -86,11 +86,11 @@ internal sealed class PathMtuController(
     /// <summary>Checks for a black hole and applies the current size. Call after ACKs, losses and timeouts.</summary>
     public void Update(TimeSpan now)
     {
-        if (loss.LargePacketLossRounds >= BlackHoleRounds)
+        if (lossDetector.LargePacketLossRounds >= BlackHoleRounds)
             Discovery.OnBlackHole(now);
-        if (_discovery is null || Discovery.CurrentSize == loss.Congestion.MaxDatagramSize)
+        if (_discovery is null || Discovery.CurrentSize == lossDetector.Congestion.MaxDatagramSize)
             return;
-        loss.Congestion.MaxDatagramSize = Discovery.CurrentSize;
+        lossDetector.Congestion.MaxDatagramSize = Discovery.CurrentSize;
         trace?.OnDatagramSizeChanged(now, Discovery.CurrentSize);
     }
 }

@@ -106,7 +106,7 @@ internal sealed partial class QuicConnectionCore
         UntrustedText.SanitizeLine(Encoding.UTF8.GetString(frame.Data)));
 
     /// <summary>Builds a datagram with CONNECTION_CLOSE at every level whose keys the peer may have (RFC 9000 §10.2.3).</summary>
-    private bool PollClose(TimeSpan now, Span<byte> buffer, out Transmit transmit)
+    private bool TryBuildCloseDatagram(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
         if (_closeSender is not { } closeSender || !closeSender.TryClearPending())

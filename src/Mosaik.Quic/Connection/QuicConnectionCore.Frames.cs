@@ -26,8 +26,8 @@ internal sealed partial class QuicConnectionCore
             packet.IsProbing &= FrameTypes.IsProbing(frame.Type);
             if (frame.Type is FrameType.Padding or FrameType.Ping)
                 continue;
-            if (HandleFrame(packet, frame, out var reason) is { } error)
-                CloseWithError(packet.Now, error, reader.LastFrameType, reason);
+            if (HandleFrame(packet, frame, out var reasonIfError) is { } error)
+                CloseWithError(packet.Now, error, reader.LastFrameType, reasonIfError);
             if (!IsAlive)
                 return false;
         }
@@ -37,18 +37,18 @@ internal sealed partial class QuicConnectionCore
         return false;
     }
 
-    private QuicError? HandleFrame(in IncomingPacket packet, in Frame frame, out string reason)
+    private QuicError? HandleFrame(in IncomingPacket packet, in Frame frame, out string reasonIfError)
     {
-        reason = "";
+        reasonIfError = "";
         switch (frame.Type)
         {
             case FrameType.Stream:
-                reason = "stream data";
+                reasonIfError = "stream data";
                 return _streams.OnStream(frame.StreamId, frame.Offset, frame.Data, frame.Fin);
             case FrameType.Ack or FrameType.AckEcn:
-                return OnAck(packet, frame, out reason);
+                return OnAck(packet, frame, out reasonIfError);
             case FrameType.Crypto:
-                return OnCrypto(packet, frame, out reason);
+                return OnCrypto(packet, frame, out reasonIfError);
             case FrameType.ConnectionClose or FrameType.ApplicationClose:
                 OnConnectionClose(packet.Now, frame);
                 return null;
@@ -59,17 +59,17 @@ internal sealed partial class QuicConnectionCore
                 _owner.StoreAddressToken(this, frame.Data);
                 return null;
             case FrameType.NewConnectionId:
-                reason = "connection ids";
+                reasonIfError = "connection ids";
                 return FindConnectionIds(frame.PathId) is { } pathIds ? pathIds.OnNewConnectionId(frame) : OnFrameForClosedPath(frame.PathId);
             case FrameType.RetireConnectionId:
-                reason = "retired connection id";
+                reasonIfError = "retired connection id";
                 return FindConnectionIds(frame.PathId) is { } retiringIds ? retiringIds.OnRetireConnectionId(packet, frame) : OnFrameForClosedPath(frame.PathId);
             case FrameType.Datagram when _datagrams is not null:
                 _datagrams.OnReceived(frame.Data);
                 _events.Raise(ConnectionEventKind.Datagram);
                 return null;
             case FrameType.Datagram:
-                reason = "DATAGRAM frames are not enabled";
+                reasonIfError = "DATAGRAM frames are not enabled";
                 return QuicError.ProtocolViolation;
             case FrameType.PathChallenge:
                 packet.ArrivalPath.Addresses.OnPathChallenge(packet, frame.PathData);
@@ -85,10 +85,10 @@ internal sealed partial class QuicConnectionCore
                     _events.Raise(ConnectionEventKind.AddressObserved);
                 return null;
             case >= FrameType.PathAbandon: // the multipath and NAT traversal frames
-                reason = "path id exceeds the limit";
+                reasonIfError = "path id exceeds the limit";
                 return _multipath!.OnFrame(packet.Now, frame);  // FrameReader accepts only negotiated frame types
             default:
-                reason = "stream control";
+                reasonIfError = "stream control";
                 return HandleStreamControl(packet.Now, frame);
         }
     }
@@ -122,9 +122,9 @@ internal sealed partial class QuicConnectionCore
         }
     }
 
-    private QuicError? OnAck(in IncomingPacket packet, in Frame frame, out string reason)
+    private QuicError? OnAck(in IncomingPacket packet, in Frame frame, out string reasonIfError)
     {
-        reason = "acknowledgement of a packet that was never sent";
+        reasonIfError = "acknowledgement of a packet that was never sent";
         if (FindPathById(frame.PathId) is not { } path)
             return _multipath!.Table.Find(frame.PathId) is { IsUnused: true } ? QuicError.ProtocolViolation : OnFrameForClosedPath(frame.PathId);
         var loss = path.Loss;
@@ -136,7 +136,7 @@ internal sealed partial class QuicConnectionCore
         }
         else if (packet.Level == EncryptionLevel.OneRtt && !OneRttKeys.OnAcknowledged(frame.LargestAcknowledged, packet.KeyGeneration))
         {
-            reason = "old keys used to acknowledge a packet with new keys";
+            reasonIfError = "old keys used to acknowledge a packet with new keys";
             return QuicError.KeyUpdateError;
         }
         foreach (var range in frame.AckRanges)

@@ -25,7 +25,7 @@ internal sealed partial class QuicConnectionCore
 
     private void DrainTlsEvents(TimeSpan now)
     {
-        var hasNewReadKeys = false;
+        var canDecryptMorePackets = false;
         while (_handshake.TryPollTlsEvent(out var e))
         {
             switch (e.Kind)
@@ -42,14 +42,14 @@ internal sealed partial class QuicConnectionCore
                     break;
                 case TlsEventKind.InstallReadKeys:
                     _levels.InstallReadKeys(now, e.Level, e.Keys!);    // key events always have keys
-                    hasNewReadKeys = true;
+                    canDecryptMorePackets = true;
                     break;
                 case TlsEventKind.PeerTransportParameters:
                     ApplyPeerParameters(now, e.Data.Span);
                     break;
                 case TlsEventKind.HandshakeComplete:
                     OnHandshakeComplete(now);
-                    hasNewReadKeys = true;
+                    canDecryptMorePackets = true;
                     break;
                 default:
                     throw new InvalidOperationException($"unknown TLS event {e.Kind}");
@@ -57,8 +57,8 @@ internal sealed partial class QuicConnectionCore
             if (!IsAlive)
                 return;
         }
-        if (hasNewReadKeys)
-            ReplayEarlyPackets(now);
+        if (canDecryptMorePackets)
+            RetryPacketsAwaitingKeys(now);
     }
 
     private void ApplyPeerParameters(TimeSpan now, ReadOnlySpan<byte> encoded)

@@ -38,10 +38,10 @@ internal sealed partial class QuicConnectionCore
             slot.Ids.RetireAll();
     }
 
-    private void BeginMultipath(TimeSpan now, TransportParameters peer)
+    private void BeginMultipath(TimeSpan now, TransportParameters peerParameters)
     {
-        var scheduler = new PathProbeScheduler(new AddressExchange(IsClient, peer.MaxPeerAddresses), new PathProber(_settings.Random), _settings.PathSelector);
-        var table = new PathTable(_activePath, peer.InitialMaxPathId.GetValueOrDefault());
+        var scheduler = new PathProbeScheduler(new AddressExchange(IsClient, peerParameters.MaxPeerAddresses), new PathProber(_settings.Random), _settings.PathSelector);
+        var table = new PathTable(_activePath, peerParameters.InitialMaxPathId.GetValueOrDefault());
         _multipath = new PathManager(IsClient, table, scheduler, _settings.IsRelayed!, CreatePath, _events);  // multipath requires IsRelayed
         _multipath.SetLocalAddresses(now, _owner.LocalAddresses);
         _levels.HasMultiplePaths = true;
@@ -54,14 +54,14 @@ internal sealed partial class QuicConnectionCore
 
     private ConnectionPath CreatePath(PathSlot slot, PathAddress address)
     {
-        var peer = _handshake.PeerParameters!;  // the handshake is complete
+        var peerParameters = _handshake.PeerParameters!;  // the handshake is complete
         var state = CreatePathState(address, isValidated: IsClient);
         var loss = CreateLossDetector(state);
-        loss.SetPeerAckDelay((int)peer.AckDelayExponent, TimeSpan.FromMilliseconds(peer.MaxAckDelayMilliseconds));
+        loss.SetPeerAckDelay((int)peerParameters.AckDelayExponent, TimeSpan.FromMilliseconds(peerParameters.MaxAckDelayMilliseconds));
         loss.OnHandshakeConfirmed(TimeSpan.Zero);
         var application = new EncryptionLevelState(EncryptionLevel.OneRtt, loss[PacketSpaceId.Application], _levels.ApplicationLevel.Crypto);
         var path = AssemblePath(slot.Id, state, loss, slot.Ids, application);
-        path.Addresses.EnableMigration(TimeSpan.Zero, peer);
+        path.Addresses.EnableMigration(TimeSpan.Zero, peerParameters);
         return path;
     }
 

@@ -25,14 +25,14 @@ internal sealed partial class QuicConnectionCore
     /// Processes a datagram and overwrites its bytes. <see cref="PollTransmit"/> later produces the responses for all processed datagrams
     /// together.
     /// </summary>
-    public void HandleDatagram(TimeSpan now, in PathAddress path, Ecn ecn, Span<byte> datagram)
+    public void HandleDatagram(TimeSpan now, in PathAddress address, Ecn ecn, Span<byte> datagram)
     {
         Statistics.BytesReceived += (ulong)datagram.Length;
         if (datagram.IsEmpty || State is ConnectionState.Draining or ConnectionState.Drained)
             return;
         SignalWork();
-        var arrivalPath = _multipath is null ? _activePath : FindPath(_multipath, path, datagram);
-        var packet = new IncomingPacket(now, arrivalPath ?? _activePath, path, ecn, datagram, datagram.Length);
+        var arrivalPath = _multipath is null ? _activePath : FindPath(_multipath, address, datagram);
+        var packet = new IncomingPacket(now, arrivalPath ?? _activePath, address, ecn, datagram, datagram.Length);
         if (_closeSender is { } closeSender)
             OnDatagramWhileClosing(closeSender, packet);
         else if (arrivalPath is not null && arrivalPath.Addresses.TryAcceptDatagram(ref packet))
@@ -172,7 +172,7 @@ internal sealed partial class QuicConnectionCore
         }
         if (packet.Level == EncryptionLevel.OneRtt && isNewest && !packet.IsProbing)
             packet.ArrivalPath.Addresses.FollowClientAddress(packet);
-        if (_handshake.TryClearTlsProgress())
+        if (_handshake.ConsumeNewTlsInputFlag())
             DrainTlsEvents(packet.Now);
     }
 
@@ -201,7 +201,7 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>Retries the buffered packets after keys were installed.</summary>
-    private void ReplayEarlyPackets(TimeSpan now)
+    private void RetryPacketsAwaitingKeys(TimeSpan now)
     {
         var earlyPackets = _earlyPackets;
         _earlyPackets = null;   // a packet that still has no keys is buffered again

@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Connection;
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>The amount by which the endpoint may overestimate this connection's unread bytes.</summary>
-    private const int MaxStaleBytes = 1024;
+    private const int MaxUnreportedReadBytes = 1024;
 
     /// <summary>True while streams may be opened and written.</summary>
     public bool IsOpen => State == ConnectionState.Open;
@@ -91,7 +91,7 @@ internal sealed partial class QuicConnectionCore
     {
         var result = _streams.Read(id, destination);
         // Notify the endpoint only if the read created work. Otherwise each small message would cost an extra event loop iteration.
-        if (IsOpen && (result.Status != StreamStatus.Open || _streams.HasPendingFrames || Bookkeeping.BufferedBytes > MaxStaleBytes))
+        if (IsOpen && (result.Status != StreamStatus.Open || _streams.HasPendingFrames || Bookkeeping.BufferedBytes > MaxUnreportedReadBytes))
             SignalWork();
         CheckInvariants();
         return result;

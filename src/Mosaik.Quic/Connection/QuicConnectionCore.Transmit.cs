@@ -25,7 +25,7 @@ internal sealed partial class QuicConnectionCore
     /// <param name="transmit">Describes the written datagrams.</param>
     public bool PollTransmit(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
-        var hasOutput = IsAlive ? PollWhileAlive(now, buffer, out transmit) : PollClose(now, buffer, out transmit);
+        var hasOutput = IsAlive ? PollWhileAlive(now, buffer, out transmit) : TryBuildCloseDatagram(now, buffer, out transmit);
         CheckInvariants();
         return hasOutput;
     }
@@ -39,7 +39,7 @@ internal sealed partial class QuicConnectionCore
         if (_levels.TryRefreshKeys(now))
             return PollBatch(now, buffer, out transmit);
         CloseWithError(now, QuicError.AeadLimitReached, 0, "confidentiality limit of the packet keys");
-        return PollClose(now, buffer, out transmit);
+        return TryBuildCloseDatagram(now, buffer, out transmit);
     }
 
     /// <summary>Builds a PATH_CHALLENGE or PATH_RESPONSE for an address other than the path's current address.</summary>

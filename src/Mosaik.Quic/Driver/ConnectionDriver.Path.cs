@@ -36,7 +36,7 @@ internal sealed partial class ConnectionDriver
 
     private void OnMigrationEnded()
     {
-        PublishPath();
+        PublishPathState();
         // A new migration may have started before this event was handled.
         if (!Core.IsMigrating)
             _migration?.Finish();
@@ -50,13 +50,13 @@ internal sealed partial class ConnectionDriver
 
     private void OnProbeTimeoutCountChanged()
     {
-        PublishPath();
+        PublishPathState();
         for (var i = _unresponsiveWaiters.Count - 1; i >= 0; i--)
             _unresponsiveWaiters[i].CompleteIfReady();
     }
 
     // Copies the core's path state to fields that other threads can read without a lock.
-    private void PublishPath()
+    private void PublishPathState()
     {
         var remote = Core.Path.Remote;
         if (!ReferenceEquals(_remote, remote))

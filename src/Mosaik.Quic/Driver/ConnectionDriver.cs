@@ -161,7 +161,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     /// </summary>
     public void OnReceived(TimeSpan now)
     {
-        PublishPath();
+        PublishPathState();
         if (now < _nextRttSampleAt || (!Core.Recovery.Rtt.HasSample && Core.ActivePath.Id != 0))
             return;
         _nextRttSampleAt = now + RttSamplingInterval;

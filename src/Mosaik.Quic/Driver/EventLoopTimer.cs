@@ -28,15 +28,15 @@ internal sealed class EventLoopTimer : IDisposable
     private readonly TimeProvider _clock;
     private readonly long _epoch;
     private readonly bool _roundsToMilliseconds;
-    private readonly Action _callback;
+    private readonly Action _onFired;
     private readonly ITimer _timer;
     private TimeSpan? _armedDeadline;
     private TimeSpan _nextPostponementAt;
     private bool _hasFired;
 
-    public EventLoopTimer(TimeProvider clock, Action callback)
+    public EventLoopTimer(TimeProvider clock, Action onFired)
     {
-        (_clock, _callback) = (clock, callback);
+        (_clock, _onFired) = (clock, onFired);
         _roundsToMilliseconds = ReferenceEquals(clock, TimeProvider.System);
         _epoch = clock.GetTimestamp();
         _timer = clock.StartTimer(
@@ -86,6 +86,6 @@ internal sealed class EventLoopTimer : IDisposable
     private void OnFired()
     {
         Volatile.Write(ref _hasFired, true);
-        _callback();
+        _onFired();
     }
 }

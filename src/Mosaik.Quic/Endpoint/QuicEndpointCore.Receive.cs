@@ -28,7 +28,7 @@ internal sealed partial class QuicEndpointCore
         if (datagram.Length < 1 + ConnectionId.LocalLength)
             return DatagramOutcome.Dropped;
         var id = BinaryPrimitives.ReadUInt64BigEndian(datagram[1..]);
-        if (_byId.TryGetValue(id, out connection))
+        if (_byIssuedConnectionId.TryGetValue(id, out connection))
         {
             connection.HandleDatagram(now, path, ecn, datagram);
             return DatagramOutcome.Routed;
@@ -66,8 +66,8 @@ internal sealed partial class QuicEndpointCore
         if (!PacketHeader.TryParse(datagram, 0, out var header))
             return DatagramOutcome.Dropped;
         var destination = header.DestinationConnectionId;
-        if ((destination.Length == ConnectionId.LocalLength && _byId.TryGetValue(destination.AsUInt64, out connection))
-            || _byFirstDestination.TryGetValue(destination, out connection))
+        if ((destination.Length == ConnectionId.LocalLength && _byIssuedConnectionId.TryGetValue(destination.AsUInt64, out connection))
+            || _byClientChosenConnectionId.TryGetValue(destination, out connection))
         {
             connection.HandleDatagram(now, path, ecn, datagram);
             return DatagramOutcome.Routed;
@@ -96,14 +96,14 @@ internal sealed partial class QuicEndpointCore
             Statistics.HandshakesDropped++;
             return DatagramOutcome.Dropped;
         }
-        if (_connections.Count >= _settings.MaxConnections || AwaitingAcceptCount >= _settings.AcceptQueueCapacity)
+        if (_connectionsByNumber.Count >= _settings.MaxConnections || AwaitingAcceptCount >= _settings.AcceptQueueCapacity)
             return TryQueueClose(path, header, QuicError.ConnectionRefused);
 
         var originalDestination = header.DestinationConnectionId;
         ConnectionId? retrySource = null;
         ReadOnlySpan<byte> token = datagram.Slice(header.TokenRange.Offset, header.TokenRange.Length);
         // The token can come from an earlier connection's NEW_TOKEN frame or from a Retry packet. Either validates the address.
-        var isValidated = TryRedeemToken(now, path, token);
+        var isValidatedByNewToken = TryRedeemToken(now, path, token);
         switch (RetryToken.Validate(
             _addressValidationKey, now, path.Remote, header.DestinationConnectionId, token, out var tokenDestination))
         {
@@ -117,12 +117,12 @@ internal sealed partial class QuicEndpointCore
                 // The client has already followed a Retry. If we ignored the token, our transport parameters would omit that Retry and the
                 // client would reject them.
                 return TryQueueClose(path, header, QuicError.InvalidToken);
-            case RetryTokenStatus.Unknown when !isValidated && UnfinishedHandshakeCount >= _settings.HandshakePressureThreshold:
+            case RetryTokenStatus.Unknown when !isValidatedByNewToken && UnfinishedHandshakeCount >= _settings.HandshakePressureThreshold:
                 return TryQueueRetry(now, path, header);
         }
 
         // Source addresses can be spoofed, so only validated addresses count toward the per-source limit.
-        SourceKey? source = isValidated || retrySource is not null ? SourceKey.FromAddress(path.Remote.Address) : null;
+        SourceKey? source = isValidatedByNewToken || retrySource is not null ? SourceKey.FromAddress(path.Remote.Address) : null;
         if (source is { } validatedSource && IsSourceAtLimit(validatedSource))
         {
             Statistics.HandshakesDropped++;
@@ -141,19 +141,19 @@ internal sealed partial class QuicEndpointCore
 
         connection = QuicConnectionCore.Accept(
             _settings.Connection, this, ++_lastConnectionNumber, now, path, AcceptedAlpn,
-            originalDestination, (clientKeys, InitialKeys.DeriveServer(id)), retrySource, isValidated);
+            originalDestination, (clientKeys, InitialKeys.DeriveServer(id)), retrySource, isValidatedByNewToken);
         connection.HandleDatagram(now, path, ecn, datagram);
         if (!connection.HasReceivedAuthenticPacket)
         {
             // The packet decrypted but failed the basic header checks, so keep no state for it.
             connection.Discard(now);
-            _byId.Remove(connection.InitialLocalId.AsUInt64);
+            _byIssuedConnectionId.Remove(connection.InitialLocalId.AsUInt64);
             connection = null;
             return DatagramOutcome.Dropped;
         }
         Register(connection);
         connection.Bookkeeping.FirstDestination = header.DestinationConnectionId;
-        _byFirstDestination.Add(header.DestinationConnectionId, connection);
+        _byClientChosenConnectionId.Add(header.DestinationConnectionId, connection);
         connection.Bookkeeping.IsUnfinishedHandshake = true;
         connection.Bookkeeping.Source = source;
         UnfinishedHandshakeCount++;
@@ -172,13 +172,13 @@ internal sealed partial class QuicEndpointCore
             var bytes = copy.AsSpan(0, packet.Length);
             packet.CopyTo(bytes);
             if (!PacketProtection.TryRemoveHeaderProtection(
-                    keys.HeaderProtection, bytes, numberOffset, out var numberLength, out var truncated))
+                    keys.HeaderProtection, bytes, numberOffset, out var numberLength, out var truncatedNumber))
             {
                 return false;
             }
             var headerLength = numberOffset + numberLength;
             return keys.TryOpen(
-                PacketNumber.Decode(truncated, numberLength, null), bytes[..headerLength], bytes[headerLength..]);
+                PacketNumber.Decode(truncatedNumber, numberLength, null), bytes[..headerLength], bytes[headerLength..]);
         }
         finally
         {

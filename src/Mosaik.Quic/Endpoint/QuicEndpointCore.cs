@@ -25,11 +25,11 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     private readonly EndpointSettings _settings;
     private readonly RandomSource _random;
-    private readonly Dictionary<ulong, QuicConnectionCore> _byId = [];
-    private readonly Dictionary<ConnectionId, QuicConnectionCore> _byFirstDestination = [];
+    private readonly Dictionary<ulong, QuicConnectionCore> _byIssuedConnectionId = [];
+    private readonly Dictionary<ConnectionId, QuicConnectionCore> _byClientChosenConnectionId = [];
     private readonly Dictionary<ulong, List<QuicConnectionCore>> _byResetToken = [];
     private readonly Dictionary<SourceKey, int> _handshakeCountBySource = [];
-    private readonly SortedDictionary<ulong, QuicConnectionCore> _connections = [];
+    private readonly SortedDictionary<ulong, QuicConnectionCore> _connectionsByNumber = [];
     private readonly TimerHeap _timers = new();
     private readonly Queue<QuicConnectionCore> _establishedQueue = new();
     private readonly Queue<QuicConnectionCore> _handshakeQueue = new();
@@ -61,7 +61,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     public IReadOnlyList<IPEndPoint> LocalAddresses { get; private set; } = [];
 
-    public int ConnectionCount => _connections.Count;
+    public int ConnectionCount => _connectionsByNumber.Count;
 
     public int UnfinishedHandshakeCount { get; private set; }
 
@@ -82,7 +82,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     public TimeSpan? NextTimeout => _timers.EarliestDeadline;
 
     /// <summary>The live connections in the order of their creation.</summary>
-    public IReadOnlyCollection<QuicConnectionCore> Connections => _connections.Values;
+    public IReadOnlyCollection<QuicConnectionCore> Connections => _connectionsByNumber.Values;
 
     /// <summary>Starts a connection. Returns null if the connection limit is reached.</summary>
     /// <param name="now">The current time.</param>
@@ -93,7 +93,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     public QuicConnectionCore? Connect(
         TimeSpan now, in PathAddress path, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     {
-        if (_connections.Count >= _settings.MaxConnections)
+        if (_connectionsByNumber.Count >= _settings.MaxConnections)
             return null;
         var connection = QuicConnectionCore.Connect(
             _settings.Connection, this, ++_lastConnectionNumber, now, path, peerKey, serverName, alpn,
@@ -108,7 +108,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         if (addresses.SequenceEqual(LocalAddresses))
             return;
         LocalAddresses = addresses;
-        foreach (var connection in _connections.Values)
+        foreach (var connection in _connectionsByNumber.Values)
             connection.OnLocalAddressesChanged(now);
     }
 
@@ -202,11 +202,11 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         ulong id;
         do
             id = _random.NextUInt64();
-        while (!_byId.TryAdd(id, connection));
+        while (!_byIssuedConnectionId.TryAdd(id, connection));
         return id;
     }
 
-    void IConnectionOwner.RetireConnectionId(ulong connectionId) => _byId.Remove(connectionId);
+    void IConnectionOwner.RetireConnectionId(ulong connectionId) => _byIssuedConnectionId.Remove(connectionId);
 
     StatelessResetToken IConnectionOwner.GetResetToken(ulong connectionId) =>
         StatelessResetToken.Create(_settings.StatelessResetKey.Span, ConnectionId.FromUInt64(connectionId));
@@ -232,7 +232,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     private void Register(QuicConnectionCore connection)
     {
         connection.Bookkeeping.IsRegistered = true;
-        _connections.Add(connection.Id, connection);
+        _connectionsByNumber.Add(connection.Id, connection);
     }
 
     /// <summary>Alternates between established connections and handshakes, so that neither can starve the other.</summary>
@@ -288,7 +288,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         _bufferedBytes += (long)bufferedBytes - (long)connection.Bookkeeping.BufferedBytes;
         connection.Bookkeeping.BufferedBytes = bufferedBytes;
         var isOverBudget = _bufferedBytes > _settings.ReceiveBudget;
-        SetWithholdingCredit(connection, isOverBudget && (long)bufferedBytes > _settings.ReceiveBudget / _connections.Count);
+        SetWithholdingCredit(connection, isOverBudget && (long)bufferedBytes > _settings.ReceiveBudget / _connectionsByNumber.Count);
         while (!isOverBudget && _creditWithholdingConnections.Count > 0)
             SetWithholdingCredit(_creditWithholdingConnections[^1], false);
     }
@@ -313,10 +313,10 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     {
         connection.Bookkeeping.IsRegistered = false;
         _timers.SetDeadline(connection, null);
-        _connections.Remove(connection.Id);
+        _connectionsByNumber.Remove(connection.Id);
         connection.RetireIds();
         if (!connection.Bookkeeping.FirstDestination.IsEmpty)
-            _byFirstDestination.Remove(connection.Bookkeeping.FirstDestination);
+            _byClientChosenConnectionId.Remove(connection.Bookkeeping.FirstDestination);
         ReleaseAcceptSlot(connection);
         connection.OnRemoved();
     }

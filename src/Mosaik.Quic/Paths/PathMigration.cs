@@ -15,7 +15,7 @@ namespace Mosaik.Quic.Paths;
 /// the caller passes the RTT estimator and congestion controller of <see cref="Current"/> to
 /// <see cref="LossDetector.OnPathChanged"/>.</para>
 /// </remarks>
-internal sealed class PathMigration(PathState initialPath, RandomSource random, Func<int, CongestionController> createController)
+internal sealed class PathMigration(PathState initialPath, RandomSource random, Func<int, CongestionController> createCongestionController)
 {
     public const int MaxChangesPerSecond = 4;
 
@@ -56,7 +56,7 @@ internal sealed class PathMigration(PathState initialPath, RandomSource random, 
         // Use roundTrip as the initial RTT estimate but not as an RTT sample, because the response may have been delayed (RFC 9002 §6.2.2).
         Current = _previousPath is not null && to.IsSamePath(_previousPath.Address) && now - _migratedAt < StateRetention
             ? _previousPath
-            : new PathState(to, isValidated: true, random, new RttEstimator(roundTrip), createController(PathState.MinDatagramSize));
+            : new PathState(to, isValidated: true, random, new RttEstimator(roundTrip), createCongestionController(PathState.MinDatagramSize));
         (_previousPath, _migratedAt) = (oldPath, now);
     }
 
@@ -80,7 +80,7 @@ internal sealed class PathMigration(PathState initialPath, RandomSource random, 
             isValidated: oldPath.IsValidated && to == oldPath.Address,   // == ignores our local address, so only that has changed
             random,
             sameHost ? oldPath.Rtt : new RttEstimator(),
-            sameHost ? oldPath.Congestion : createController(PathState.MinDatagramSize));
+            sameHost ? oldPath.Congestion : createCongestionController(PathState.MinDatagramSize));
         Current.BeginValidation(now, probeTimeout);
         Fallback = oldPath;
         _mustChallengeFallback = true;

@@ -266,12 +266,12 @@ internal sealed class RemoteConnectionIds
     /// </summary>
     private void ApplyRetirePriorTo()
     {
-        var isCurrentOld = _current.Sequence < _retirePriorTo && _spares.Count > 0 && _spares[^1].Sequence >= _retirePriorTo;
-        if (isCurrentOld)
+        var shouldReplaceCurrent = _current.Sequence < _retirePriorTo && _spares.Count > 0 && _spares[^1].Sequence >= _retirePriorTo;
+        if (shouldReplaceCurrent)
             Retire(_current.Sequence);
         while (_spares.Count > 0 && _spares[0].Sequence < _retirePriorTo)
             Retire(TakeSpare(0).Sequence);
-        if (isCurrentOld)
+        if (shouldReplaceCurrent)
             _current = TakeSpare(Math.Max(0, FindSpareIndex(null)));
     }
 

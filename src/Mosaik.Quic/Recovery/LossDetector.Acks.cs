@@ -69,31 +69,31 @@ internal sealed partial class LossDetector
     {
         var packetSpace = _ackSpace ?? throw new InvalidOperationException("BeginAck must be called first.");
         _ackSpace = null;
-        var isNewest = packetSpace.LargestAcknowledged is null || _ackLargest > packetSpace.LargestAcknowledged;
-        if (isNewest)
+        var raisesLargestAcknowledged = packetSpace.LargestAcknowledged is null || _ackLargest > packetSpace.LargestAcknowledged;
+        if (raisesLargestAcknowledged)
             packetSpace.LargestAcknowledged = _ackLargest;
         if (!_isServer && packetSpace.Id == PacketSpaceId.Handshake)
             _handshakeAckReceived = true;
         if (!_hasNewlyAcked)
             return;
 
-        TimeSpan? sample = null;
+        TimeSpan? rttSample = null;
         if (_ackLargestSentAt is { } sentAt && _includesAckEliciting)
         {
-            sample = now - sentAt;
+            rttSample = now - sentAt;
             Rtt.Update(now - sentAt, DecodeAckDelay(packetSpace.Id));
-            _firstSampleAt ??= now;
+            _firstRttSampleAt ??= now;
         }
         if (_ackNewestSentAt is { } newest)
             EndLossRunsInOtherSpaces(packetSpace.Id, newest);
 
         var wasWindowReduced = DetectLostPackets(now, packetSpace);
         // Ignore the ECN counts in a reordered ACK frame, because they may be lower than the counts already processed.
-        if (isNewest && packetSpace.EcnMarkedPacketCount > 0)
+        if (raisesLargestAcknowledged && packetSpace.EcnMarkedPacketCount > 0)
             wasWindowReduced |= OnEcnCounts(now, packetSpace, ecn ?? default);
         // Packets sent before a reduction must not grow the window (RFC 9002 §7.3.2).
         if (_ackedBytes > 0 && !wasWindowReduced && _ackNewestSentAt is { } newestSentAt)
-            Congestion.OnAcknowledged(now, newestSentAt, _ackedBytes, Rtt.Smoothed, sample);
+            Congestion.OnAcknowledged(now, newestSentAt, _ackedBytes, Rtt.Smoothed, rttSample);
         if (PeerCompletedAddressValidation)
             ProbeTimeoutCount = 0;
         SetTimer(now);
@@ -188,7 +188,7 @@ internal sealed partial class LossDetector
                     newestLostSentAt = packet.TimeSent;
                     isLargePacketLost |= packet.Size > CongestionController.MinDatagramSize && packet.TimeSent >= _lastLargePacketLossAt;
                 }
-                if (packet.IsAckEliciting && packet.TimeSent > _firstSampleAt)
+                if (packet.IsAckEliciting && packet.TimeSent > _firstRttSampleAt)
                 {
                     packetSpace.LossRun.Extend(packet.TimeSent);
                     isPersistentCongestion |= packetSpace.LossRun.Duration > PersistentCongestionDuration;

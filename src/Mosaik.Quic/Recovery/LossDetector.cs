@@ -39,7 +39,7 @@ internal sealed partial class LossDetector
     private readonly ISentFrameHandler _handler;
     private readonly PacketSpace[] _spaces;
 
-    private TimeSpan? _firstSampleAt;
+    private TimeSpan? _firstRttSampleAt;
     private TimeSpan _lastLargePacketLossAt;
     private int _ackDelayExponent = 3;
     private bool _handshakeAckReceived;
@@ -239,7 +239,7 @@ internal sealed partial class LossDetector
             return;
         Rtt = rtt;
         Congestion = congestion;
-        _firstSampleAt = rtt.HasSample ? now : null;
+        _firstRttSampleAt = rtt.HasSample ? now : null;
         ProbeTimeoutCount = 0;
         LargePacketLossRounds = 0;
         _spuriousLosses.Clear();

@@ -53,7 +53,7 @@ internal sealed class SendSchedulingPolicy
     private bool _isBatching;
 
     /// <summary>Whether a writer should spin briefly for the lock instead of queuing its write.</summary>
-    public static bool ShouldSpinToWrite(int length) => length <= MaxInlineBytes;
+    public static bool ShouldSpinToWrite(int byteCount) => byteCount <= MaxInlineBytes;
 
     /// <summary>Whether a scheduled turn is queued after the pending readers instead of before them.</summary>
     public static bool ShouldQueueAfterReaders(int pendingReaders) => pendingReaders >= BatchingThreshold;
@@ -64,12 +64,12 @@ internal sealed class SendSchedulingPolicy
     /// Decides how to send a write that started at <paramref name="now"/>: inline if it is small, follows an idle gap, and is not part of a
     /// batch of responses.
     /// </summary>
-    public SendAction DecideAfterWrite(TimeSpan now, int length, int pendingReaders, bool hasWork)
+    public SendAction DecideAfterWrite(TimeSpan now, int byteCount, int pendingReaders, bool hasDataToSend)
     {
         _consecutiveWrites = now.Ticks > _lastWriteEndTicks + MinIdleGap.Ticks ? 0 : Math.Min(_consecutiveWrites + 1, MaxConsecutiveWrites);
-        var sendInline = length <= MaxInlineBytes && now > _lastWriteStartedAt + MinIdleGap && _consecutiveWrites < MaxConsecutiveWrites && !UpdateBatching(now, pendingReaders);
+        var sendInline = byteCount <= MaxInlineBytes && now > _lastWriteStartedAt + MinIdleGap && _consecutiveWrites < MaxConsecutiveWrites && !UpdateBatching(now, pendingReaders);
         _lastWriteStartedAt = now;
-        return !hasWork ? SendAction.None : sendInline ? SendAction.SendInline : SendAction.Schedule;
+        return !hasDataToSend ? SendAction.None : sendInline ? SendAction.SendInline : SendAction.Schedule;
     }
 
     /// <summary>
@@ -82,15 +82,15 @@ internal sealed class SendSchedulingPolicy
     /// Decides how to send the flow control update that a read may produce. If a turn is already pending, that turn sends the update.
     /// </summary>
     /// <param name="wasTurnPending">Whether there was something to send before the read.</param>
-    /// <param name="hasWork">Whether there is something to send now.</param>
-    public static SendAction DecideAfterRead(bool wasTurnPending, bool hasWork) =>
-        wasTurnPending ? SendAction.None : DecideAfterOtherOperation(hasWork);
+    /// <param name="hasDataToSend">Whether there is something to send now.</param>
+    public static SendAction DecideAfterRead(bool wasTurnPending, bool hasDataToSend) =>
+        wasTurnPending ? SendAction.None : DecideAfterOtherOperation(hasDataToSend);
 
     /// <summary>
     /// Decides how to send after an operation other than a read or a write. The turn is always scheduled, so that consecutive operations
     /// share one turn.
     /// </summary>
-    public static SendAction DecideAfterOtherOperation(bool hasWork) => hasWork ? SendAction.Schedule : SendAction.None;
+    public static SendAction DecideAfterOtherOperation(bool hasDataToSend) => hasDataToSend ? SendAction.Schedule : SendAction.None;
 
     /// <summary>
     /// Updates and returns the batching state: whether more responses are expected that could share a packet with earlier writes.

@@ -64,9 +64,9 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
 
     /// <summary>Handles a STREAM frame and charges new bytes to the stream and connection windows.</summary>
     public QuicError? OnStream(
-        ulong offset, ReadOnlySpan<byte> data, bool fin, ref ReceiveCredit connectionCredit, out bool hasNewData)
+        ulong offset, ReadOnlySpan<byte> data, bool fin, ref ReceiveCredit connectionCredit, out bool hasMoreToRead)
     {
-        hasNewData = false;
+        hasMoreToRead = false;
         var end = offset + (ulong)data.Length;
         if (ValidateAndRecordSize(end, isFinal: fin, ref connectionCredit) is { } error)
             return error;
@@ -78,10 +78,10 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
             return null;
         }
         var wasReadable = IsReadable && !fin; // a FIN counts as new even if data was already readable
-        var readyEnd = _reassembler.ReadableEnd;
+        var previousReadableEnd = _reassembler.ReadableEnd;
         if (!_reassembler.TryInsert(offset, data))
             return QuicError.ProtocolViolation;   // too many disjoint ranges
-        hasNewData = _reassembler.ReadableEnd > readyEnd || (!wasReadable && IsReadable);
+        hasMoreToRead = _reassembler.ReadableEnd > previousReadableEnd || (!wasReadable && IsReadable);
         return null;
     }
 

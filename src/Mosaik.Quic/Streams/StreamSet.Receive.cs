@@ -32,9 +32,9 @@ internal sealed partial class StreamSet
             return error;
         if (stream?.Receive is not { } receiveStream)
             return null;
-        if (receiveStream.OnReset(code, finalSize, ref _receiveCredit, out var isAborted) is { } violation)
+        if (receiveStream.OnReset(code, finalSize, ref _receiveCredit, out var resetTookEffect) is { } violation)
             return violation;
-        if (!isAborted)
+        if (!resetTookEffect)
             return null;
         if (!IsLocal(stream.Id) && receiveStream.BytesRead == 0)
             EarlyResetCount++;

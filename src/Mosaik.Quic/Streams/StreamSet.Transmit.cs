@@ -211,8 +211,8 @@ internal sealed partial class StreamSet
 
     private void GrowWindows(ReceiveStream receiveStream, in PathTiming timing)
     {
-        _growthBudget -= receiveStream.GrowWindow(timing, _maxStreamWindow, _growthBudget);
-        _receiveCredit.Window = Math.Max(_receiveCredit.Window, _maxConnectionWindow - _growthBudget);
+        _streamWindowGrowthBudget -= receiveStream.GrowWindow(timing, _maxStreamWindow, _streamWindowGrowthBudget);
+        _receiveCredit.Window = Math.Max(_receiveCredit.Window, _maxConnectionWindow - _streamWindowGrowthBudget);
         _connectionFramesMayBeDue = true;
     }
 

@@ -39,7 +39,7 @@ internal sealed partial class StreamSet : IDisposable
     private TransportParameters? _peerParameters;
     private SendCredit _sendCredit;
     private ReceiveCredit _receiveCredit;
-    private ulong _growthBudget;      // the total by which stream windows may still grow
+    private ulong _streamWindowGrowthBudget;      // the total by which stream windows may still grow
     private StreamState? _cachedStream;
     private int _unacknowledgedBytes;
 
@@ -70,7 +70,7 @@ internal sealed partial class StreamSet : IDisposable
         _receiveCredit = new ReceiveCredit(Math.Min(local.InitialMaxData, StreamLimits.MaxWindow));
         _maxStreamWindow = Math.Min(maxStreamWindow, StreamLimits.MaxWindow);
         _maxConnectionWindow = Math.Clamp(maxConnectionWindow, _receiveCredit.Window, StreamLimits.MaxWindow);
-        _growthBudget = _maxConnectionWindow - _receiveCredit.Window;
+        _streamWindowGrowthBudget = _maxConnectionWindow - _receiveCredit.Window;
         _remoteStreamCounters = [new(local.InitialMaxStreamsBidi), new(local.InitialMaxStreamsUni)];
     }
 
@@ -233,7 +233,7 @@ internal sealed partial class StreamSet : IDisposable
         _connectionFramesMayBeDue = true;
         stream.Send?.Release();
         stream.Receive?.DiscardUnread(ref _receiveCredit);
-        _growthBudget += stream.Receive?.WindowGrowth ?? 0;
+        _streamWindowGrowthBudget += stream.Receive?.WindowGrowth ?? 0;
         stream.PendingControlFrames = StreamControl.None;
         Unlink(stream.ControlNode);
         Unlink(stream.RetransmitNode);

@@ -36,7 +36,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     private readonly CancellationTokenSource _shutdown = new();
     private readonly long _startTimestamp;
     private QuicAddressService? _quicAddressService;
-    private bool _isFull;
+    private bool _hasLoggedConnectionLimit;
     private int _disposed;
 
     private RelayServerDriver(RelayServerOptions options)
@@ -251,16 +251,16 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         {
             if (_disposed == 0 && _admission.TryAdmit(address))
             {
-                _isFull = false;
+                _hasLoggedConnectionLimit = false;
                 _connections[connection] = Scheduler.Start(() => ServeAsync(connection));
                 return;
             }
         }
 
         socket.Dispose();
-        if (!_isFull)
+        if (!_hasLoggedConnectionLimit)
             RelayServerLog.TooManyConnections(Logger, address);
-        _isFull = true;
+        _hasLoggedConnectionLimit = true;
     }
 
     private async Task ServeAsync(RelayServerConnection connection)

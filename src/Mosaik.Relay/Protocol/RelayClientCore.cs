@@ -37,7 +37,7 @@ internal sealed class RelayClientCore
     private TimeSpan _nextAttemptAt;
     private TimeSpan _openedAt;
     private TimeSpan _closeDeadline;
-    private TimeSpan? _reconnectAt;
+    private TimeSpan? _announcedReconnectAt;
     private TimeSpan _restartDeadline;
     private int _failureCount;
 
@@ -110,9 +110,9 @@ internal sealed class RelayClientCore
             _failureCount = 0;
         Disconnect(IsClosing ? State : new RelayClientState.Connecting(reason));
         _nextAttemptAt = now + ComputeNextBackOff();
-        if (_reconnectAt is { } reconnectAt) // jitter of up to a tenth of the restart window: all clients got the same reconnect time
+        if (_announcedReconnectAt is { } reconnectAt) // jitter of up to a tenth of the restart window: all clients got the same reconnect time
             _nextAttemptAt = Max(_nextAttemptAt, reconnectAt + (Max(_restartDeadline - reconnectAt, TimeSpan.Zero) / 10 * _random.NextDouble()));
-        _reconnectAt = null;
+        _announcedReconnectAt = null;
     }
 
     /// <summary>Drops the queued datagrams and schedules a delayed retry after the relay has rejected the node.</summary>
@@ -187,7 +187,7 @@ internal sealed class RelayClientCore
         _link.ReplyIfPing(frame);
         if (frame.Type != RelayFrameType.Restarting)
             return;
-        _reconnectAt = now + Min(frame.ReconnectDelay, MaxRestartTime);
+        _announcedReconnectAt = now + Min(frame.ReconnectDelay, MaxRestartTime);
         _restartDeadline = now + Min(frame.RetryDuration, MaxRestartTime);
     }
 

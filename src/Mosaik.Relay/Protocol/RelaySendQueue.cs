@@ -11,7 +11,7 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
     private int _datagramCount;
     private long _queuedBytes;
 
-    public int Count => _datagramCount;
+    public int DatagramCount => _datagramCount;
 
     public long DroppedCount { get; private set; }
 

@@ -85,14 +85,14 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
             foreach (var id in update.Added.Concat(update.Updated).Concat(update.Removed).Append(update.Catalog.LocalId))
             {
                 var peer = update.Catalog.Get(id);
-                var text = peer?.Description(ServiceOffer.DescriptionKey);
-                if (_servers.TryGetValue(id, out var existingServer) ? existingServer.Matches(peer, text) : text is null)
+                var announcement = peer?.Description(ServiceOffer.DescriptionKey);
+                if (_servers.TryGetValue(id, out var existingServer) ? existingServer.Matches(peer, announcement) : announcement is null)
                     continue;
                 hasChanged = true;
                 if (_servers.Remove(id, out var previousServer))
                     removedServers.Add(previousServer);
-                if (peer is not null && text is not null)
-                    _servers[id] = new Server(peer, text, id == _network.Local.Id);
+                if (peer is not null && announcement is not null)
+                    _servers[id] = new Server(peer, announcement, id == _network.Local.Id);
             }
         }
 

@@ -80,8 +80,8 @@ public sealed record CacheOptions
         OptionCheck.RequireAtLeast(MaxBytes, MinBytes);
         OptionCheck.Require(Lifetime > TimeSpan.Zero || Lifetime == Timeout.InfiniteTimeSpan, nameof(Lifetime),
             "must be positive or infinite");
-        OptionCheck.RequirePositiveUpTo(1, ResponseTimeout); // at most 1 day
-        OptionCheck.RequirePositiveUpTo(1, FactoryTimeout);
+        OptionCheck.RequirePositiveUpToDays(1, ResponseTimeout); // at most 1 day
+        OptionCheck.RequirePositiveUpToDays(1, FactoryTimeout);
         OptionCheck.Require(InvalidationSpread >= TimeSpan.Zero && InvalidationSpread <= TimeSpan.FromDays(1), nameof(InvalidationSpread), "must be from zero to one day");
         OptionCheck.RequireNoNulls(Tickets);
     }

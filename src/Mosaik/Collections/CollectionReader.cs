@@ -151,7 +151,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         ExecuteAsync(Encode(encode, codec, arguments), arguments, cancellationToken);
 
     /// <summary>Submits a write that is already encoded inside a log entry, which the leader can append without copying.</summary>
-    private protected ValueTask<Revision> SubmitInEntryAsync<TArguments, TValue>(
+    private protected ValueTask<Revision> SubmitAsLogEntryAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, ReadOnlyMemory<byte>> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(EncodeAndValidate(encode, codec, arguments), arguments, cancellationToken);
 

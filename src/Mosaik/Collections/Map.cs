@@ -39,7 +39,7 @@ public sealed partial class Map<TKey, TValue> : MapReader<TKey, TValue>
     /// </exception>
     /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>
     public ValueTask<Revision> SetAsync(TKey key, TValue value, CancellationToken cancellationToken = default) =>
-        SubmitInEntryAsync(MapCommands<TKey, TValue>.EncodeSetInEntry, Codec, KeyValuePair.Create(key, value), cancellationToken);
+        SubmitAsLogEntryAsync(MapCommands<TKey, TValue>.EncodeSetAsLogEntry, Codec, KeyValuePair.Create(key, value), cancellationToken);
 
     /// <summary>Sets the values of several keys in one atomic write.</summary>
     /// <param name="entries">The keys and their values. If a key occurs more than once, its last value wins.</param>

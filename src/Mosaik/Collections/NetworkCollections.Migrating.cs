@@ -31,7 +31,7 @@ public sealed partial class NetworkCollections
         var source = migration.OpenSource(this, options.MigrationSourceOptions, isWriter);
         try
         {
-            var sourceId = source.SharedInstance.Group.Definition.BaseId;
+            var sourceId = source.SharedInstance.Group.Definition.IdWithoutSafety;
             OptionCheck.Require(
                 sourceId != baseId, nameof(options.Migration),
                 $"has the collection {store:N} itself as its source, because the names, wire names and formats are equal. Give the new collection a new name");

@@ -75,24 +75,24 @@ public sealed partial class NetworkCollections
     // configuration fingerprint that goes into the group id. Safety.Digest is null for a collection without a quorum.
     private CollectionHandleContext Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types, ValueCodec? valueCodec,
-        (string Role, LayoutUse Use, PostcardConverter Converter)[] keyRoles, MigrationPlan plan, Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)
+        (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan plan, Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)
     {
         (options ??= new CollectionOptions()).Validate();
         options = options with { Safety = kind.CreateGroupOptions($"{store:N}", options, _context.DefaultSafety).Safety };
         kind = kind with { Options = options };
         var typeNames = options.TypeNames ?? GetTypeNames(types, valueCodec);
-        var (definition, baseId) = (new ServiceDefinition(kind, store, types, typeNames), kind.ComputeBaseId(store, typeNames, options));
-        LeadershipPreference? preference = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner } ? options.Preference : null;
+        var (definition, idWithoutSafety) = (new ServiceDefinition(kind, store, types, typeNames), kind.ComputeBaseId(store, typeNames, options));
+        LeadershipPreference? writerPreference = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner } ? options.Preference : null;
         var requestedGroupOptions = new GroupOptions(options)
         {
-            Role = options.Safety.Digest is null ? null : preference is null ? GroupRole.Learner : GroupRole.Voter,
+            Role = options.Safety.Digest is null ? null : writerPreference is null ? GroupRole.Learner : GroupRole.Voter,
             MaxCommandBytes = RaftWire.MaxCommandBytes, // each handle enforces its own limit
             RejoinTimeout = options.RejoinTimeout,
         };
-        var migrationHandles = options.Migration is { } declaredMigration ? OpenMigration(declaredMigration, store, baseId, options, plan, preference is not null) : null;
+        var migrationHandles = options.Migration is { } declaredMigration ? OpenMigration(declaredMigration, store, idWithoutSafety, options, plan, writerPreference is not null) : null;
         try
         {
-            return new CollectionHandleContext(this, Services.Open(definition, requestedGroupOptions, CreateInstance, AttachToExistingInstance), options, preference);
+            return new CollectionHandleContext(this, Services.Open(definition, requestedGroupOptions, CreateInstance, AttachToExistingInstance), options, writerPreference);
         }
         finally
         {
@@ -101,22 +101,22 @@ public sealed partial class NetworkCollections
 
         CollectionInstance CreateInstance(GroupOptions groupOptions)
         {
-            var (id, signature) = (GroupIdentity.WithSafety(baseId, options.Safety), kind.ComputeSignature(store, typeNames));
+            var (id, signature) = (GroupIdentity.WithSafety(idWithoutSafety, options.Safety), kind.ComputeSignature(store, typeNames));
             var instance = new CollectionInstance(definition, options)
             {
                 Codec = valueCodec,
                 CreateCore = createCore,
                 RejectsEarlyReads = _context.Policy.RejectsEarlyReads && !options.AllowsEarlyReads,
-                Renderer = new(() => new([.. typeNames.Select((name, i) => (kind.Roles[i], name, i < keyRoles.Length ? keyRoles[i].Converter : valueCodec?.Converter))])),
+                Renderer = new(() => new([.. typeNames.Select((name, i) => (kind.Roles[i], name, i < keyParts.Length ? keyParts[i].Converter : valueCodec?.Converter))])),
                 MigrationGate = migrationHandles is null ? null : new MigrationGate(store, _context),
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
             };
             instance.Merger = new Merger(instance, _context, _logger);
             instance.ReadBarrier = new ReadBarrier(instance, _context);
-            instance.AdjustWriterCount(preference, 1);
+            instance.AdjustWriterCount(writerPreference, 1);
             IStateMachine<byte[], Unit, Unit, bool>? machine = instance.CustomStateMachine = createMachine?.Invoke(instance, signature);
             machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // no custom machine, so createCore is set
-            instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, groupOptions with { Layouts = CreateLayouts(keyRoles, valueCodec), OwningService = instance });
+            instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, groupOptions with { Layouts = CreateLayouts(keyParts, valueCodec), OwningService = instance });
             instance.Warnings = new OfflineWarnings(instance, _logger, _context);
             instance.Merger.Start();
             instance.CustomStateMachine?.Start();
@@ -138,7 +138,7 @@ public sealed partial class NetworkCollections
                 migrationHandles = null;
             if (options.Sync != instance.Options.Sync || !Equals(valueCodec?.Format, instance.Codec?.Format))
                 CollectionsLog.ReopenedWithDifferentOptions(_logger, store);
-            instance.AdjustWriterCount(preference, 1);
+            instance.AdjustWriterCount(writerPreference, 1);
             if (requestedGroupOptions.Role == GroupRole.Voter)
                 instance.Group.BecomeVoter(); // an earlier handle may have joined as a learner
         }
@@ -151,7 +151,7 @@ public sealed partial class NetworkCollections
         var options = instance.Options.Sync;
         var replica = new Replica(createCore(), _context.LocalId, _context.TimeProvider.GetUtcNow, MaxRequestAgeInTtls * options.SnapshotTtl)
         {
-            History = instance.Options is { Safety.Digest: null, DisablesExtensions: false }
+            MergeHistory = instance.Options is { Safety.Digest: null, DisablesExtensions: false }
                 ? new MergeHistory(createCore, _context.LocalId, options, instance.Merger.StartMerge) { Observer = instance.Options.HistoryObserver }
                 : null,
             Publish = instance.Publish,

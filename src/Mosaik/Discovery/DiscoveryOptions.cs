@@ -118,16 +118,16 @@ public sealed record DiscoveryOptions
             NamePrefix + nameof(BootstrapPeers),
             "must not contain null");
         OptionCheck.Require(!Tags.IsDefault, NamePrefix + nameof(Tags), "must be initialized; use an empty array for no tags");
-        OptionCheck.RequirePositiveUpTo(365, PurgeAfter, NamePrefix + nameof(PurgeAfter));
-        OptionCheck.RequirePositiveUpTo(365, MaxTimeDrift, NamePrefix + nameof(MaxTimeDrift));
-        OptionCheck.RequirePositiveUpTo(365, AnnounceInterval, NamePrefix + nameof(AnnounceInterval));
+        OptionCheck.RequirePositiveUpToDays(365, PurgeAfter, NamePrefix + nameof(PurgeAfter));
+        OptionCheck.RequirePositiveUpToDays(365, MaxTimeDrift, NamePrefix + nameof(MaxTimeDrift));
+        OptionCheck.RequirePositiveUpToDays(365, AnnounceInterval, NamePrefix + nameof(AnnounceInterval));
         OptionCheck.Require(AnnounceJitter is >= 0 and <= 1, NamePrefix + nameof(AnnounceJitter), "must be between 0 and 1");
         OptionCheck.Require(
             GracefulDepartureWindow >= TimeSpan.Zero && GracefulDepartureWindow <= TimeSpan.FromMinutes(1),
             NamePrefix + nameof(GracefulDepartureWindow),
             "must be between 0 s and 60 s");
         OptionCheck.Require(Enum.IsDefined(RttProbe), NamePrefix + nameof(RttProbe), "must be a defined enum value");
-        OptionCheck.RequirePositiveUpTo(365, RttProbeInterval, NamePrefix + nameof(RttProbeInterval));
+        OptionCheck.RequirePositiveUpToDays(365, RttProbeInterval, NamePrefix + nameof(RttProbeInterval));
         OptionCheck.Require(MaxRtt is null || MaxRtt > TimeSpan.Zero, NamePrefix + nameof(MaxRtt), "must be positive or null");
         OptionCheck.Require(
             PurgeAfter > AnnounceInterval * (1 + AnnounceJitter),

@@ -58,7 +58,7 @@ public partial class Group<TCommand, TQuery, TResult>
     }
 
     /// <inheritdoc cref="Backups.Driver.GroupBackup.IsMigrationPending"/>
-    internal void DeferBackupWhile(Func<bool> isMigrationPending)
+    internal void MarkAsMigrationTargetForBackup(Func<bool> isMigrationPending)
     {
         _driver.Backup?.IsMigrationPending = isMigrationPending;
         _driver.Backup?.Rollback.IsMigrationTarget = true;

@@ -100,7 +100,7 @@ public partial class Group<TCommand, TQuery, TResult>
         return await QueryAsync(query, consistency, cancellationToken).ConfigureAwait(false);
     }
 
-    internal ReadOnlyMemory<byte>[] Encode(TCommand[] commands) => CommandEncoder.Encode(_instance.Machine.CommandCodec, commands, Options, id: null).Commands;
+    internal ReadOnlyMemory<byte>[] Encode(TCommand[] commands) => CommandEncoder.Encode(_instance.Machine.CommandCodec, commands, Options, deduplicationId: null).Commands;
 
     /// <summary>Executes a command with a deduplication id, so that the command is applied only once even if it is retried.</summary>
     /// <returns>The command's log index and result. The result is null if the command had been applied before this call started.</returns>

@@ -283,10 +283,10 @@ public sealed class NetworkGroups
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
-        GroupId ComputeBaseId(GroupKey groupKey, string? machineName, IEnumerable<ITicketValidator> tickets) => GroupIdentity.ComputeId(
+        GroupId ComputeIdWithoutSafety(GroupKey groupKey, string? machineName, IEnumerable<ITicketValidator> tickets) => GroupIdentity.ComputeId(
             groupKey, options.Consensus, signature, TransferStore.GetSignature(machine, MachineFormat.WithMachineName(sync, machineName)), tickets, Safety.Available);
-        var family = GetFamilyId(originalKey, ComputeBaseId(originalKey, "", options.IsIdentifiedByKey ? [] : options.Tickets), machine.Signature, options);
-        var definition = new GroupDefinition(ComputeBaseId(key, adapter.Format.WireName, options.Tickets), family, options.Safety, GroupFile.RemoveCollectionId(GetLabel(adapter, options)))
+        var family = GetFamilyId(originalKey, ComputeIdWithoutSafety(originalKey, "", options.IsIdentifiedByKey ? [] : options.Tickets), machine.Signature, options);
+        var definition = new GroupDefinition(ComputeIdWithoutSafety(key, adapter.Format.WireName, options.Tickets), family, options.Safety, GroupFile.RemoveCollectionId(GetLabel(adapter, options)))
         {
             AllowsEmptyStart = options.AllowEmptyStart,
             FamilyWithoutSecret = options is { Collection: not null, Secret: not null } ? GroupDefinition.GetCollectionFamily(originalKey) : default(UniqueId?),

@@ -64,6 +64,6 @@ public sealed record WorkQueueOptions : ReplicationOptions
             OptionCheck.RequireValidName(group, nameof(ConsumerGroups));
         OptionCheck.Require(DeduplicationWindow.TotalDays is >= 0 and <= 365, nameof(DeduplicationWindow), "must be between zero and a year");
         OptionCheck.Require(Lease.TotalMilliseconds is >= 1000 and <= JobLimits.MaxLeaseMs, nameof(Lease), "must be between one second and one day");
-        OptionCheck.RequirePositiveUpTo(1, WriteTimeout);
+        OptionCheck.RequirePositiveUpToDays(1, WriteTimeout);
     }
 }

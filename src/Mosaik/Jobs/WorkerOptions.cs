@@ -92,7 +92,7 @@ public sealed record WorkerOptions
         OptionCheck.Require(Timeout?.TotalDays is null or (> 0 and <= 30), nameof(Timeout), "must be null, or positive and at most 30 days");
         OptionCheck.Require(DrainTimeout?.TotalDays is null or (>= 0 and <= 30), nameof(DrainTimeout), "must be null, or between zero and 30 days");
         OptionCheck.RequireNotNegative(RetryDelay);
-        OptionCheck.RequirePositiveUpTo(365, MaxRetryDelay);
+        OptionCheck.RequirePositiveUpToDays(365, MaxRetryDelay);
         OptionCheck.Require(RetryDelay <= MaxRetryDelay, nameof(RetryDelay), $"must be at most {nameof(MaxRetryDelay)}");
     }
 

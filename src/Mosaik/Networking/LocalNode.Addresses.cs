@@ -78,8 +78,8 @@ public sealed partial class LocalNode
     /// </summary>
     private void OnPathMigrated(PeerId peer, TransportAddress newPath) => UpdateAddresses((book, now) =>
     {
-        book.OnConnected(peer, newPath, isDialler: true, now);
-        book.OnDisconnected(peer, newPath, isDialler: true, now);
+        book.OnConnected(peer, newPath, isOutbound: true, now);
+        book.OnDisconnected(peer, newPath, isOutbound: true, now);
     });
 
     private void OnLocalAddressesChanged(object? sender, EventArgs e)

@@ -58,8 +58,8 @@ public sealed partial class LocalNode
         Router = new ProtocolRouter(
             AuthenticatedTransport,
             context,
-            (connection, remoteAddress) => OnOpened(connection, remoteAddress, isDialler: false),
-            (connection, remoteAddress) => OnClosed(connection, remoteAddress, isDialler: false),
+            (connection, remoteAddress) => OnOpened(connection, remoteAddress, isOutbound: false),
+            (connection, remoteAddress) => OnClosed(connection, remoteAddress, isOutbound: false),
             e => Fail("accepting connections", e));
         _reverseDialer = new ReverseDialer(AuthenticatedTransport, context.TimeProvider, context.Scheduler);
         if (transport is QuicTransport quic)
@@ -370,36 +370,36 @@ public sealed partial class LocalNode
     private void TrackOutbound(ITransportConnection connection)
     {
         var remoteAddress = connection.RemoteAddress;
-        OnOpened(connection, remoteAddress, isDialler: true);
+        OnOpened(connection, remoteAddress, isOutbound: true);
         _tasks.Start(async () =>
         {
             await connection.WaitClosedAsync().ConfigureAwait(false);
-            OnClosed(connection, remoteAddress, isDialler: true);
+            OnClosed(connection, remoteAddress, isOutbound: true);
         });
     }
 
-    private void OnOpened(ITransportConnection connection, TransportAddress remoteAddress, bool isDialler)
+    private void OnOpened(ITransportConnection connection, TransportAddress remoteAddress, bool isOutbound)
     {
         UpdateAddresses((book, now) =>
         {
-            book.OnConnected(connection.RemoteId, remoteAddress, isDialler, now);
+            book.OnConnected(connection.RemoteId, remoteAddress, isOutbound, now);
             _connections.Add(connection);
         });
         RecordOpened(connection);
-        if (!isDialler)
+        if (!isOutbound)
             _dialThrottle.OnInboundConnection(connection.RemoteId); // after the update, so that woken attempts see the new address
-        if (!isDialler && remoteAddress is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)
+        if (!isOutbound && remoteAddress is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)
             StartReverseDial(connection.RemoteId);
     }
 
     /// <param name="connection">The connection that closed.</param>
     /// <param name="remoteAddress">The peer's address when the connection opened.</param>
-    /// <param name="isDialler">Whether this node opened the connection.</param>
-    private void OnClosed(ITransportConnection connection, TransportAddress remoteAddress, bool isDialler)
+    /// <param name="isOutbound">Whether this node opened the connection.</param>
+    private void OnClosed(ITransportConnection connection, TransportAddress remoteAddress, bool isOutbound)
     {
         UpdateAddresses((book, now) =>
         {
-            book.OnDisconnected(connection.RemoteId, remoteAddress, isDialler, now);
+            book.OnDisconnected(connection.RemoteId, remoteAddress, isOutbound, now);
             _connections.Remove(connection);
         });
         RecordClosed(connection);

@@ -48,7 +48,7 @@ internal static class OptionCheck
         Require(value >= TimeSpan.Zero, property, "must not be negative");
 
     /// <summary>Requires a duration between 1 ms and the given number of days.</summary>
-    public static void RequirePositiveUpTo(int maxDays, TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
+    public static void RequirePositiveUpToDays(int maxDays, TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(
             value >= TimeSpan.FromMilliseconds(1) && value <= TimeSpan.FromDays(maxDays),
             property,

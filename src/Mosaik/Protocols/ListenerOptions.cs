@@ -37,6 +37,6 @@ public sealed record ListenerOptions
         OptionCheck.RequireNoNulls(Tickets);
         OptionCheck.RequireAtLeast(MaxLinks, 1);
         OptionCheck.RequireAtLeast(MaxLinksPerPeer, 1);
-        OptionCheck.RequirePositiveUpTo(30, FirstMessageTimeout);
+        OptionCheck.RequirePositiveUpToDays(30, FirstMessageTimeout);
     }
 }

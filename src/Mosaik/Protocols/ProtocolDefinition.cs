@@ -52,6 +52,6 @@ public sealed record ProtocolDefinition<TRequest, TResponse>(string Name)
             nameof(Name),
             "must be a string of 1 to 255 bytes, such as /shop/prices/1");
         OptionCheck.RequireInRange(MaxMessageBytes, 1, 256 * MiB);
-        OptionCheck.RequirePositiveUpTo(1, DrainTimeout);
+        OptionCheck.RequirePositiveUpToDays(1, DrainTimeout);
     }
 }

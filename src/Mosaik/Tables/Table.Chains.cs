@@ -80,8 +80,8 @@ public sealed partial class Table<TKey, TValue>
         {
             try
             {
-                var links = chain.CreateProposals();
-                var combinedProposal = new Proposal([.. links.SelectMany(static link => link.Conditions)], [.. links.SelectMany(static link => link.Writes)]);
+                var chainedProposals = chain.CreateProposals();
+                var combinedProposal = new Proposal([.. chainedProposals.SelectMany(static chainedProposal => chainedProposal.Conditions)], [.. chainedProposals.SelectMany(static chainedProposal => chainedProposal.Writes)]);
                 var revision = await CommitAsync(combinedProposal, chain, timeout, historyDiscarded, CancellationToken.None).ConfigureAwait(false);
                 if (revision is not null)
                     _driver.Outbox.OnCommitted(combinedProposal);

@@ -47,11 +47,11 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public TableSnapshot<TKey, TValue> Snapshot()
     {
         var state = TableState.FromPublishedState(State);
-        return new(state.Items, (0, state.Items.Count), Codec, state.Checkpoint, bypassesCache: false);
+        return new(state.Items, (0, state.Items.Count), Codec, state.Checkpoint, bypassesDecodeCache: false);
     }
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
-    public TableRow<TKey, TValue>? Find(TKey key) => State.Items.Find(Codec.EncodeSortKey(key)) is { } item ? new(item, Codec.ValueCodec, bypassesCache: false) : null;
+    public TableRow<TKey, TValue>? Find(TKey key) => State.Items.Find(Codec.EncodeSortKey(key)) is { } item ? new(item, Codec.ValueCodec, bypassesDecodeCache: false) : null;
 
     /// <inheritdoc cref="TableTransaction{TKey, TValue}.ContainsKey"/>
     public bool ContainsKey(TKey key) => Find(key) is not null;
@@ -81,7 +81,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         var item = (await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items.Find(sortKey);
         return item is null ? null
             : item.IsOverdue(WallTime) ? await TransactAsync(transaction => transaction.Find(key), cancellationToken).ConfigureAwait(false)
-            : new(item, Codec.ValueCodec, bypassesCache: true);
+            : new(item, Codec.ValueCodec, bypassesDecodeCache: true);
     }
 
     /// <summary>Adds or replaces a row.</summary>
@@ -224,7 +224,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             foreach (var (item, checkpoint) in state.GetChangesAfter(after, previousState as TableState))
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                yield return new(item is null ? null : new TableRow<TKey, TValue>(item, Codec.ValueCodec, bypassesCache: true), checkpoint);
+                yield return new(item is null ? null : new TableRow<TKey, TValue>(item, Codec.ValueCodec, bypassesDecodeCache: true), checkpoint);
             }
 
             after = state.Checkpoint;

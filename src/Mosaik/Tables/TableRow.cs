@@ -12,22 +12,22 @@ public sealed class TableRow<TKey, TValue>
     where TKey : notnull
 {
     private readonly ValueCodec<TValue> _codec;
-    private readonly bool _bypassesCache;
+    private readonly bool _bypassesDecodeCache;
 
     // The decoded key and value. Without these fields, reading a property twice would count as two reads in the node's cache of decoded
     // values, so a scan would mark every row as frequently used.
     private object? _key, _value;
 
     // A row that bypasses the node's shared cache decodes its own copy, so the caller may modify the value.
-    internal TableRow(TableItem item, ValueCodec<TValue> codec, bool bypassesCache)
+    internal TableRow(TableItem item, ValueCodec<TValue> codec, bool bypassesDecodeCache)
     {
-        (Item, _codec, _bypassesCache) = (item, codec, bypassesCache);
-        (item as PendingItem)?.OnExposed();
+        (Item, _codec, _bypassesDecodeCache) = (item, codec, bypassesDecodeCache);
+        (item as PendingItem)?.OnReturnedToApplication();
     }
 
     /// <summary>Gets the key.</summary>
     public TKey Key => _key is TKey key ? key
-        : Memoize(ref _key, _bypassesCache ? CanonicalCodec<TKey>.Instance.Decode(Item.GetPart(0)) : StoredItemReader.DecodeKey<TKey>(Item, 0, _codec.Cache));
+        : Memoize(ref _key, _bypassesDecodeCache ? CanonicalCodec<TKey>.Instance.Decode(Item.GetPart(0)) : StoredItemReader.DecodeKey<TKey>(Item, 0, _codec.Cache));
 
     /// <summary>
     /// Gets the value. Rows from synchronous reads share the value object with other readers on this node. Modify it only if the row came
@@ -35,7 +35,7 @@ public sealed class TableRow<TKey, TValue>
     /// </summary>
     /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
     public TValue Value => _value is TValue cachedValue ? cachedValue
-        : (_bypassesCache ? _codec.TryDecode(Item.GetPart(1), out var value) : StoredItemReader.TryGetValue(Item, 1, _codec, out value)) ? Memoize(ref _value, value)
+        : (_bypassesDecodeCache ? _codec.TryDecode(Item.GetPart(1), out var value) : StoredItemReader.TryGetValue(Item, 1, _codec, out value)) ? Memoize(ref _value, value)
         : throw _codec.CreateDecodingException(Item.GetPart(1), Key);
 
     /// <summary>

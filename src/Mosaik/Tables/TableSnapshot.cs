@@ -14,10 +14,10 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     private readonly Tree<StoredItem> _rows;
     private readonly RowCodec<TKey, TValue> _codec;
     private readonly int _start;
-    private readonly bool _bypassesCache;
+    private readonly bool _bypassesDecodeCache;
 
-    internal TableSnapshot(Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool bypassesCache) =>
-        (_rows, (_start, Count), _codec, Checkpoint, _bypassesCache) = (rows, range, codec, checkpoint, bypassesCache);
+    internal TableSnapshot(Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool bypassesDecodeCache) =>
+        (_rows, (_start, Count), _codec, Checkpoint, _bypassesDecodeCache) = (rows, range, codec, checkpoint, bypassesDecodeCache);
 
     /// <summary>Gets the number of rows, without enumerating them.</summary>
     public int Count { get; }
@@ -85,12 +85,12 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
 
     private int FindIndex(TKey key) => _rows.IndexOf(_codec.EncodeBound(key));
 
-    private TableRow<TKey, TValue> CreateRow(StoredItem item) => new((TableItem)item, _codec.ValueCodec, _bypassesCache);
+    private TableRow<TKey, TValue> CreateRow(StoredItem item) => new((TableItem)item, _codec.ValueCodec, _bypassesDecodeCache);
 
     private TableSnapshot<TKey, TValue> Slice(int start, int end)
     {
         start = Math.Clamp(start, _start, _start + Count);
-        return new(_rows, (start, Math.Clamp(end, start, _start + Count) - start), _codec, Checkpoint, _bypassesCache);
+        return new(_rows, (start, Math.Clamp(end, start, _start + Count) - start), _codec, Checkpoint, _bypassesDecodeCache);
     }
 
     private IEnumerable<TableRow<TKey, TValue>> Enumerate(int firstIndex, int step) => _codec.KeyEncoder.HasSignedEnums

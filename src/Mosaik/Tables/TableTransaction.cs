@@ -27,8 +27,8 @@ public sealed class TableTransaction<TKey, TValue>
     private readonly Dictionary<byte[], (TableItem? Row, byte[]? WrittenContent)> _rowsByKey = new(EncodedKeyComparer.Instance);
 
     // A copy-on-write view of the table with the transaction's writes applied. Only range reads use it, so it is null until the first one.
-    private RowIndex? _overlay;
-    private int _overlayWriteCount;
+    private RowIndex? _rangeReadView;
+    private int _writesAppliedToView;
     private long _readRowCount, _commandBytes;
     private bool _isClosed;
 
@@ -36,7 +36,7 @@ public sealed class TableTransaction<TKey, TValue>
         (_state, _codec, _maxCommandBytes, _outbox) = (state, codec, maxCommandBytes, outbox);
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
-    public TableRow<TKey, TValue>? Find(TKey key) => Read(_codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesCache: true) : null;
+    public TableRow<TKey, TValue>? Find(TKey key) => Read(_codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesDecodeCache: true) : null;
 
     /// <summary>Returns whether a key has a row.</summary>
     /// <param name="key">The key.</param>
@@ -72,7 +72,7 @@ public sealed class TableTransaction<TKey, TValue>
     public void Set(TKey key, TValue value, RowLifetime lifetime = default)
     {
         var sortKey = _codec.EncodeSortKey(key);
-        if (!TryGetSeenRow(sortKey, out var originalRow) && _overlay is not null && HasRead(sortKey))
+        if (!TryGetSeenRow(sortKey, out var originalRow) && _rangeReadView is not null && HasRead(sortKey))
             originalRow = _state.Items.Find(sortKey);
         AddWrite(_codec.EncodeSet(sortKey, key, value, lifetime, originalRow));
     }
@@ -137,22 +137,22 @@ public sealed class TableTransaction<TKey, TValue>
             AddCondition(condition with { Count = (uint)_state.Items.LocateRange(condition).Count });
         }
 
-        if (_overlay is null)
-            (_overlay = RowIndex.CreateKeyIndex()).Tree.Reset(_state.Items);
-        for (; _overlayWriteCount < _writes.Count; _overlayWriteCount++)
+        if (_rangeReadView is null)
+            (_rangeReadView = RowIndex.CreateKeyIndex()).Tree.Reset(_state.Items);
+        for (; _writesAppliedToView < _writes.Count; _writesAppliedToView++)
         {
-            if (_writes[_overlayWriteCount].Kind == WriteKind.Enqueue)
+            if (_writes[_writesAppliedToView].Kind == WriteKind.Enqueue)
                 continue;
-            var sortKey = _writes[_overlayWriteCount].SortKey;
+            var sortKey = _writes[_writesAppliedToView].SortKey;
             if (Read(sortKey) is { } writtenRow)
-                _overlay.Put(writtenRow);
-            else if (_overlay.Find(sortKey) is { } removedRow)
-                _overlay.Remove(removedRow);
+                _rangeReadView.Put(writtenRow);
+            else if (_rangeReadView.Find(sortKey) is { } removedRow)
+                _rangeReadView.Remove(removedRow);
         }
 
-        var rows = _overlay.Tree.Freeze();
+        var rows = _rangeReadView.Tree.Freeze();
         var start = rows.IndexOf(range.From);
-        return new TableSnapshot<TKey, TValue>(rows, (start, Math.Max(0, rows.IndexOf(range.To) - start)), _codec, _state.Checkpoint, bypassesCache: true);
+        return new TableSnapshot<TKey, TValue>(rows, (start, Math.Max(0, rows.IndexOf(range.To) - start)), _codec, _state.Checkpoint, bypassesDecodeCache: true);
     }
 
     private void AddCondition(ReadCondition condition)

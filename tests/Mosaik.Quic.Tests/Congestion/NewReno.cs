@@ -27,10 +27,10 @@ internal sealed class NewReno(int maxDatagramSize = 1200) : LossBasedController(
     }
 
     /// <inheritdoc/>
-    protected override void Restore()
+    protected override void RestoreStateBeforeReduction()
     {
     }
 
     /// <inheritdoc/>
-    protected override void Restart() => _acknowledged = 0;
+    protected override void ResetAfterPersistentCongestion() => _acknowledged = 0;
 }

@@ -36,7 +36,7 @@ public sealed class TurnPolicyTests
         int now, int lastWrite, int lastNotified, int pendingReaders, int length, bool hasWork, string expectedAction)
     {
         var policy = new SendSchedulingPolicy();
-        policy.DecideAfterWrite(At(lastWrite), 1, 0, hasWork: false);
+        policy.DecideAfterWrite(At(lastWrite), 1, 0, hasDataToSend: false);
         policy.OnReaderNotified(At(lastNotified));
         Assert.Equal(expectedAction, policy.DecideAfterWrite(At(now), length, pendingReaders, hasWork).ToString());
     }
@@ -55,7 +55,7 @@ public sealed class TurnPolicyTests
 
         SendAction Write(int after)
         {
-            var action = policy.DecideAfterWrite(At(now += after), 64, 0, hasWork: true);
+            var action = policy.DecideAfterWrite(At(now += after), 64, 0, hasDataToSend: true);
             policy.OnWriteFinished(At(now += 20));
             return action;
         }
@@ -68,7 +68,7 @@ public sealed class TurnPolicyTests
         policy.OnReaderNotified(At(1000));
         var actions = new List<SendAction>();
         for (var left = 7; left >= 0; left--)
-            actions.Add(policy.DecideAfterWrite(At(1100 - (10 * left)), 64, left, hasWork: true));
+            actions.Add(policy.DecideAfterWrite(At(1100 - (10 * left)), 64, left, hasDataToSend: true));
         Assert.Equal([.. Enumerable.Repeat(SendAction.Schedule, 7), SendAction.SendInline], actions);
     }
 

@@ -67,7 +67,7 @@ internal sealed class NodesWorld : NodeWorld
         }
 
         await AllReadyAsync();
-        var calmAt = _pods.Max(static pod => pod.Process?.Queue.Driver.WallTime);
+        var calmAt = _pods.Max(static pod => pod.Process?.Queue.Driver.QuorumUnixTimeMs);
         await ExpectOccurrenceAsync(() => LatestOccurrence > calmAt);
         await ExpectAsync(schedules, 600, "calls end", "the stored schedule is removed");
         IsQuiet = true;

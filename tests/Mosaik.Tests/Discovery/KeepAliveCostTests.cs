@@ -31,7 +31,7 @@ public sealed class KeepAliveCostTests
         Assert.Same(before.ProducersByStream, core.State.ProducersByStream);
         Assert.Same(before.MembersByGroup, core.State.MembersByGroup);
         Assert.False(Assert.Single(core.Effects.Changes).ContentChanged);
-        Assert.Empty(core.Effects.Syncs);
+        Assert.Empty(core.Effects.CatalogSyncs);
         Assert.Empty(core.Effects.Joins);
         Assert.False(core.Effects.Announce || core.Effects.RenewVersion);
     }

@@ -26,7 +26,7 @@ public sealed class LateBootstrapTests
         var core = new DiscoveryCore(Network, TestEntries.Key(901).PeerId, options, new SeededRandom(seed), usesGossip: true);
         core.GoOnline(Start);
         core.OnSubscribed(Start);
-        var sync = Assert.Single(core.Effects.Syncs);
+        var sync = Assert.Single(core.Effects.CatalogSyncs);
         core.Offer(Entries, EntrySource.Gossip, Later);
         return (core, sync);
     }
@@ -58,9 +58,9 @@ public sealed class LateBootstrapTests
             if (isAnnounced)
                 core.Offer([TestEntries.Make(900, Epoch, Epoch + 5_000, Network)], EntrySource.Gossip, Later);
             core.HandleTimeout(new DiscoveryTime(Epoch + 5_499, TimeSpan.FromMilliseconds(5_499)));
-            Assert.DoesNotContain(core.Effects.Syncs, start => start.Peer == Late);
+            Assert.DoesNotContain(core.Effects.CatalogSyncs, start => start.Peer == Late);
             core.HandleTimeout(new DiscoveryTime(Epoch + 5_500, TimeSpan.FromMilliseconds(5_500)));
-            SyncStart[] again = [.. core.Effects.Syncs.Where(start => start.Peer == Late)];
+            SyncStart[] again = [.. core.Effects.CatalogSyncs.Where(start => start.Peer == Late)];
             Assert.Equal(isAnnounced ? 0 : 1, again.Length);
             Assert.All(again, start => Assert.False(core.ShouldDeferSync(start.SyncId)));
         }
@@ -76,7 +76,7 @@ public sealed class LateBootstrapTests
             core.OnNeighborUp(Entries[0].Id, Later);
             var asked = core.RequestSync(Entries[1].Id)!.Value; // a sync slot is free
             Assert.False(core.ShouldDeferSync(asked.SyncId));
-            core.OnLocalEntryPublished(new PeerVersion(Epoch, Epoch + 1), isOversized: true, Later);
+            core.OnLocalEntryPublished(new PeerVersion(Epoch, Epoch + 1), isTooLargeForGossip: true, Later);
             Assert.False(core.ShouldDeferSync(sync.SyncId)); // an oversized entry is not gossiped
         }
     }
@@ -92,7 +92,7 @@ public sealed class LateBootstrapTests
             core.Effects.Clear();
             core.OnConnectionLost(Late, Later);
             core.HandleTimeout(new DiscoveryTime(Epoch + 11_000, TimeSpan.FromSeconds(11)));
-            var again = Assert.Single(core.Effects.Syncs, start => start.Peer == Late);
+            var again = Assert.Single(core.Effects.CatalogSyncs, start => start.Peer == Late);
             Assert.False(core.ShouldDeferSync(again.SyncId));
         }
     }

@@ -118,10 +118,10 @@ public sealed class LocalEntryTests
     public void A_clock_jump_starts_a_new_run()
     {
         var local = Make("a");
-        var signed = local.RestartVersion(Now + 60_000);
+        var signed = local.ResetVersionAfterClockJump(Now + 60_000);
         Assert.Equal(new PeerVersion(Now + 60_000, Now + 60_000), signed.Version);
         Assert.Single(signed.Entry.Tags);
-        var later = local.RestartVersion(Now + 10);
+        var later = local.ResetVersionAfterClockJump(Now + 10);
         Assert.Equal(new PeerVersion(Now + 60_001, Now + 10), later.Version);
         Assert.True(later.Version.IsNewerThan(signed.Version));
     }
@@ -131,7 +131,7 @@ public sealed class LocalEntryTests
     {
         var local = Make();
         var first = local.HighWaterMark;
-        var second = local.RestartVersion(Now + 60_000).Version;
+        var second = local.ResetVersionAfterClockJump(Now + 60_000).Version;
         Assert.True(local.IsOwnVersion(first));
         Assert.True(local.IsOwnVersion(second));
         Assert.False(local.IsOwnVersion(second with { Update = second.Update + 1 })); // not signed yet

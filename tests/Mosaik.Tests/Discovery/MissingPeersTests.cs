@@ -137,10 +137,10 @@ public sealed class MissingPeersTests
         core.GoOnline(at);
         core.Offer([TestEntries.Make(1, Now, Now)], EntrySource.Gossip, at);
         core.HandleTimeout(at = Time(1)); // the wait for announcements has passed
-        core.OnSyncFinished(Assert.Single(core.Effects.Syncs), SyncOutcome.Succeeded, at);
+        core.OnSyncFinished(Assert.Single(core.Effects.CatalogSyncs), SyncOutcome.Succeeded, at);
         core.Effects.Clear();
         core.OnConnectionLost(key.PeerId, Time(10));
-        core.OnSyncFinished(Assert.Single(core.Effects.Syncs), SyncOutcome.Failed, Time(10));
+        core.OnSyncFinished(Assert.Single(core.Effects.CatalogSyncs), SyncOutcome.Failed, Time(10));
         core.Effects.Clear();
         if (departs)
             core.ApplyDeparture(Departure.Sign(key, new PeerVersion(Now, Now + 11), DateTimeOffset.FromUnixTimeMilliseconds(Now + 11_000)), Time(11));
@@ -148,7 +148,7 @@ public sealed class MissingPeersTests
         for (double t = 11; t < 1000; t++)
         {
             core.HandleTimeout(Time(t));
-            foreach (var start in core.Effects.Syncs.ToArray())
+            foreach (var start in core.Effects.CatalogSyncs.ToArray())
             {
                 attempts++;
                 Assert.Contains(core.Effects.RestoredAddresses, address => address.Id == key.PeerId);

@@ -67,7 +67,7 @@ public sealed class JobTableTests
     [Fact]
     public void Each_level_is_recognized_and_level_1_cannot_carry_headers()
     {
-        Assert.Equal((1, 2), (JobCommandCodec.GetLevel(Encode(First)), JobCommandCodec.GetLevel(Encode(Extended))));
+        Assert.Equal((1, 2), (JobCommandCodec.GetFeatureLevel(Encode(First)), JobCommandCodec.GetFeatureLevel(Encode(Extended))));
         Assert.False(JobCommandCodec.Instance.TryDecode(Encode(Extended with { Extension = null }), out _));
         Assert.False(PostcardSerializer.Default.TryDecode<JobCommand>(Encode(Extended), out _, PostcardForm.Canonical).IsSuccess);
     }

@@ -31,7 +31,7 @@ public sealed class ScheduleCoreTests
             Assert.Equal(Select(settled, end, current), runs.Select(static run => run.Scheduled).Where(at => at >= settled && at < end));
             Assert.Subset(runs.Select(static run => run.Scheduled).ToHashSet(), Select(start, settled, [.. old.Intersect(next)]).ToHashSet());
             Assert.All(runs.Where(run => run.Enqueued > start), run => Assert.True(old.Union(next).Contains(run.Scheduled % 60) && run.Scheduled >= start - 5, $"{run}"));
-            Assert.Equal(current is not [], cluster.Table.GetSchedules().ByName.Values.Any(static stored => stored.IsListed()));
+            Assert.Equal(current is not [], cluster.Table.GetSchedules().ByName.Values.Any(static stored => stored.IsVisibleToApplication()));
         }
 
         Assert.True(seed % 2 == 1 || cluster.Table.FeatureLevel == 1, "declared schedules alone do not raise the feature level");

@@ -177,7 +177,7 @@ public sealed class DrillTests
         const string why = "The peer name dns:shop-node:7001 does not resolve on web-1", fix = "Correct Mosaik:Peers";
         FaultView[] faults = [.. Enumerable.Range(1, 3).Select(static n => Fault(n, ContactFaultKind.NameNotResolved, "dns:shop-node:7001"))];
         Expect(
-            Shop with { Groups = [Second with { Members = Stock.Members }], Faults = faults, Clusters = [[Web[1]], [Web[2]], [Web[3]]] },
+            Shop with { Groups = [Second with { Members = Stock.Members }], Faults = faults, SeparateClusters = [[Web[1]], [Web[2]], [Web[3]]] },
             Level.Unhealthy, "web-1, web-2 and web-3 do not know each other.", why, "stock cannot be bootstrapped.", fix);
         Expect(
             Shop with { Nodes = [Node(1)], Groups = [Second with { Members = [Member(1)] }], Faults = faults[..1] },

@@ -24,14 +24,14 @@ public sealed class AddressBookTests
         _book.Add(Alice, AddressSource.Dht, [Ip(6)], At(0));
         _book.Add(Alice, AddressSource.Gossip, [Ip(5)], At(0));
         _book.Add(Alice, AddressSource.Mdns, [Ip(4)], At(0));
-        _book.OnConnected(Alice, Ip(3), isDialler: false, At(0));
-        _book.OnDisconnected(Alice, Ip(3), isDialler: false, At(1));
+        _book.OnConnected(Alice, Ip(3), isOutbound: false, At(0));
+        _book.OnDisconnected(Alice, Ip(3), isOutbound: false, At(1));
         _catalog[Alice] = [Ip(2)];
         _book.Add(Alice, AddressSource.Explicit, [Ip(1)], At(0));
         Assert.Equal([Ip(1), Ip(2), Ip(3), Ip(4), Ip(5), Ip(6)], _book.Resolve(Alice, At(2)));
-        _book.OnConnected(Alice, Ip(6), isDialler: true, At(2));
+        _book.OnConnected(Alice, Ip(6), isOutbound: true, At(2));
         Assert.Equal([Ip(6), Ip(1), Ip(2), Ip(3), Ip(4), Ip(5)], _book.Resolve(Alice, At(2)));
-        _book.OnConnected(Alice, Ip(3), isDialler: false, At(3));
+        _book.OnConnected(Alice, Ip(3), isOutbound: false, At(3));
         Assert.Equal([Ip(3), Ip(6)], _book.Resolve(Alice, At(3)).Take(2));
     }
 
@@ -105,14 +105,14 @@ public sealed class AddressBookTests
     public void A_connection_address_is_kept_until_ten_minutes_after_it_closes()
     {
         var endPoint = Ip(1);
-        _book.OnConnected(Alice, endPoint, isDialler: false, At(0));
-        _book.OnConnected(Alice, endPoint, isDialler: false, At(0));
-        _book.OnDisconnected(Alice, endPoint, isDialler: false, At(1));
+        _book.OnConnected(Alice, endPoint, isOutbound: false, At(0));
+        _book.OnConnected(Alice, endPoint, isOutbound: false, At(0));
+        _book.OnDisconnected(Alice, endPoint, isOutbound: false, At(1));
         Assert.Single(_book.Resolve(Alice, TimeSpan.FromDays(1))); // the other is still open
-        _book.OnDisconnected(Alice, endPoint, isDialler: false, At(100));
+        _book.OnDisconnected(Alice, endPoint, isOutbound: false, At(100));
         Assert.Single(_book.Resolve(Alice, At(699)));
         Assert.Empty(_book.Resolve(Alice, At(700)));
-        _book.OnDisconnected(Alice, endPoint, isDialler: false, At(101)); // once too often
+        _book.OnDisconnected(Alice, endPoint, isOutbound: false, At(101)); // once too often
     }
 
     [Fact]
@@ -162,7 +162,7 @@ public sealed class AddressBookTests
     [Fact]
     public void A_peer_with_an_open_connection_is_not_dropped_for_hints()
     {
-        _book.OnConnected(Peer(-1), Ip(1), isDialler: false, At(0));
+        _book.OnConnected(Peer(-1), Ip(1), isOutbound: false, At(0));
         for (var i = 0; i <= AddressBook.MaxHintPeers; i++)
             _book.Add(Peer(i), AddressSource.Gossip, [Ip(1)], At(1));
         Assert.NotEmpty(_book.Resolve(Peer(-1), At(1)));

@@ -121,7 +121,7 @@ public sealed class CriteriaTests
         }
 
         var valid = Criteria.Default.WhereEqual("Id", 5UL).Encoded.ToArray();
-        for (var length = CriteriaCodec.Marker.Length; length < valid.Length; length++)
+        for (var length = CriteriaCodec.BlockPrefix.Length; length < valid.Length; length++)
             Assert.False(CriteriaCodec.TryDecode(valid.AsSpan(0, length), out _));
         Assert.True(CriteriaCodec.TryDecode([.. valid, 1, 2, 3], out _)); // trailing bytes are reserved for later versions
         Assert.False(CriteriaCodec.TryDecode([.. "crit"u8, 1, 0], out _)); // no conditions

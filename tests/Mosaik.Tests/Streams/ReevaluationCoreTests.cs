@@ -20,7 +20,7 @@ public sealed class ReevaluationCoreTests
     [Fact]
     public void A_marked_peer_is_due_immediately_and_only_once()
     {
-        _core.OnEvaluated("a", Seconds(5), dependsOnRtt: false, expiresAt: null);
+        _core.OnEvaluated("a", Seconds(5), dependsOnRtt: false, ticketExpiresAt: null);
         Assert.Null(_core.NextDueAt);
         _core.MarkDue("a");
         _core.MarkDue("a");
@@ -36,8 +36,8 @@ public sealed class ReevaluationCoreTests
     [Fact]
     public void An_rtt_change_is_due_once_per_second_if_the_rule_uses_rtt()
     {
-        _core.OnEvaluated("a", Seconds(5), dependsOnRtt: true, expiresAt: null);
-        _core.OnEvaluated("b", Seconds(5), dependsOnRtt: false, expiresAt: null);
+        _core.OnEvaluated("a", Seconds(5), dependsOnRtt: true, ticketExpiresAt: null);
+        _core.OnEvaluated("b", Seconds(5), dependsOnRtt: false, ticketExpiresAt: null);
         _core.OnRttChanged("a");
         _core.OnRttChanged("a");
         _core.OnRttChanged("b");

@@ -130,7 +130,7 @@ public sealed class TableFormatTests
             foreach (var (row, next) in table.Freeze().GetChangesAfter(TableCheckpoint.Parse(checkpoint.Token), null).Take(page))
             {
                 (checkpoint, resets) = (next, resets + (row is null ? 1 : 0));
-                _ = row is not null && (row.Kind == TableChangeKind.Set ? copy.Add(row.SnapshotCopy.SortKey[0]) : copy.Remove(row.SnapshotCopy.SortKey[0]));
+                _ = row is not null && (row.Kind == TableChangeKind.Set ? copy.Add(row.AsSavedRow.SortKey[0]) : copy.Remove(row.AsSavedRow.SortKey[0]));
             }
 
             if (call is 3 or 5)

@@ -56,7 +56,7 @@ public sealed class TableModelTests
             }
 
             List<Mosaik.Collections.Protocol.StoredItem> items = [.. _core.Freeze().Items];
-            Assert.True(_revision == _core.Revision && _rows.SequenceEqual(items.Cast<TableItem>().Select(static row => KeyValuePair.Create(Text(row.SnapshotCopy.SortKey), RowOf(row)))), where);
+            Assert.True(_revision == _core.Revision && _rows.SequenceEqual(items.Cast<TableItem>().Select(static row => KeyValuePair.Create(Text(row.AsSavedRow.SortKey), RowOf(row)))), where);
         }
 
         private static string Text(byte[] key) => Encoding.ASCII.GetString(key);
@@ -146,9 +146,9 @@ public sealed class TableModelTests
                 if (row is null)
                     Assert.Equal(default, _checkpoint);
                 else if (row.Kind == TableChangeKind.Set)
-                    _copy[Text(row.SnapshotCopy.SortKey)] = RowOf(row);
+                    _copy[Text(row.AsSavedRow.SortKey)] = RowOf(row);
                 else
-                    _copy.Remove(Text(row.SnapshotCopy.SortKey));
+                    _copy.Remove(Text(row.AsSavedRow.SortKey));
                 _checkpoint = checkpoint;
             }
 

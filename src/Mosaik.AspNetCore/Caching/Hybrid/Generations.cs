@@ -99,15 +99,15 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// which invalidates older entries. The tag's generation already existed at the agreed time, so all previous removals are earlier.
     /// Servers that wrote different times would invalidate each other's entries.
     /// </summary>
-    public async Task<long> AgreeOnTimeAsync(Dependency tag, long now) =>
-        (long)await GetOrAddAsync((tag.Generation << 2) | 3, (ulong)now, RaceWindow, null).ConfigureAwait(false);
+    public async Task<long> AgreeOnTimeAsync(Dependency tag, long utcTicks) =>
+        (long)await GetOrAddAsync((tag.Generation << 2) | 3, (ulong)utcTicks, RaceWindow, null).ConfigureAwait(false);
 
     /// <summary>
     /// Records when a tag was removed. The record is kept for <see cref="RaceWindow"/>, because the removal mark in the L2 cache may be
     /// delayed or overwritten during that time.
     /// </summary>
-    public async Task RecordRemovalAsync(ulong tag, long now) =>
-        await cache.SetAsync(tag | 3, (ulong)now, RaceWindow, null, CancellationToken.None).ConfigureAwait(false);
+    public async Task RecordRemovalAsync(ulong tag, long utcTicks) =>
+        await cache.SetAsync(tag | 3, (ulong)utcTicks, RaceWindow, null, CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>Returns the time recorded by <see cref="RecordRemovalAsync"/>, or 0 if there is no record.</summary>
     public long GetRecentRemovalTime(ulong tag) => (long)Find(tag | 3).Generation;

@@ -38,10 +38,10 @@ internal sealed partial class MosaikHybridCache
         var id = (request.Key, request.Settings.Flags, typeof(T));
         while (true)
         {
-            if (_loads.TryGetValue(id, out var existing) && existing is SharedLoad<T> runningLoad && _generations.AreCurrent(runningLoad.Dependencies) && runningLoad.TryJoin())
+            if (_pendingLoads.TryGetValue(id, out var existing) && existing is SharedLoad<T> runningLoad && _generations.AreCurrent(runningLoad.Dependencies) && runningLoad.TryJoin())
                 return runningLoad;
             var load = new SharedLoad<T>();
-            if (existing is null ? !_loads.TryAdd(id, load) : !_loads.TryUpdate(id, load, existing))
+            if (existing is null ? !_pendingLoads.TryAdd(id, load) : !_pendingLoads.TryUpdate(id, load, existing))
                 continue;
             _ = RunAsync(load);
             return load;
@@ -53,12 +53,12 @@ internal sealed partial class MosaikHybridCache
             try
             {
                 var payload = await LoadAsync(load, request, factory).ConfigureAwait(false);
-                _loads.TryRemove(new(id, load));
+                _pendingLoads.TryRemove(new(id, load));
                 load.Result.TrySetResult(payload);
             }
             catch (Exception e)
             {
-                _loads.TryRemove(new(id, load));
+                _pendingLoads.TryRemove(new(id, load));
                 load.Result.TrySetException(e);
             }
         }
@@ -67,20 +67,20 @@ internal sealed partial class MosaikHybridCache
     private async Task<Payload<T>> LoadAsync<T>(SharedLoad<T> load, Request request, Func<CancellationToken, ValueTask<T>> factory)
     {
         var (settings, attemptCount) = (request.Settings, 0);
-        if (request.ReadableL2 is null && !settings.IsFlagClear(DisableUnderlyingData) && _generations.IsKnownAbsent(request.Id))
+        if (request.ReadableL2 is null && !settings.IsFlagClear(DisableUnderlyingData) && _generations.IsKnownAbsent(request.KeyId))
             return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
-        ulong[] ids = [request.Id, .. request.TagIds];
+        ulong[] ids = [request.KeyId, .. request.TagIds];
         do
         {
             load.Dependencies = await _generations
-                .AcquireAsync(request.ReadableL2 is null ? ids : ids.Append(Generations.GetL2CopyId(request.Id)), settings.LocalExpiration).ConfigureAwait(false);
+                .AcquireAsync(request.ReadableL2 is null ? ids : ids.Append(Generations.GetL2CopyId(request.KeyId)), settings.LocalExpiration).ConfigureAwait(false);
 
             // SetAsync or another load may have stored a value since the caller's lookup.
             await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
             if ((FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(load, request).ConfigureAwait(false)) is { } existing)
                 return existing;
         }
-        while (++attemptCount < MaxAttempts && _generations.Find(request.Id) is { MayHaveValue: true } currentGeneration && currentGeneration != load.Dependencies[0]);
+        while (++attemptCount < MaxAttempts && _generations.Find(request.KeyId) is { MayHaveValue: true } currentGeneration && currentGeneration != load.Dependencies[0]);
 
         if (!settings.IsFlagClear(DisableUnderlyingData))
             return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss

@@ -52,18 +52,18 @@ internal sealed partial class MosaikHybridCache
     /// Starts to write the tag marks that are missing from the L2 cache. The caller must await the outer task before choosing an entry's
     /// creation time, so that the entry is newer than the marks. The inner task completes when the writes have finished.
     /// </summary>
-    private async Task<Task> StartRestoringMarksAsync(SecondLevelCache secondLevel, Request request, Dependency[] generations)
+    private async Task<Task> StartRestoringMarksAsync(SecondLevelCache secondLevel, Request request, Dependency[] tagGenerations)
     {
-        var times = await Task.WhenAll(generations.Select(tag => _generations.AgreeOnTimeAsync(tag, GetNextTimestamp()))).ConfigureAwait(false);
+        var times = await Task.WhenAll(tagGenerations.Select(tag => _generations.AgreeOnTimeAsync(tag, GetNextTimestamp()))).ConfigureAwait(false);
         var now = GetNextTimestamp(); // another server's clock may be ahead
         return RunBackgroundWriteAsync(() => Task.WhenAll(request.Tags.Append(Generations.Wildcard).Select(async (tag, i) =>
         {
-            if (await secondLevel.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false) is not null || !_generations.IsCurrent(generations[i]))
+            if (await secondLevel.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false) is not null || !_generations.IsCurrent(tagGenerations[i]))
                 return;
             await AwaitAndLogFailureAsync(secondLevel.RestoreMarkAsync(tag, Math.Min(times[i], now), request.Settings.Expiration)).ConfigureAwait(false);
 
             // The write may have overwritten the mark of a concurrent removal.
-            if (!_generations.IsCurrent(generations[i]))
+            if (!_generations.IsCurrent(tagGenerations[i]))
                 await MarkRemovedAsync(secondLevel, tag).ConfigureAwait(false);
         })));
     }

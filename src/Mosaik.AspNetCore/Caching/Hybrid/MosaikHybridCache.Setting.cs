@@ -37,12 +37,12 @@ internal sealed partial class MosaikHybridCache
 
         if (request.IsShareable && !_sharedValues.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
             HybridLog.OpenNetwork(_logger); // values are not replicated in a network that accepts unknown peers
-        var isShareable = payload is not null && request.IsShareable;
-        var shouldStoreInL2 = isShareable && request.L2 is not null && FitsSecondLevel(bytes);
-        var isShared = shouldStoreInL2 || (isShareable && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
+        var isSharingAllowed = payload is not null && request.IsShareable;
+        var shouldStoreInL2 = isSharingAllowed && request.L2 is not null && FitsSecondLevel(bytes);
+        var willShareValue = shouldStoreInL2 || (isSharingAllowed && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
         // A new generation (version number) of the key invalidates the old value on all servers.
-        var (pendingSet, generation) = (new Completion(), _generations.Create(request.Id, isShared));
-        Task publishTask, restoreTask = Task.CompletedTask;
+        var (pendingSet, generation) = (new Completion(), _generations.Create(request.KeyId, willShareValue));
+        Task publishTask, restoreMarksTask = Task.CompletedTask;
         ValueTask previousSet;
         StoredEntry entry;
         lock (_lock)
@@ -57,10 +57,10 @@ internal sealed partial class MosaikHybridCache
             var tagGenerations = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
             // Marks are the tags' removal times in L2. Restore missing marks first, so that the entry's timestamp is later.
             if (request.WritableL2 is not null)
-                restoreTask = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
+                restoreMarksTask = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
             var lifetime = shouldStoreInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
             entry = new StoredEntry(GetNextTimestamp(), NowTicks + lifetime.Ticks, request.Tags, bytes);
-            var shareTask = isShared
+            var shareTask = willShareValue
                 ? _sharedValues.AddAsync(generation, key, new(SharedValue.GetTypeDigest<T>(), tagGenerations, entry), shouldStoreInL2 ? Generations.RaceWindow : lifetime)
                 : Task.CompletedTask;
             publishTask = ChangeGenerationAsync(key, InvalidationKind.Replaced, () => Task.WhenAll(shareTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
@@ -76,10 +76,10 @@ internal sealed partial class MosaikHybridCache
         await publishTask.ConfigureAwait(false);
         if (request.WritableL2 is not { } secondLevel)
             return;
-        var writeTask = AwaitAndLogFailureAsync(WriteSecondLevelAsync(secondLevel, key, isShared ? entry : null, generation, isReplacement: true));
+        var writeTask = AwaitAndLogFailureAsync(WriteSecondLevelAsync(secondLevel, key, willShareValue ? entry : null, generation, isReplacement: true));
 
         // Both tasks log their failures, so only the cancellation is suppressed.
-        await Task.WhenAll(restoreTask, writeTask).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(restoreMarksTask, writeTask).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private ValueTask WaitForPendingSetAsync(string key) => _pendingSets.TryGetValue(key, out var pendingSet) ? pendingSet.WaitAsync(CancellationToken.None) : default;

@@ -42,7 +42,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly LogLimiter _logLimiter;
-    private readonly ConcurrentDictionary<(string Key, HybridCacheEntryFlags Flags, Type Type), object> _loads = new();
+    private readonly ConcurrentDictionary<(string Key, HybridCacheEntryFlags Flags, Type Type), object> _pendingLoads = new();
     private long _lastTimestamp;
     private bool _hasWarnedOfOpenNetwork;
 
@@ -255,12 +255,12 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
     /// <summary>The arguments of a <c>SetAsync</c> call, or of a lookup that has missed the local cache.</summary>
     /// <param name="Key">The key.</param>
-    /// <param name="Id">The id under which the key's generation is stored.</param>
+    /// <param name="KeyId">The id under which the key's generation is stored.</param>
     /// <param name="Tags">The tags.</param>
     /// <param name="Settings">The options.</param>
     /// <param name="IsEncodable">Whether the key and the tags can be stored outside this process.</param>
     /// <param name="L2">The L2 cache, or null if there is none or it cannot store this key and these tags.</param>
-    private sealed record Request(string Key, ulong Id, string[] Tags, EntrySettings Settings, bool IsEncodable, SecondLevelCache? L2)
+    private sealed record Request(string Key, ulong KeyId, string[] Tags, EntrySettings Settings, bool IsEncodable, SecondLevelCache? L2)
     {
         public IEnumerable<ulong> TagIds => Tags.Select(Generations.GetTagId).Append(Generations.WildcardId);
 

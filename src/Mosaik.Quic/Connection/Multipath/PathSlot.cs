@@ -4,7 +4,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection.Multipath;
 
 /// <summary>The state of one path id (unused, open, abandoned by one side or by both) and its PATH_STATUS and PATH_ABANDON frames.</summary>
-internal sealed class PathSlot(uint id, ConnectionIds ids)
+internal sealed class PathSlot(uint pathId, ConnectionIds connectionIds)
 {
     /// <summary>The PATH_ABANDON code for a path that is no longer needed.</summary>
     public const ulong NotNeededCode = 0x3e;
@@ -20,10 +20,10 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     private bool _mustSendAbandon;
     private bool _isAbandonAcknowledged;
 
-    public uint Id => id;
+    public uint Id => pathId;
 
     /// <summary>The path's connection ids, which are exchanged before the path is needed.</summary>
-    public ConnectionIds Ids => ids;
+    public ConnectionIds Ids => connectionIds;
 
     /// <summary>The path, while it is open.</summary>
     public ConnectionPath? Path { get; set; }
@@ -45,7 +45,7 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     /// <summary>When the slot can be removed because no packets remain in flight; null until <see cref="IsClosed"/>.</summary>
     public TimeSpan? RemoveAt { get; set; }
 
-    public bool HasPendingFrames => IsAbandoned ? _mustSendAbandon : _mustSendStatus || ids.HasPendingFrames;
+    public bool HasPendingFrames => IsAbandoned ? _mustSendAbandon : _mustSendStatus || connectionIds.HasPendingFrames;
 
     /// <summary>Sets whether we prefer to receive data on another path, and sends PATH_STATUS if that changed.</summary>
     public void SetBackup(bool isBackup)
@@ -79,25 +79,25 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     public void Release()
     {
         Path?.ApplicationLevel.Space.Sent.Clear();
-        ids.UnregisterPeerToken();
+        connectionIds.UnregisterPeerToken();
     }
 
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         if (_abandonCode is { } code)
         {
-            if (!_mustSendAbandon || !writer.TryWriteExtension(ExtensionFrames.PathAbandon, id, code))
+            if (!_mustSendAbandon || !writer.TryWriteExtension(ExtensionFrames.PathAbandon, pathId, code))
                 return;
             _mustSendAbandon = false;
-            frames.Add(new SentFrame(SentFrameKind.PathAbandon, id));
+            frames.Add(new SentFrame(SentFrameKind.PathAbandon, pathId));
             return;
         }
-        if (_mustSendStatus && writer.TryWriteExtension(_isBackup ? ExtensionFrames.PathBackup : ExtensionFrames.PathAvailable, id, _statusSequenceNumber))
+        if (_mustSendStatus && writer.TryWriteExtension(_isBackup ? ExtensionFrames.PathBackup : ExtensionFrames.PathAvailable, pathId, _statusSequenceNumber))
         {
             _mustSendStatus = false;
-            frames.Add(new SentFrame(SentFrameKind.PathStatus, id, _statusSequenceNumber));
+            frames.Add(new SentFrame(SentFrameKind.PathStatus, pathId, _statusSequenceNumber));
         }
-        ids.WriteFrames(ref writer, ref frames);
+        connectionIds.WriteFrames(ref writer, ref frames);
     }
 
     public void OnAbandonAcknowledged() => (_isAbandonAcknowledged, _mustSendAbandon) = (true, false);

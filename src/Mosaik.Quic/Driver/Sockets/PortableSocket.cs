@@ -16,16 +16,16 @@ internal sealed class PortableSocket : SystemSocket
     private readonly SocketAddress _sender;
     private readonly byte[] _lastSenderBytes = new byte[SocketAddressLayout.MaxLength];
     private IPEndPoint? _lastSender;
-    private SocketAddress _destination;
-    private IPAddress? _remote;
-    private int _port;
+    private SocketAddress _serializedDestination;
+    private IPAddress? _destinationAddress;
+    private int _destinationPort;
 
     /// <summary>Takes ownership of a socket. <see cref="Configure"/> sets the platform-specific <paramref name="options"/>.</summary>
     public PortableSocket(Socket socket, params (int Level, int Name, int Value)[] options)
         : base(socket)
     {
         _sender = new SocketAddress(socket.AddressFamily);
-        _destination = _sender;
+        _serializedDestination = _sender;
         _options = options;
     }
 
@@ -43,10 +43,10 @@ internal sealed class PortableSocket : SystemSocket
 
     public override void SetDestination(IPEndPoint remote, IPAddress? source, Ecn ecn)
     {
-        if (remote.Port == _port && remote.Address.Equals(_remote))
+        if (remote.Port == _destinationPort && remote.Address.Equals(_destinationAddress))
             return;
-        (_remote, _port) = (remote.Address, remote.Port);
-        _destination = Socket.AddressFamily == AddressFamily.InterNetworkV6 && remote.AddressFamily == AddressFamily.InterNetwork
+        (_destinationAddress, _destinationPort) = (remote.Address, remote.Port);
+        _serializedDestination = Socket.AddressFamily == AddressFamily.InterNetworkV6 && remote.AddressFamily == AddressFamily.InterNetwork
             ? new IPEndPoint(remote.Address.MapToIPv6(), remote.Port).Serialize()
             : remote.Serialize();
     }
@@ -55,7 +55,7 @@ internal sealed class PortableSocket : SystemSocket
     {
         try
         {
-            Socket.SendTo(payload, SocketFlags.None, _destination);
+            Socket.SendTo(payload, SocketFlags.None, _serializedDestination);
             return SocketError.Success;
         }
         catch (SocketException e)

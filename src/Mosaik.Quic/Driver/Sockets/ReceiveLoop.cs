@@ -29,15 +29,15 @@ internal sealed class ReceiveLoop : IDisposable
     private volatile bool _isClosing;
 
     /// <summary>Starts the receive thread for a bound socket. It polls for up to <paramref name="busyPollDuration"/> before blocking.</summary>
-    public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string name, TimeSpan busyPollDuration)
+    public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string threadName, TimeSpan busyPollDuration)
     {
         (_socket, _receiver, _busyPollDuration) = (socket, receiver, busyPollDuration);
-        _supervisor = new ReceiveSupervisor(StartThread, $"{name} watch", ReceiveSchedulingPolicy.WatchdogInterval);
+        _supervisor = new ReceiveSupervisor(StartThread, $"{threadName} watch", ReceiveSchedulingPolicy.WatchdogInterval);
         _supervisor.Start();
 
         Thread StartThread(long generation)
         {
-            var thread = new Thread(() => Run(generation)) { IsBackground = true, Name = name };
+            var thread = new Thread(() => Run(generation)) { IsBackground = true, Name = threadName };
             thread.UnsafeStart(); // do not capture the caller's execution context
             return thread;
         }

@@ -71,7 +71,7 @@ internal sealed class ReceiveSupervisor : IDisposable
         if (Volatile.Read(ref _isClosed))
         {
             ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
-            Batch.QueueAll();
+            Batch.MoveAllToOtherThreads();
             return TryResumeReceiving(runningState, idleState);
         }
 
@@ -94,7 +94,7 @@ internal sealed class ReceiveSupervisor : IDisposable
             Volatile.Write(ref _isClosed, true);
             Monitor.Pulse(_lock);
             Interlocked.MemoryBarrier();
-            Batch.QueueAll();
+            Batch.MoveAllToOtherThreads();
             var state = Volatile.Read(ref _state);
             if (IsRunning(state) && Interlocked.CompareExchange(ref _state, state + 1, state) == state)
                 return;
@@ -121,7 +121,7 @@ internal sealed class ReceiveSupervisor : IDisposable
             var cooldown = ReceiveSchedulingPolicy.ComputeCooldown(GetRemainingCooldown(end), end - start, ContinuationChain.HasRunBuiltInStep);
             Volatile.Write(ref _cooldownUntil, (end + cooldown).Ticks);
             if (end - batchStart >= ReceiveSchedulingPolicy.MaxBatchTime)
-                Batch.QueueAll();
+                Batch.MoveAllToOtherThreads();
             start = end;
         }
     }
@@ -193,6 +193,6 @@ internal sealed class ReceiveSupervisor : IDisposable
             _receiveThread = _startThread((state + 1) / 2);
         else
             _hasStuckThread = false;
-        Batch.QueueAll();
+        Batch.MoveAllToOtherThreads();
     }
 }

@@ -285,7 +285,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private void SyncWithCatalog()
     {
         var catalogPeers = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).ToHashSet();
-        _core.Disconnect(node => !catalogPeers.Contains(node), hasLeft: true, _context.ApplicationNow);
+        _core.Disconnect(member => !catalogPeers.Contains(member), hasLeft: true, _context.ApplicationNow);
         catalogPeers.Remove(_context.LocalId);
         if (_core.HasFoundAllMembers || !catalogPeers.IsSubsetOf(_core.Members))
             return;
@@ -314,7 +314,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    private void Disconnect(PeerId peer) => _core.Disconnect(node => node == peer, hasLeft: false, _context.ApplicationNow);
+    private void Disconnect(PeerId peer) => _core.Disconnect(member => member == peer, hasLeft: false, _context.ApplicationNow);
 
     private void Close()
     {

@@ -6,7 +6,7 @@ namespace Mosaik.Caching.Protocol;
 /// </summary>
 internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers)
 {
-    private readonly Queue<(long Number, long Tick)> _waits = [];
+    private readonly Queue<(long Number, long Tick)> _awaitedSequencesByTick = [];
     private long _lastAwaitedSequence;
 
     /// <summary>The number of writes that all members have acknowledged. Members that have timed out are not waited for.</summary>
@@ -23,7 +23,7 @@ internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers
     {
         for (var i = 0; i < writers.All.Count; i++)
         {
-            if (writers.All[i] is { WasMember: true, HasLeft: false } writer && writer.AckedWriteCount < sequenceNumber)
+            if (writers.All[i] is { WasEverMember: true, HasLeft: false } writer && writer.AckedWriteCount < sequenceNumber)
                 return writer;
         }
 
@@ -48,10 +48,10 @@ internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers
     public void OnTick(long tick)
     {
         if (IsAwaitingAcks)
-            _waits.Enqueue((_lastAwaitedSequence, tick));
-        while (_waits.TryPeek(out var wait) && tick - wait.Tick >= settings.ResponseTimeoutTicks)
+            _awaitedSequencesByTick.Enqueue((_lastAwaitedSequence, tick));
+        while (_awaitedSequencesByTick.TryPeek(out var wait) && tick - wait.Tick >= settings.ResponseTimeoutTicks)
         {
-            _waits.Dequeue();
+            _awaitedSequencesByTick.Dequeue();
             foreach (var writer in writers.All)
             {
                 if (writer.IsMember && writer.AckedWriteCount < wait.Number && AckedWriteCount < wait.Number)

@@ -93,7 +93,7 @@ internal sealed partial class CacheCore
         if (sender.IsMember && !sender.IsRefillChecked && message.ValueCount > Table.ValidValueCount)
             _refill.Schedule();
         sender.IsRefillChecked |= sender.IsMember;
-        sender.WasMember |= sender.IsMember;
+        sender.WasEverMember |= sender.IsMember;
         return sender.IsMember && !wasMember;
     }
 

@@ -19,7 +19,7 @@ internal sealed partial class CacheCore
     private int _lookupRequestCount, _lookupRequestBytes;
     private bool _isHeartbeatDue = true;
     private bool _shouldRequestAcks;
-    private bool _isBroadcasting;
+    private bool _isLatestMessageBroadcast;
     private long _lastHeartbeatTick;
     private int _messageNumber;
 
@@ -63,10 +63,10 @@ internal sealed partial class CacheCore
 
         // Alternate between broadcasts and unicast replies, so that a burst of local writes does not delay the callers on other nodes.
         // Until it is assigned here, the field describes the previous message.
-        _isBroadcasting = HasBroadcast && !(_isBroadcasting && HasUnicast);
-        var isHeartbeat = _isBroadcasting && _isHeartbeatDue;
+        _isLatestMessageBroadcast = HasBroadcast && !(_isLatestMessageBroadcast && HasUnicast);
+        var isHeartbeat = _isLatestMessageBroadcast && _isHeartbeatDue;
         RemoteWriter? recipient = null;
-        if (_isBroadcasting)
+        if (_isLatestMessageBroadcast)
         {
             FillBroadcast(message, now);
         }
@@ -128,7 +128,7 @@ internal sealed partial class CacheCore
         for (var bytes = 0; bytes < _settings.TargetMessageBytes && _renewals.TryDequeue(out var renewal); bytes += renewal.Key.Length + CacheRecord.OverheadBytes)
             message.Renewals.Add(renewal);
         _lookups.DequeueRequests(message.LookupRequests);
-        AddRequests(message);
+        AddResendAndPageRequests(message);
 
         // Do not request an acknowledgement in every message. Otherwise, two nodes that are both waiting for a third node would exchange
         // acknowledgements endlessly.
@@ -207,7 +207,7 @@ internal sealed partial class CacheCore
             ScheduleReply(recipient);
     }
 
-    private void AddRequests(CacheMessage message)
+    private void AddResendAndPageRequests(CacheMessage message)
     {
         foreach (var writer in _writers.All)
         {

@@ -7,8 +7,8 @@ namespace Mosaik.Caching.Protocol;
 /// The timestamp at which this node claimed the right to compute the value if no node has it. Among competing nodes, the earliest claim
 /// wins. It is 0 for a read without a value factory.
 /// </param>
-/// <param name="tick">The timer tick at which the lookup started.</param>
-internal sealed class Lookup(long id, byte[] key, long claimTimestamp, long tick)
+/// <param name="startTick">The timer tick at which the lookup started.</param>
+internal sealed class Lookup(long id, byte[] key, long claimTimestamp, long startTick)
 {
     public long Id => id;
 
@@ -16,7 +16,7 @@ internal sealed class Lookup(long id, byte[] key, long claimTimestamp, long tick
 
     public long ClaimTimestamp => claimTimestamp;
 
-    public long StartTick { get; } = tick;
+    public long StartTick { get; } = startTick;
 
     public LookupState State { get; set; }
 
@@ -35,7 +35,7 @@ internal sealed class Lookup(long id, byte[] key, long claimTimestamp, long tick
     public List<ulong> BusyMembers { get; } = [];
 
     /// <summary>The timer tick at which the current round of requests started. A round lasts for one response timeout.</summary>
-    public long RoundStartTick { get; set; } = tick;
+    public long RoundStartTick { get; set; } = startTick;
 
     public bool IsRequestQueued { get; set; }
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Caching.Protocol;
 /// to compute it. A member responds "busy" instead if it is computing the value or has an earlier claim.
 /// </summary>
 /// <remarks>Enumeration is deterministic, because dictionaries enumerate in slot order, which does not depend on hash codes.</remarks>
-internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, RemoteWriterSet writers, CacheClock clock)
+internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, RemoteWriterSet remoteCaches, CacheClock clock)
 {
     private readonly Dictionary<long, Lookup> _pendingById = [];
     private readonly Dictionary<byte[], Lookup> _readsByKey = new(EncodedKeyComparer.Instance);
@@ -127,7 +127,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
             if (!AreKnownPeersConnected)
                 lookup.RoundStartTick = tick;
             else if (tick - lookup.RoundStartTick > settings.ResponseTimeoutTicks)
-                EndRound(lookup, tick);
+                EndResponseRound(lookup, tick);
             if (lookup.BusyMembers.Count > 0 && tick - lookup.StartTick > settings.FactoryTimeoutTicks)
                 CompleteAsMiss(lookup, now);
             else if (!TryCompleteAsMiss(lookup, now) && tick - lookup.StartTick > 1)
@@ -147,9 +147,9 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         }
     }
 
-    private void EndRound(Lookup lookup, long tick)
+    private void EndResponseRound(Lookup lookup, long tick)
     {
-        foreach (var writer in writers.All)
+        foreach (var writer in remoteCaches.All)
         {
             if (writer.IsMember && !lookup.DecliningMembers.Contains(writer.Id) && !lookup.BusyMembers.Contains(writer.Id))
                 writer.DisconnectIfStalled(tick, settings.ResponseTimeoutTicks);
@@ -169,7 +169,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
 
     private bool TryCompleteAsMiss(Lookup lookup, TimeSpan now)
     {
-        if (!AreKnownPeersConnected || writers.All.Any(w => w.IsMember && !lookup.DecliningMembers.Contains(w.Id)))
+        if (!AreKnownPeersConnected || remoteCaches.All.Any(w => w.IsMember && !lookup.DecliningMembers.Contains(w.Id)))
             return false;
         CompleteAsMiss(lookup, now);
         return true;

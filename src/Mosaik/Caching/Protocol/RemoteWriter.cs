@@ -46,7 +46,7 @@ internal sealed class RemoteWriter(ulong id)
 
     public int ValidValueCount { get; set; } // as reported by the writer; excludes values that may be stale
 
-    public bool WasMember { get; set; }
+    public bool WasEverMember { get; set; }
 
     /// <summary>Whether messages flow in both directions. Asynchronous cache calls wait only for writers that are members.</summary>
     public bool IsMember => LastReceivedTick is not null && IsReceivingOurMessages;

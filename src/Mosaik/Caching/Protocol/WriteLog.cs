@@ -18,7 +18,7 @@ internal sealed class WriteLog(int maxWrites)
 
     private LoggedWrite[] _ring = new LoggedWrite[MinCapacity];
     private long _longKeyBytes, _awaitedKeyBytes, _awaitedWriteCount;
-    private long _compactedSequence, _releasedSequence;
+    private long _keysShortenedUpToSequence, _releasedSequence;
 
     /// <summary>The position up to which writes have been discarded and can no longer be resent.</summary>
     public WriteWatermark DiscardedWatermark { get; private set; }
@@ -69,7 +69,7 @@ internal sealed class WriteLog(int maxWrites)
         SentWatermark = GetWatermark(SentWatermark.Sequence + 1);
         HighestSentSequence = Math.Max(HighestSentSequence, SentWatermark.Sequence);
         var item = GetSlot(SentWatermark.Sequence);
-        return (item.Key, item.Timestamp, SentWatermark.Sequence);
+        return (item.Key, item.VersionTimestamp, SentWatermark.Sequence);
     }
 
     /// <summary>Moves the send position back, so that all retained writes after <paramref name="sequence"/> are resent.</summary>
@@ -94,14 +94,14 @@ internal sealed class WriteLog(int maxWrites)
 
         if (SentWatermark.Sequence < DiscardedWatermark.Sequence)
             SentWatermark = DiscardedWatermark;
-        for (_compactedSequence = Math.Max(_compactedSequence, DiscardedWatermark.Sequence); _longKeyBytes > MaxLongKeyBytes + _awaitedKeyBytes;)
+        for (_keysShortenedUpToSequence = Math.Max(_keysShortenedUpToSequence, DiscardedWatermark.Sequence); _longKeyBytes > MaxLongKeyBytes + _awaitedKeyBytes;)
         {
-            var item = GetSlot(++_compactedSequence);
+            var item = GetSlot(++_keysShortenedUpToSequence);
             if (item.Key.Length <= CacheInvalidation.MaxShortKeyBytes)
                 continue;
 
             // A prefix cannot be hashed, so truncate it. The shorter prefix may remove additional entries, which only causes cache misses.
-            Replace(_compactedSequence, item.Match == KeyMatch.Prefix
+            Replace(_keysShortenedUpToSequence, item.Match == KeyMatch.Prefix
                 ? item with { Key = item.Key[..CacheInvalidation.MaxShortKeyBytes] }
                 : item with { Key = CacheInvalidation.ComputeDigest(item.Key), Match = KeyMatch.Digest });
         }
@@ -137,5 +137,5 @@ internal sealed class WriteLog(int maxWrites)
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct LoggedWrite(byte[] Key, long Timestamp, long AppendedAt, KeyMatch Match, bool IsAwaited);
+    private readonly record struct LoggedWrite(byte[] Key, long VersionTimestamp, long AppendedAt, KeyMatch Match, bool IsAwaited);
 }

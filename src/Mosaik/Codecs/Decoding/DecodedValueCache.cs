@@ -11,7 +11,7 @@ namespace Mosaik.Codecs.Decoding;
 /// </remarks>
 internal sealed class DecodedValueCache(long maxBytes)
 {
-    private const int EntryOverheadBytes = 48, MaxProbationBytes = 1 << 20, MinSweepBytes = 4 << 20, MarkersPerLimit = 16;
+    private const int EntryOverheadBytes = 48, MaxProbationBytes = 1 << 20, MinSweepBytes = 4 << 20, EvictionMarkersPerCacheSize = 16;
 
     private readonly Lock _lock = new();
     private readonly Queue<(DecodedSlots Item, bool IsKey, ColdEntry Cold)> _probationQueue = [];
@@ -20,7 +20,7 @@ internal sealed class DecodedValueCache(long maxBytes)
     // references.
     private Queue<(WeakReference<DecodedSlots> Item, bool IsKey, int Bytes)> _hotQueue = [];
     private ColdEntry _evictionMarker = new(null, 0, 0);
-    private long _maxBytes = maxBytes, _hotBytes, _probationBytes, _missedBytes, _sweepThresholdBytes = MinSweepBytes;
+    private long _maxBytes = maxBytes, _hotBytes, _probationBytes, _totalMissedBytes, _sweepThresholdBytes = MinSweepBytes;
 
     /// <summary>An estimate of the memory in use.</summary>
     public long Bytes => Volatile.Read(ref _hotBytes) + Volatile.Read(ref _probationBytes);
@@ -70,11 +70,11 @@ internal sealed class DecodedValueCache(long maxBytes)
             var slot = item[isKey];
             if (slot is not (null or ColdEntry { Value: null }) || bytes > _maxBytes - ProbationLimit)
                 return;
-            if (slot is ColdEntry marker && _missedBytes - marker.MissedBytes < _maxBytes - (2 * ProbationLimit))
+            if (slot is ColdEntry marker && _totalMissedBytes - marker.MissedBytesAtEviction < _maxBytes - (2 * ProbationLimit))
                 AddHot(item, isKey, value, bytes);
             else
                 AddToProbation(item, isKey, value, bytes);
-            _missedBytes += bytes;
+            _totalMissedBytes += bytes;
             Evict();
         }
     }
@@ -100,8 +100,8 @@ internal sealed class DecodedValueCache(long maxBytes)
 
     private void Evict()
     {
-        if (_missedBytes - _evictionMarker.MissedBytes > _maxBytes / MarkersPerLimit)
-            _evictionMarker = new ColdEntry(null, 0, _missedBytes);
+        if (_totalMissedBytes - _evictionMarker.MissedBytesAtEviction > _maxBytes / EvictionMarkersPerCacheSize)
+            _evictionMarker = new ColdEntry(null, 0, _totalMissedBytes);
         while (true)
         {
             while (_probationBytes > ProbationLimit)
@@ -126,7 +126,7 @@ internal sealed class DecodedValueCache(long maxBytes)
     /// <c>MissedBytesAtEviction</c>, which is approximate because evictions share a marker until misses have grown by a fraction of the
     /// limit.
     /// </summary>
-    internal sealed record ColdEntry(object? Value, int Bytes, long MissedBytes);
+    internal sealed record ColdEntry(object? Value, int Bytes, long MissedBytesAtEviction);
 }
 
 /// <summary>The two slots in which a collection item caches its decoded key and value. Only <see cref="DecodedValueCache"/> modifies them.</summary>

@@ -96,9 +96,9 @@ internal sealed class JsonView
 
     private OrderedDictionary<string, JsonView> ReadKnownProperties()
     {
-        var (storedJson, members) = (new Dictionary<string, JsonElement>(TypeInfo.GetNameComparer()), new OrderedDictionary<string, JsonView>(TypeInfo.GetNameComparer()));
+        var (storedChildren, members) = (new Dictionary<string, JsonElement>(TypeInfo.GetNameComparer()), new OrderedDictionary<string, JsonView>(TypeInfo.GetNameComparer()));
         foreach (var property in GetProperties(Json))
-            storedJson[property.Name] = property.Value;
+            storedChildren[property.Name] = property.Value;
         foreach (var roundTripJson in GetProperties(_roundTripJson))
         {
             var (name, property) = (roundTripJson.Name, TypeInfo?.FindProperty(roundTripJson.Name));
@@ -110,7 +110,7 @@ internal sealed class JsonView
                 JsonTypeInfoKind.Enumerable => TypeInfo, // the elements are wrapped in an object with metadata
                 _ => property?.GetValueContract(),
             };
-            members[name] = new(storedJson.GetValueOrDefault(name), roundTripJson.Value, type) { UsesCustomConverter = type?.HasCustomConverter() != false };
+            members[name] = new(storedChildren.GetValueOrDefault(name), roundTripJson.Value, type) { UsesCustomConverter = type?.HasCustomConverter() != false };
         }
 
         return members;
@@ -118,13 +118,13 @@ internal sealed class JsonView
 
     private JsonView[] ReadElements()
     {
-        var (storedJson, roundTripJson, type) = (GetElements(Json), GetElements(_roundTripJson), TypeInfo?.GetElementContract());
+        var (storedChildren, roundTripJson, type) = (GetElements(Json), GetElements(_roundTripJson), TypeInfo?.GetElementContract());
 
         // Sets and constructors can reorder elements, so the stored and round-tripped arrays may not line up by index. Round-trip each
         // object separately where possible.
-        if (type is { Options.ReferenceHandler: null, Kind: not JsonTypeInfoKind.Dictionary } && Array.Exists(storedJson, static element => element.ValueKind == JsonValueKind.Object)
+        if (type is { Options.ReferenceHandler: null, Kind: not JsonTypeInfoKind.Dictionary } && Array.Exists(storedChildren, static element => element.ValueKind == JsonValueKind.Object)
             && !JsonMarshal.GetRawUtf8Value(Json).SequenceEqual(JsonMarshal.GetRawUtf8Value(_roundTripJson)))
-            roundTripJson = Array.ConvertAll(storedJson, element => element.ValueKind == JsonValueKind.Object ? JsonSerializer.SerializeToElement(element.Deserialize(type), type) : element);
-        return [.. roundTripJson.Select((element, i) => new JsonView(storedJson.Length == roundTripJson.Length ? storedJson[i] : element, element, type))];
+            roundTripJson = Array.ConvertAll(storedChildren, element => element.ValueKind == JsonValueKind.Object ? JsonSerializer.SerializeToElement(element.Deserialize(type), type) : element);
+        return [.. roundTripJson.Select((element, i) => new JsonView(storedChildren.Length == roundTripJson.Length ? storedChildren[i] : element, element, type))];
     }
 }

@@ -19,7 +19,7 @@ internal ref struct CommandReader
     /// <summary>
     /// An item references its command's array, instead of a copy, only if the rest of the array is at most 1/8 of the item's size.
     /// </summary>
-    private const int WasteDivisor = 8;
+    private const int MinItemToWasteRatio = 8;
 
     private readonly ArraySegment<byte> _command;
     private readonly ReadOnlySpan<byte> _bytes;
@@ -167,7 +167,7 @@ internal ref struct CommandReader
         return copy;
     }
 
-    private readonly bool CanShareBuffer(int length) => _command.Array?.Length - length <= length / WasteDivisor;
+    private readonly bool CanShareBuffer(int length) => _command.Array?.Length - length <= length / MinItemToWasteRatio;
 
     private readonly bool CanStoreVerbatim(int start, int length) => !_wasCanonicalized && Position - start == length;
 

@@ -19,7 +19,7 @@ internal ref struct CommandWriter : IDisposable
     public static byte[] Encode<T>(uint tag, T arguments, FieldWriter<T> writeFields) => Encode([], tag, arguments, writeFields);
 
     /// <summary>Encodes a command after the kind byte of a log entry, so that a leader can append the array without copying it.</summary>
-    public static ReadOnlyMemory<byte> EncodeInEntry<T>(uint tag, T arguments, FieldWriter<T> writeFields) =>
+    public static ReadOnlyMemory<byte> EncodeAsLogEntry<T>(uint tag, T arguments, FieldWriter<T> writeFields) =>
         Encode([(byte)EntryKind.Command], tag, arguments, writeFields).AsMemory(1);
 
     /// <summary>Encodes a command whose only field is a count-prefixed list.</summary>

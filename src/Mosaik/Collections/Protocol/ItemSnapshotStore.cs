@@ -17,9 +17,9 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
     /// True while changes are being merged after a partition. The replaced log must stay on disk, so that a member that restarts during the
     /// merge can still merge the remaining changes.
     /// </summary>
-    public bool NeedsOldLog => replica.History?.ActiveMerge is not null;
+    public bool NeedsOldLog => replica.MergeHistory?.ActiveMerge is not null;
 
-    public ISnapshotReader Save() => new ItemSnapshotReader(replica.History?.CausalHistory.Encode() ?? default, replica.Core.FreezeItems());
+    public ISnapshotReader Save() => new ItemSnapshotReader(replica.MergeHistory?.CausalHistory.Encode() ?? default, replica.Core.FreezeItems());
 
     public void Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor)
     {
@@ -36,7 +36,7 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 
         var tree = items.Build() ?? default;
         replica.Install(tree, cursor, new PendingSnapshotInstall(tree, []) { CausalHistory = CausalHistory.Read(chunks.First().Span) });
-        replica.History?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
+        replica.MergeHistory?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
     }
 
     private sealed class ItemSnapshotReader(ReadOnlyMemory<byte> history, Tree<StoredItem> items) : ISnapshotReader

@@ -11,9 +11,9 @@ internal static class MapCommands<TKey, TValue>
     public static byte[] EncodeSet(KeyValuePair<TKey, TValue> entry, ValueCodec<TValue>? codec = null) =>
         CommandWriter.Encode((uint)Set, (entry, codec), WriteEntry);
 
-    /// <inheritdoc cref="CommandWriter.EncodeInEntry"/>
-    public static ReadOnlyMemory<byte> EncodeSetInEntry(KeyValuePair<TKey, TValue> entry, ValueCodec<TValue> codec) =>
-        CommandWriter.EncodeInEntry((uint)Set, (entry, (ValueCodec<TValue>?)codec), WriteEntry);
+    /// <inheritdoc cref="CommandWriter.EncodeAsLogEntry"/>
+    public static ReadOnlyMemory<byte> EncodeSetAsLogEntry(KeyValuePair<TKey, TValue> entry, ValueCodec<TValue> codec) =>
+        CommandWriter.EncodeAsLogEntry((uint)Set, (entry, (ValueCodec<TValue>?)codec), WriteEntry);
 
     public static byte[] EncodeSetMany(IReadOnlyList<KeyValuePair<TKey, TValue>> entries, ValueCodec<TValue>? codec = null) =>
         CommandWriter.EncodeMany((uint)SetMany, entries, codec, WriteEntry);

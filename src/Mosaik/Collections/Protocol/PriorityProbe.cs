@@ -22,17 +22,17 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 }
 
 /// <summary>A tree probe for the boundary before or after all entries of one priority. It never matches an entry.</summary>
-/// <param name="rank">The first eight bytes of the priority's order-preserving encoding.</param>
+/// <param name="priorityPrefix">The first eight bytes of the priority's order-preserving encoding.</param>
 /// <param name="order">Orders priorities that have equal prefixes. Null if the prefix alone determines the order.</param>
 /// <param name="isAfter">Whether the boundary is after the entries of this priority.</param>
-internal readonly struct PriorityBoundaryProbe(ulong rank, object? order, bool isAfter) : ITreeProbe<StoredItem>
+internal readonly struct PriorityBoundaryProbe(ulong priorityPrefix, object? order, bool isAfter) : ITreeProbe<StoredItem>
 {
-    public ulong Rank => order is null ? PriorityRank.Compute(rank, isAfter ? ulong.MaxValue : 0) : rank;
+    public ulong Rank => order is null ? PriorityRank.Compute(priorityPrefix, isAfter ? ulong.MaxValue : 0) : priorityPrefix;
 
     public int CompareTo(StoredItem item)
     {
         var entry = (QueueItem)item; // a queue holds only QueueItems
-        var comparison = rank.CompareTo(entry.PriorityPrefix);
+        var comparison = priorityPrefix.CompareTo(entry.PriorityPrefix);
         if (comparison == 0)
             comparison = PriorityOrdering.Compare(order, entry.TieBreaker);
         return comparison != 0 ? comparison : isAfter ? 1 : -1;

@@ -18,7 +18,7 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
     public CollectionCore Core => core;
 
     /// <summary>The history needed to merge changes after a network partition, or null if merging is disabled.</summary>
-    public MergeHistory? History { get; init; }
+    public MergeHistory? MergeHistory { get; init; }
 
     public ISnapshotSyncObserver? Observer { get; set; }
 
@@ -32,14 +32,14 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
         for (var i = 0; i < commands.Length; i++)
         {
             var snapshotRequest = core.Apply(commands[i]);
-            History?.OnCommandApplied(commands[i], new LogCursor(firstEntry.Term, new LogIndex(index)), snapshotRequest, core);
+            MergeHistory?.OnCommandApplied(commands[i], new LogCursor(firstEntry.Term, new LogIndex(index)), snapshotRequest, core);
 
             // Take the snapshot at the request's log index. Batch boundaries differ between members, and all members must offer the same
             // state.
             if (snapshotRequest is { } request && request.Requester != localPeer && (clock() - request.RequestedAt).Duration() <= maxRequestAge)
             {
                 var lastIncluded = new LogCursor(firstEntry.Term, new LogIndex(index));
-                _takenSnapshots.Add(new TakenSnapshot(request.Requester, lastIncluded, core.FreezeItems(), History?.CausalHistory.ExtendTo(lastIncluded)));
+                _takenSnapshots.Add(new TakenSnapshot(request.Requester, lastIncluded, core.FreezeItems(), MergeHistory?.CausalHistory.ExtendTo(lastIncluded)));
             }
 
             results[i] = core.LastCommandSucceeded;
@@ -47,7 +47,7 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
         }
 
         var state = core.Freeze(index - 1);
-        state = History?.OnBatchApplied(state, firstEntry.Term) ?? state;
+        state = MergeHistory?.OnBatchApplied(state, firstEntry.Term) ?? state;
         Publish?.Invoke(state);
     }
 
@@ -66,7 +66,7 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
     {
         core.Load(items);
         var state = core.Freeze(lastIncluded.Index.Value);
-        state = History?.OnSnapshotInstalled(state, lastIncluded, installation) ?? state;
+        state = MergeHistory?.OnSnapshotInstalled(state, lastIncluded, installation) ?? state;
         Publish?.Invoke(state);
     }
 

@@ -29,7 +29,7 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     private readonly HttpResponder _responder;
     private readonly bool _isOnLoopback;
 
-    private MetricsEndpoint(IPEndPoint endPoint, bool waitsForPort)
+    private MetricsEndpoint(IPEndPoint address, bool waitsForPort)
     {
         _listener = new MeterListener
         {
@@ -42,28 +42,28 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
         };
         _listener.SetMeasurementEventCallback<long>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // never null
         _listener.SetMeasurementEventCallback<double>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // never null
-        _isOnLoopback = IPAddress.IsLoopback(endPoint.Address);
-        _responder = new HttpResponder(endPoint, HandleAsync, waitsForPort);
+        _isOnLoopback = IPAddress.IsLoopback(address.Address);
+        _responder = new HttpResponder(address, HandleAsync, waitsForPort);
         _listener.Start();
     }
 
     /// <summary>Serves a network's metrics. With <paramref name="waitsForPort"/>, a port that is in use is retried in the background.</summary>
     /// <returns>A registration to dispose when the node stops.</returns>
     /// <exception cref="MetricsEndpointException">The address cannot be opened.</exception>
-    public static Registration Open(IPEndPoint endPoint, NetworkId network, bool waitsForPort = false)
+    public static Registration Open(IPEndPoint address, NetworkId network, bool waitsForPort = false)
     {
         var label = network.ToString("S", null);
         lock (SharedLock)
         {
-            if (!SharedEndpoints.TryGetValue(endPoint, out var endpoint))
+            if (!SharedEndpoints.TryGetValue(address, out var endpoint))
             {
                 try
                 {
-                    endpoint = new MetricsEndpoint(endPoint, waitsForPort);
+                    endpoint = new MetricsEndpoint(address, waitsForPort);
                 }
                 catch (SocketException error)
                 {
-                    throw new MetricsEndpointException(endPoint, error);
+                    throw new MetricsEndpointException(address, error);
                 }
 
                 SharedEndpoints.Add(endpoint._responder.LocalEndPoint, endpoint);

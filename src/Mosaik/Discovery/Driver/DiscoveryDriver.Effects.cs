@@ -29,7 +29,7 @@ internal sealed partial class DiscoveryDriver
                     book.RetainSigned(peer.Id, peer.Addresses, at);
             });
         }
-        foreach (var start in effects.Syncs)
+        foreach (var start in effects.CatalogSyncs)
             Run(start, isBackground: true);
         foreach (var peer in effects.RttProbes)
             StartRttProbe(peer);
@@ -46,7 +46,7 @@ internal sealed partial class DiscoveryDriver
         if (effects.ClockJump is { } jump)
         {
             DiscoveryLog.ClockJumped(Logger, TimeText.Format(jump.Duration()), jump > TimeSpan.Zero ? "forward" : "back");
-            SignInBackground(() => Local.RestartVersion(WallMs));
+            SignInBackground(() => Local.ResetVersionAfterClockJump(WallMs));
         }
         if (effects.DuplicateProbeAddresses is { } at)
             ProbeForDuplicate(at);
@@ -112,20 +112,20 @@ internal sealed partial class DiscoveryDriver
 
     private void OnLocalEntryChanged()
     {
-        if (Interlocked.Exchange(ref _localChanged, 1) == 0)
+        if (Interlocked.Exchange(ref _localEntryChanged, 1) == 0)
             _mailbox.TryPost(DiscoveryInput.Wake); // if the mailbox is full, the loop is already awake
     }
 
     /// <summary>Signs the local entry 5 ms after its first unsigned change, so that a burst of changes produces one new version.</summary>
     private void FlushLocalChangesIfDue(DiscoveryTime now)
     {
-        if (_signingDeadline is null && Interlocked.Exchange(ref _localChanged, 0) != 0)
-            _signingDeadline = now.Monotonic + SigningDelay;
+        if (_signingDeadline is null && Interlocked.Exchange(ref _localEntryChanged, 0) != 0)
+            _signingDeadline = now.Monotonic + LocalEntryDebounceDelay;
         if (_signingDeadline is not { } deadline || now.Monotonic < deadline)
             return;
         _signingDeadline = null;
         // Clear the flag again, because the new signature also covers the changes that were made during the 5 ms window.
-        Interlocked.Exchange(ref _localChanged, 0);
+        Interlocked.Exchange(ref _localEntryChanged, 0);
         SignInBackground(() => Local.Sign(WallMs));
     }
 

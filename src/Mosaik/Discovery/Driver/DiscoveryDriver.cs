@@ -31,7 +31,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private const int MailboxCapacity = 4096;
     private const int MaxInputsPerIteration = 64;
 
-    private static readonly TimeSpan SigningDelay = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan LocalEntryDebounceDelay = TimeSpan.FromMilliseconds(5);
     private static readonly Tag EmptyTag = "";
 
     private readonly DiscoveryOptions _options;
@@ -48,7 +48,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private SignedPeerEntry _publishedEntry;
     private TimeSpan? _signingDeadline;
     private Task _loop = Task.CompletedTask;
-    private int _localChanged;
+    private int _localEntryChanged;
 
     /// <summary>
     /// Creates the driver without starting it. The driver disposes <paramref name="gossip"/>. Without gossip, entries propagate only

@@ -14,11 +14,11 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     private readonly Lock _lock = new();
     private readonly long _startTimestamp = time.GetTimestamp();
     private readonly Dictionary<PeerId, TimeSpan> _peerDeadlines = [];
-    private TimeSpan _searchDeadline;
+    private TimeSpan _peerSearchDeadline;
     private TimeSpan _firstSyncDeadline; // relative to _startTimestamp; zero if no peer was ever expected; MaxValue for no limit
     private TimeSpan? _firstSyncAt;
     private bool _hasWaiter; // GetRemainingTime has reported a wait since Changed was last called
-    private volatile bool _hasListedPeer;
+    private volatile bool _hasCatalogEverHadPeer;
 
     /// <summary>Called when the waiting period may end sooner than <see cref="GetRemainingTime"/> last reported. Must not block or throw.</summary>
     public Action? Changed { get; set; }
@@ -42,7 +42,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         get
         {
             lock (_lock)
-                return !IsPeerSearchEnabled && !_hasListedPeer && _firstSyncDeadline == TimeSpan.Zero;
+                return !IsPeerSearchEnabled && !_hasCatalogEverHadPeer && _firstSyncDeadline == TimeSpan.Zero;
         }
     }
 
@@ -57,7 +57,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         lock (_lock)
         {
             var now = Now;
-            var deadline = _firstSyncAt is not null || _firstSyncDeadline < _searchDeadline ? _searchDeadline : _firstSyncDeadline;
+            var deadline = _firstSyncAt is not null || _firstSyncDeadline < _peerSearchDeadline ? _peerSearchDeadline : _firstSyncDeadline;
             foreach (var peerDeadline in _peerDeadlines.Values)
                 deadline = peerDeadline > deadline ? peerDeadline : deadline;
             _hasWaiter |= deadline > now;
@@ -69,7 +69,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     public void ExpectSearch(TimeSpan duration)
     {
         lock (_lock)
-            _searchDeadline = Now + duration;
+            _peerSearchDeadline = Now + duration;
     }
 
     /// <summary>Extends the waiting period, so that peers that knew this node before it restarted have time to reconnect.</summary>
@@ -115,5 +115,5 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     }
 
     /// <summary>Records that a peer is about to appear in the catalog.</summary>
-    public void OnPeerListed() => _hasListedPeer = true;
+    public void OnPeerListed() => _hasCatalogEverHadPeer = true;
 }

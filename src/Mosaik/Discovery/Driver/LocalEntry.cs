@@ -158,7 +158,7 @@ internal sealed class LocalEntry
     /// start time for that of a process that has already left. If the clock was ahead, all further versions would be dated in the future
     /// until real time catches up.
     /// </summary>
-    public SignedPeerEntry RestartVersion(long nowMs)
+    public SignedPeerEntry ResetVersionAfterClockJump(long nowMs)
     {
         Update(state => Restart(state, state.HighWaterMark.GetNextAfterRestart(nowMs)));
         return Sign(nowMs);

@@ -33,7 +33,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
     private readonly DiscoveryDriver _discovery;
     private readonly ILogger _logger;
     private readonly MdnsDriver _driver;
-    private readonly string _instance;
+    private readonly string _serviceInstanceName;
     private readonly string _networkMarker;
 
     public MdnsSearch(LocalNode node, DiscoveryDriver discovery, RandomSource random, ILogger logger, IMulticastTransport multicast)
@@ -41,7 +41,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
         _node = node;
         _discovery = discovery;
         _logger = logger;
-        _instance = Base32.Encode(node.Id.AsSpan());
+        _serviceInstanceName = Base32.Encode(node.Id.AsSpan());
         _networkMarker = Convert.ToHexStringLower(node.NetworkId.Derive("mosaik.mdns.v1").AsSpan()[..MarkerBytes]);
         var options = new MdnsOptions
         {
@@ -102,7 +102,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
         ImmutableArray<string> txtStrings = _discovery.Options.IsObserver ? [] : [$"{NetworkTxtKey}={_networkMarker}"]; // observers omit the marker so that peers do not contact them
         if (address.Addresses.OfType<TransportAddress.Relay>().FirstOrDefault() is { } relay)
             txtStrings = txtStrings.Add($"{RelayTxtKey}={relay.Url}");
-        return new MdnsAnnouncement(_instance, [.. address.EndPoints], txtStrings);
+        return new MdnsAnnouncement(_serviceInstanceName, [.. address.EndPoints], txtStrings);
     }
 
     private void OnAnnouncement(MdnsAnnouncement announcement, TimeSpan lifetime, bool isNewOrMoved)

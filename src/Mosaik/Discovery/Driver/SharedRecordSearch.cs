@@ -33,35 +33,35 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
     protected override async Task SearchAsync(DhtNode dht)
     {
         // lastPublishedAt is MinValue until the first attempt to publish.
-        var (pollAt, publishAt, publishedAt) = (Node.Now, Node.Now + (MaxInitialDelay * Options.Random.NextDouble()), TimeSpan.MinValue);
+        var (nextPollAt, nextPublishAt, lastPublishedAt) = (Node.Now, Node.Now + (MaxInitialDelay * Options.Random.NextDouble()), TimeSpan.MinValue);
         var publishedAddresses = ImmutableArray<TransportAddress>.Empty;
         var wasIsolated = true;
         while (true)
         {
             if (IsIsolated && !wasIsolated)
-                pollAt = Node.Now; // poll immediately after losing the last neighbor
+                nextPollAt = Node.Now; // poll immediately after losing the last neighbor
             wasIsolated = IsIsolated;
             var addresses = Discovery.Options.IsObserver ? [] : DhtAddressCodec.SelectForPublishing(Node.Address); // an observer (read-only node) never publishes itself
-            if (!addresses.SequenceEqual(publishedAddresses) && publishedAt != TimeSpan.MinValue)
-                publishAt = Min(publishAt, publishedAt + MinPublishInterval);
-            if (Node.Now >= pollAt)
+            if (!addresses.SequenceEqual(publishedAddresses) && lastPublishedAt != TimeSpan.MinValue)
+                nextPublishAt = Min(nextPublishAt, lastPublishedAt + MinPublishInterval);
+            if (Node.Now >= nextPollAt)
             {
                 var (entries, hasFoundPeer) = await PollAsync(dht).ConfigureAwait(false);
-                pollAt = Node.Now + _backoff.GetNextDelay(IsIsolated, hasFoundPeer);
-                if (publishedAt != TimeSpan.MinValue && entries.All(e => e.Peer != Node.Id) && (IsIsolated || !_record.IsFull(entries)))
-                    publishAt = Min(publishAt, publishedAt + MinPublishInterval); // another writer removed this node's entry
+                nextPollAt = Node.Now + _backoff.GetNextDelay(IsIsolated, hasFoundPeer);
+                if (lastPublishedAt != TimeSpan.MinValue && entries.All(e => e.Peer != Node.Id) && (IsIsolated || !_record.IsFull(entries)))
+                    nextPublishAt = Min(nextPublishAt, lastPublishedAt + MinPublishInterval); // another writer removed this node's entry
                 WarnIfUnreachable(dht);
             }
 
-            if (Node.Now >= publishAt && addresses.Length > 0)
+            if (Node.Now >= nextPublishAt && addresses.Length > 0)
             {
-                (publishedAt, publishedAddresses) = (Node.Now, addresses);
+                (lastPublishedAt, publishedAddresses) = (Node.Now, addresses);
                 var hasSucceeded = await PublishAsync(dht, addresses).ConfigureAwait(false);
                 var interval = Discovery.Options.DhtPublishInterval;
-                publishAt = Node.Now + DhtPollBackoff.AddJitter(hasSucceeded ? interval : Min(interval, FailureRetryDelay), Options.Random.NextDouble);
+                nextPublishAt = Node.Now + DhtPollBackoff.AddJitter(hasSucceeded ? interval : Min(interval, FailureRetryDelay), Options.Random.NextDouble);
             }
 
-            var delay = Min(pollAt, addresses.Length > 0 ? publishAt : pollAt) - Node.Now;
+            var delay = Min(nextPollAt, addresses.Length > 0 ? nextPublishAt : nextPollAt) - Node.Now;
             await PauseAsync(Min(delay, MaxSleep)).ConfigureAwait(false);
         }
     }

@@ -43,11 +43,11 @@ internal sealed partial class DiscoveryCore
         _reportedRemovalCount = _catalog.RemovedSignedCount;
         if (!_isOnline)
             return;
-        var firstNewSync = Effects.Syncs.Count;
-        _syncs.CollectDue(now.Monotonic, _isFresh, Effects.Syncs);
+        var firstNewSync = Effects.CatalogSyncs.Count;
+        _syncs.CollectDue(now.Monotonic, _isFresh, Effects.CatalogSyncs);
         // A missing peer's address may have expired, so put it back into the address book before the sync.
-        for (var i = firstNewSync; i < Effects.Syncs.Count; i++)
-            RestoreAddress(Effects.Syncs[i].Peer);
+        for (var i = firstNewSync; i < Effects.CatalogSyncs.Count; i++)
+            RestoreAddress(Effects.CatalogSyncs[i].Peer);
         _rttProber.CollectDue(now.Monotonic, _getSignedPeers, _isFreshSigned, Effects.RttProbes);
     }
 

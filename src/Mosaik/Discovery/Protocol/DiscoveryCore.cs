@@ -203,12 +203,12 @@ internal sealed partial class DiscoveryCore
         _announceCore?.HandleTimeout(now, _getJoinablePeers);
     }
 
-    public void OnLocalEntryPublished(PeerVersion version, bool isOversized, DiscoveryTime now)
+    public void OnLocalEntryPublished(PeerVersion version, bool isTooLargeForGossip, DiscoveryTime now)
     {
         if (_announceCore is null)
             return;
         using var input = BeginInput(now);
-        _announceCore.OnPublished(version, isOversized, now);
+        _announceCore.OnPublished(version, isTooLargeForGossip, now);
         _syncs.SetRefreshInterval(_announceCore.IsOversized ? RefreshInterval : null, now.Monotonic);
     }
 

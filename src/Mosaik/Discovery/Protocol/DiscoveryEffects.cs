@@ -22,7 +22,7 @@ internal sealed class DiscoveryEffects
     public List<EndpointAddress> RestoredAddresses { get; } = [];
 
     /// <summary>The catalog syncs (exchanges of peer entries with one peer) to start in the background.</summary>
-    public List<SyncStart> Syncs { get; } = [];
+    public List<SyncStart> CatalogSyncs { get; } = [];
 
     /// <summary>The peers whose round-trip time must be measured.</summary>
     public List<PeerId> RttProbes { get; } = [];
@@ -68,7 +68,7 @@ internal sealed class DiscoveryEffects
         HasNewSnapshot = false;
         RttChanges.Clear();
         RestoredAddresses.Clear();
-        Syncs.Clear();
+        CatalogSyncs.Clear();
         RttProbes.Clear();
         Pings.Clear();
         Announce = false;

@@ -16,7 +16,7 @@ namespace Mosaik.Groups.Driver;
 internal sealed partial class GroupContext(GroupsContext node, GroupKey key, GroupDefinition definition, GroupOptions options, GroupMetrics metrics)
 {
     private ResolvedGroup _joinedGroup = new(definition.Id, definition.Safety);
-    private (Incarnation? StartId, Incarnation Incarnation) _member = (null, Incarnation.Random(node.Random));
+    private (Incarnation? StartId, Incarnation Incarnation) _localMemberIds = (null, Incarnation.Random(node.Random));
 
     public GroupsContext NodeContext { get; } = node;
 
@@ -75,12 +75,12 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// Identifies this instance of the member's Raft state (votes and log). Each join generates a random value, unless the state is
     /// restored from disk.
     /// </summary>
-    public Incarnation Incarnation => _member.Incarnation;
+    public Incarnation Incarnation => _localMemberIds.Incarnation;
 
     /// <summary>
     /// A random id that distinguishes restarts with the same persisted <see cref="Incarnation"/>. Null if the incarnation is not persisted.
     /// </summary>
-    public Incarnation? StartId => _member.StartId;
+    public Incarnation? StartId => _localMemberIds.StartId;
 
     /// <summary>A description of the group for operators who inspect its directory.</summary>
     public string Label { get; init; } = "";
@@ -135,8 +135,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     }
 
     /// <summary>Creates a new incarnation, because the next Raft core does not inherit the previous core's votes and log.</summary>
-    public void ResetIncarnation() => _member = (null, Incarnation.Random(Random));
+    public void ResetIncarnation() => _localMemberIds = (null, Incarnation.Random(Random));
 
     /// <summary>Adopts the stored incarnation before any bond exists. The random one that it replaces becomes <see cref="StartId"/>.</summary>
-    public void RestoreIncarnation(Incarnation incarnation) => _member = (Incarnation, incarnation);
+    public void RestoreIncarnation(Incarnation incarnation) => _localMemberIds = (Incarnation, incarnation);
 }

@@ -108,7 +108,7 @@ internal sealed partial class GroupDriver
             else
                 _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _effects.Current);
             // The gate hides members with an independent log (history) from Raft. Members describe their histories in claims.
-            _localMember.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History) : null;
+            _localMember.Gate = settings.IsMajorityMode ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History) : null;
             Gate?.SkipDiscardedNumbers(_context.Now, _effects.Current); // after a restore, avoids reusing log indexes and revisions
             Gate?.RefreshClaim(_context.Now, _effects.Current);
 

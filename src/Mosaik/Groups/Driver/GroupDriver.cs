@@ -351,7 +351,7 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         if (!_core.IsCatchingUp || _core.Leader is not { } leader || !_bonds.TryGet(leader, out var bond))
             return;
-        var readAt = bond.LastReadAt;
+        var readAt = bond.LastReadTimestamp;
         if (readAt == _lastLeaderReadAt)
             return;
         _lastLeaderReadAt = readAt;

@@ -33,7 +33,7 @@ internal sealed class GroupInstance<TCommand, TQuery, TResult> : GroupInstance
     public GroupInstance(GroupDriver driver, OpenGroupRegistration registration, GroupOptions options, StateMachineAdapter<TCommand, TQuery, TResult> machine)
         : base(driver, registration, options)
     {
-        (Machine, MachineType, machine.NeedsAllLostCommands) = (machine, machine.MachineType, options.ReexecuteLostCommands);
+        (Machine, MachineType, machine.NeedsAllRolledBackCommands) = (machine, machine.MachineType, options.ReexecuteLostCommands);
         if (options.ReexecuteLostCommands)
             Reexecutor<TCommand, TQuery, TResult>.Start(driver, machine);
     }

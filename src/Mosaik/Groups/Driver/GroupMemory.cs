@@ -15,7 +15,7 @@ internal sealed class GroupMemory
     private const long SmallTailBytes = 128 * 1024;
 
     private readonly Lock _lock = new();
-    private readonly List<GroupLoop> _loops = [];
+    private readonly List<GroupLoop> _loopsSharingLimit = [];
     private long _tailLimit, _tailLimitPerGroup, _tailBytes;
 
     public GroupMemory() => TailLimit = HeapLimit / 16;
@@ -58,8 +58,8 @@ internal sealed class GroupMemory
         lock (_lock)
         {
             change();
-            var share = Math.Max(2 * SmallTailBytes, _tailLimit / Math.Max(1, _loops.Count));
-            loopsToWake = share < Math.Min(Interlocked.Exchange(ref _tailLimitPerGroup, share), TailBytes) ? [.. _loops] : [];
+            var share = Math.Max(2 * SmallTailBytes, _tailLimit / Math.Max(1, _loopsSharingLimit.Count));
+            loopsToWake = share < Math.Min(Interlocked.Exchange(ref _tailLimitPerGroup, share), TailBytes) ? [.. _loopsSharingLimit] : [];
         }
 
         foreach (var loop in loopsToWake)
@@ -80,14 +80,14 @@ internal sealed class GroupMemory
                 return;
             Interlocked.Add(ref memory._tailBytes, bytes - _bytes);
             if (!_isCounted)
-                memory.UpdateShares(() => memory._loops.Add(loop));
+                memory.UpdateShares(() => memory._loopsSharingLimit.Add(loop));
             (_bytes, _isCounted) = (bytes, true);
         }
 
         public void Release()
         {
             Interlocked.Add(ref memory._tailBytes, -_bytes);
-            memory.UpdateShares(() => memory._loops.Remove(loop));
+            memory.UpdateShares(() => memory._loopsSharingLimit.Remove(loop));
         }
     }
 }

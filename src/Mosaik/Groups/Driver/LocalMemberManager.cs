@@ -45,7 +45,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     // A fault that only a restart can resolve. The member restarts when the retry timer fires.
     private GroupSuspension? _fault;
     private bool _hasStarted;
-    private HistoryConflict? _reportedConflict;
+    private HistoryConflict? _reportedHistoryConflict;
 
     // _discard is the latest decision to discard the local history, and is kept until the node is online again. _mustArchiveFiles is true
     // until the files of the discarded history have been renamed.
@@ -78,7 +78,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
 
     private GroupSuspension? RestoreSuspension => Backup?.Restore.Suspension;
 
-    private GroupSuspension? Conflict => _definitionDriver.Conflict ?? context.Layouts?.Conflict;
+    private GroupSuspension? ConfigurationConflict => _definitionDriver.Conflict ?? context.Layouts?.Conflict;
 
     /// <summary>Resolves the group's id, and opens its directory unless the node is suspended.</summary>
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
@@ -129,7 +129,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     {
         if (Backup?.Rollback is { IsActive: true } rollback && RestoreSuspension is null && Gate is { PendingDiscard: null })
         {
-            rollback.StartDownload((Conflict ?? _fault)?.Reason ?? (core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again"));
+            rollback.StartDownload((ConfigurationConflict ?? _fault)?.Reason ?? (core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again"));
             UpdateSuspension(bonds);
         }
 
@@ -139,8 +139,8 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         _definitionDriver.Advance(core, bonds, Backup?.Restore);
         core.SetBootstrapPermit(_definitionDriver.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
         MustRestart |= !isLeaving() && (_definitionDriver.Resolution.Id != context.GroupId || _definitionDriver.Bootstrap is { ConvertsSeed: true }
-            || (_fault is null ? dataDirectory is not null && Journal is null && Conflict is null : context.Now >= _rejoinTimer.Deadline));
-        if (_definitionDriver.Bootstrap is { ShouldRestore: true } && !MustRestart && Conflict is null && core is { Leader: null, LogPosition.Index.IsZero: true })
+            || (_fault is null ? dataDirectory is not null && Journal is null && ConfigurationConflict is null : context.Now >= _rejoinTimer.Deadline));
+        if (_definitionDriver.Bootstrap is { ShouldRestore: true } && !MustRestart && ConfigurationConflict is null && core is { Leader: null, LogPosition.Index.IsZero: true })
             Backup?.Restore.Start();
         UpdateSuspension(bonds);
     }
@@ -148,7 +148,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     /// <summary>Suspends or resumes the connections to other members, depending on configuration conflicts and the state of the disk.</summary>
     public void UpdateSuspension(BondManager bonds)
     {
-        var suspension = Conflict ?? RestoreSuspension ?? _fault ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
+        var suspension = ConfigurationConflict ?? RestoreSuspension ?? _fault ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
         if (!ReferenceEquals(suspension, Suspension))
             LogSuspension(suspension);
         Suspension = suspension;
@@ -189,11 +189,11 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     {
         if (Gate is not { } gate)
             return;
-        if (gate.Conflict is { IsFenced: true } && _reportedConflict is not { IsFenced: true })
+        if (gate.Conflict is { IsFenced: true } && _reportedHistoryConflict is not { IsFenced: true })
             HistoriesLog.Fenced(context.Logger, context.GroupId, FencedSuspension.Reason);
-        if (gate.Conflict is { Peer: { } peer, OtherHistoryId: var otherHistoryId } && (_reportedConflict?.Peer is null || _reportedConflict.OtherHistoryId != otherHistoryId))
+        if (gate.Conflict is { Peer: { } peer, OtherHistoryId: var otherHistoryId } && (_reportedHistoryConflict?.Peer is null || _reportedHistoryConflict.OtherHistoryId != otherHistoryId))
             HistoriesLog.Conflict(context.Logger, context.GroupId, gate.Claim.Id, otherHistoryId, peer);
-        _reportedConflict = gate.Conflict;
+        _reportedHistoryConflict = gate.Conflict;
         if (gate.PendingDiscard is not { } discard || ReferenceEquals(discard, _discard))
             return;
         (MustRestart, _discard, _mustArchiveFiles) = (true, discard, true);
@@ -248,6 +248,6 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         else if (suspension.Kind == SuspensionKind.Rejoining)
             DefinitionsLog.Rejoining(context.Logger, context.GroupId, suspension.Reason);
         else if (Suspension?.Kind != SuspensionKind.DefinitionConflict)
-            DefinitionsLog.Conflict(context.Logger, context.GroupId, suspension.Reason);
+            DefinitionsLog.SuspendedByConflict(context.Logger, context.GroupId, suspension.Reason);
     }
 }

@@ -17,7 +17,7 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     private readonly List<TReply> _retainedReplies = [];
     private ulong _firstRetainedIndex;
     private ulong _lastDeliveredIndex;
-    private TReply[] _replies = [];
+    private TReply[] _currentBatchReplies = [];
 
     public override bool HasReplies => true;
 
@@ -37,29 +37,29 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     private protected override void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context)
     {
         EnsureCapacity(offset + commands.Length);
-        var replies = _replies.AsSpan(offset, commands.Length);
+        var replies = _currentBatchReplies.AsSpan(offset, commands.Length);
         if (AppliesInPlace)
             ((IInPlaceMachine<TReply>)Machine).ApplyInPlace(entries, replies, context);
         else
             ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch(commands, replies, context); // the constructor accepts only this type
     }
 
-    private protected override object? GetReply(int offset) => _replies[offset];
+    private protected override object? GetReply(int offset) => _currentBatchReplies[offset];
 
     private protected override void OnBatchApplied(int count, ulong firstIndex, LogRange? awaitedRange)
     {
         EnsureCapacity(count);
-        RetainAwaitedReplies(_replies.AsSpan(0, count), firstIndex, awaitedRange);
+        RetainAwaitedReplies(_currentBatchReplies.AsSpan(0, count), firstIndex, awaitedRange);
         // A conditional write may be applied before this node recognizes it as its own, so keep its outcome for a later lookup.
-        if (RecentReplies is { } recentReplies && _replies is bool[] outcomes)
+        if (RecentReplies is { } recentReplies && _currentBatchReplies is bool[] outcomes)
             recentReplies.Add(firstIndex, outcomes.AsSpan(0, count));
-        Array.Clear(_replies, 0, count);
+        Array.Clear(_currentBatchReplies, 0, count);
     }
 
     private void EnsureCapacity(int count)
     {
-        if (_replies.Length < count)
-            Array.Resize(ref _replies, Math.Max(count, 2 * _replies.Length));
+        if (_currentBatchReplies.Length < count)
+            Array.Resize(ref _currentBatchReplies, Math.Max(count, 2 * _currentBatchReplies.Length));
     }
 
     private void RetainAwaitedReplies(ReadOnlySpan<TReply> replies, ulong firstIndex, LogRange? awaitedRange)

@@ -94,7 +94,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public LeadershipPreference Preference => Machine.Preference;
 
-    public bool NeedsAllLostCommands { get; set; }
+    public bool NeedsAllRolledBackCommands { get; set; }
 
     /// <summary>
     /// The state machine's filter for re-executing rolled-back commands, or null if the state machine does not implement a filter.

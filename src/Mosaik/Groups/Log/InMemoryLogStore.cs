@@ -18,18 +18,18 @@ public sealed class InMemoryLogStore : ILogStore
 
     // The log index that precedes the first slot of the first segment.
     private ulong _baseIndex;
-    private LogCursor _boundary;
+    private LogCursor _lastPruned;
     private ulong _lastIndex;
 
     /// <summary>The total size of the stored entries in bytes.</summary>
     internal long Size { get; private set; }
 
     /// <inheritdoc/>
-    public LogRange Available => new(_boundary.Index, new LogIndex(_lastIndex));
+    public LogRange Available => new(_lastPruned.Index, new LogIndex(_lastIndex));
 
     /// <inheritdoc/>
-    public LogCursor Last => _lastIndex == _boundary.Index.Value
-        ? _boundary
+    public LogCursor Last => _lastIndex == _lastPruned.Index.Value
+        ? _lastPruned
         : new LogCursor(new Term(GetTerm(_lastIndex)), new LogIndex(_lastIndex));
 
     /// <inheritdoc/>
@@ -47,7 +47,7 @@ public sealed class InMemoryLogStore : ILogStore
     /// <inheritdoc/>
     public bool TryGet(LogIndex index, out LogEntry entry)
     {
-        if (index <= _boundary.Index || index.Value > _lastIndex)
+        if (index <= _lastPruned.Index || index.Value > _lastIndex)
         {
             entry = default;
             return false;
@@ -63,7 +63,7 @@ public sealed class InMemoryLogStore : ILogStore
     /// <inheritdoc/>
     public IReadOnlyList<LogEntry> GetRange(LogRange range)
     {
-        var start = Math.Max(range.Start.Value, _boundary.Index.Value + 1);
+        var start = Math.Max(range.Start.Value, _lastPruned.Index.Value + 1);
         var end = Math.Min(range.End.Value, _lastIndex);
         if (end < start)
             return [];
@@ -76,17 +76,17 @@ public sealed class InMemoryLogStore : ILogStore
     /// <inheritdoc/>
     public Term? TermAt(LogIndex index)
     {
-        if (index == _boundary.Index)
-            return _boundary.Term;
+        if (index == _lastPruned.Index)
+            return _lastPruned.Term;
         if (index.IsZero)
             return Term.Zero;
-        return index < _boundary.Index || index.Value > _lastIndex ? null : new Term(GetTerm(index.Value));
+        return index < _lastPruned.Index || index.Value > _lastIndex ? null : new Term(GetTerm(index.Value));
     }
 
     /// <inheritdoc/>
     public void Truncate(LogIndex at)
     {
-        var lastKeptIndex = Math.Max(at.Previous.Value, _boundary.Index.Value);
+        var lastKeptIndex = Math.Max(at.Previous.Value, _lastPruned.Index.Value);
         if (lastKeptIndex >= _lastIndex)
             return;
         Size -= GetSize(lastKeptIndex + 1, _lastIndex);
@@ -102,20 +102,20 @@ public sealed class InMemoryLogStore : ILogStore
     /// <inheritdoc/>
     public void PrunePrefix(LogIndex upTo)
     {
-        var boundary = Math.Min(upTo.Value, _lastIndex);
-        if (boundary <= _boundary.Index.Value)
+        var lastPrunedIndex = Math.Min(upTo.Value, _lastIndex);
+        if (lastPrunedIndex <= _lastPruned.Index.Value)
             return;
-        Size -= GetSize(_boundary.Index.Value + 1, boundary);
-        _boundary = new LogCursor(new Term(GetTerm(boundary)), new LogIndex(boundary));
-        var prunedSegmentCount = (int)((boundary - _baseIndex) / SegmentLength);
+        Size -= GetSize(_lastPruned.Index.Value + 1, lastPrunedIndex);
+        _lastPruned = new LogCursor(new Term(GetTerm(lastPrunedIndex)), new LogIndex(lastPrunedIndex));
+        var prunedSegmentCount = (int)((lastPrunedIndex - _baseIndex) / SegmentLength);
         if (prunedSegmentCount > 0)
         {
             _segments.RemoveRange(0, prunedSegmentCount);
             _baseIndex += (ulong)prunedSegmentCount * SegmentLength;
         }
 
-        if (boundary > _baseIndex)
-            _segments[0].ReleasePrefix((int)(boundary - _baseIndex));
+        if (lastPrunedIndex > _baseIndex)
+            _segments[0].ReleasePrefix((int)(lastPrunedIndex - _baseIndex));
     }
 
     /// <inheritdoc/>
@@ -123,7 +123,7 @@ public sealed class InMemoryLogStore : ILogStore
     {
         _segments.Clear();
         Size = 0;
-        _boundary = cursor;
+        _lastPruned = cursor;
         _lastIndex = _baseIndex = cursor.Index.Value;
     }
 

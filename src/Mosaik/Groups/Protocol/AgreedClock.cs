@@ -95,18 +95,18 @@ internal sealed class AgreedClock
     }
 
     /// <summary>
-    /// Tracks how long this clock has been ahead of the voters' wall clocks. <paramref name="upperBound"/> is an upper bound on a quorum's
+    /// Tracks how long this clock has been ahead of the voters' wall clocks. <paramref name="maxQuorumOffset"/> is an upper bound on a quorum's
     /// clock offsets (Unix time minus local monotonic time), or null if there are too few samples.
     /// </summary>
-    public void TrackSkew(long? upperBound, TimeSpan now)
+    public void TrackSkew(long? maxQuorumOffset, TimeSpan now)
     {
         if (!FollowsWallClock)
             return;
 
         // A paused clock stays paused while there are too few samples. Otherwise it would jump ahead by the length of the pause.
-        if (upperBound is not null)
-            _aheadSince = QuorumClock.ToOffset(GetMinTimestamp(now), now) - upperBound > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
-        _farAheadSince = QuorumClock.ToOffset(Time, now) - upperBound > MaxPauseMs ? _farAheadSince ?? now : null;
+        if (maxQuorumOffset is not null)
+            _aheadSince = QuorumClock.ToOffset(GetMinTimestamp(now), now) - maxQuorumOffset > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
+        _farAheadSince = QuorumClock.ToOffset(Time, now) - maxQuorumOffset > MaxPauseMs ? _farAheadSince ?? now : null;
     }
 
     public bool NeedsRewind(TimeSpan now) => now - _farAheadSince >= RewindDelay;

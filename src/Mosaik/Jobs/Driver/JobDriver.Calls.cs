@@ -34,7 +34,7 @@ internal sealed partial class JobDriver
             ThrowIfClosed();
             if (failsFast)
                 throw CreateOfflineException(OfflineOutcome.NotSubmitted);
-            if (!TryDefer(call))
+            if (!TryDeferUntilFeatureLevel(call))
                 _session.Submit(call, Context.Now);
             _lastCall = call.Done;
 

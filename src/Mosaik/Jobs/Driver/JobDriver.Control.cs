@@ -31,7 +31,7 @@ internal sealed partial class JobDriver
         ValidateId(id);
         while (true)
         {
-            await ActivateAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
+            await ActivateFeatureLevelAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
             lock (SyncRoot)
             {
                 // An unloaded replica has dropped its jobs to free memory, so retry until a snapshot has replaced it.
@@ -44,7 +44,7 @@ internal sealed partial class JobDriver
     public async ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken)
     {
         ValidateId(id);
-        await ActivateAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
+        await ActivateFeatureLevelAndCatchUpAsync(cancellationToken).ConfigureAwait(false);
         Completion<JobStatus?>? waiter;
         lock (SyncRoot)
         {
@@ -90,10 +90,10 @@ internal sealed partial class JobDriver
     /// <summary>
     /// Submits a batch from a transactional outbox, and returns the queue's record of the last batch accepted from that outbox.
     /// </summary>
-    public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool sharesQuota, CancellationToken cancellationToken)
+    public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool outboxUsesNodeQuota, CancellationToken cancellationToken)
     {
         // An outbox that has filled the node's quota can free space only by forwarding, so skip the quota check while no job is waiting.
-        var bytes = Read(replica => sharesQuota && replica.Groups.All(static group => group.WaitingCount == 0) ? 0 : Math.Max(1L, replica.Groups.Count))
+        var bytes = Read(replica => outboxUsesNodeQuota && replica.Groups.All(static group => group.WaitingCount == 0) ? 0 : Math.Max(1L, replica.Groups.Count))
             * batch.Jobs.Sum(static job => JobLimits.OverheadBytes + job.Job.Length);
         await Group.Quota.AdmitAsync(bytes, new JobControl(ControlVerb.Forward) { Batch = batch }, control => ExecuteControlAsync(control, cancellationToken)).ConfigureAwait(false);
         return Read(replica => replica.Receipts.Find(batch.OutboxId));

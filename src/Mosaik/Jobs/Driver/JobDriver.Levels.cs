@@ -15,10 +15,10 @@ internal sealed partial class JobDriver
     private TimeSpan _nextLevelRequestAt;
 
     /// <summary>Activates feature level 2, and waits until the local replica has every change that completed before this call.</summary>
-    public async ValueTask ActivateAndCatchUpAsync(CancellationToken cancellationToken) => await ExecuteControlAsync(JobControl.Barrier, cancellationToken).ConfigureAwait(false);
+    public async ValueTask ActivateFeatureLevelAndCatchUpAsync(CancellationToken cancellationToken) => await ExecuteControlAsync(JobControl.Barrier, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Defers a call that must wait for the activation of level 2, and returns whether it did. Runs under the lock.</summary>
-    private bool TryDefer(Call call)
+    private bool TryDeferUntilFeatureLevel(Call call)
     {
         if (_activation is null)
         {
@@ -66,7 +66,7 @@ internal sealed partial class JobDriver
     }
 
     /// <summary>Requests the level for the subscriptions of local workers, which keep running in the meantime. Runs under the lock.</summary>
-    private void RequestLevelForWorkers()
+    private void RequestFeatureLevelForWorkers()
     {
         if (!_session.IsAwaitingLevelTwo || Context.Now < _nextLevelRequestAt || !Group.IsOnline)
             return;
@@ -76,7 +76,7 @@ internal sealed partial class JobDriver
         {
             try
             {
-                await ActivateAndCatchUpAsync(CancellationToken.None).ConfigureAwait(false);
+                await ActivateFeatureLevelAndCatchUpAsync(CancellationToken.None).ConfigureAwait(false);
             }
             catch (Exception error) when (error is MosaikException || _isDisposing || IsClosed || Group.Completion.IsCompleted)
             {

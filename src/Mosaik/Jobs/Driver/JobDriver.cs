@@ -52,7 +52,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     public JobScheduler Schedules { get; }
 
-    public long WallTime => Group.Time.QuorumTimeMs;
+    public long QuorumUnixTimeMs => Group.Time.QuorumTimeMs;
 
     protected override TimeSpan NextBatchAt => _session.NextCommandAt;
 
@@ -69,7 +69,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         MaxBytes = Options.MaxBytes,
         IsPaused = replica.IsPaused && replica.Groups.All(static group => group.Policy.IsPaused),
         ConcurrencyLimit = replica.ConcurrencyLimit > 0 ? replica.ConcurrencyLimit : null,
-        ConsumerGroups = JobReports.GetStatistics(replica, WallTime, Options.MaxBytes),
+        ConsumerGroups = JobReports.GetStatistics(replica, QuorumUnixTimeMs, Options.MaxBytes),
     });
 
     /// <summary>Stops the workers, which return their unfinished jobs to the queue, and leaves the Raft group.</summary>
@@ -103,11 +103,11 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             _session.SetSoleMember(IsSoleMember);
             if (Context.Policy.ApplicationTime is not null)
-                _session.ObserveTime(WallTime);
+                _session.ObserveTime(QuorumUnixTimeMs);
             _session.IsSuspended = isReady != true; // isReady is null if this node has no workers
             var nextDeadline = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
             RunEffects();
-            RequestLevelForWorkers();
+            RequestFeatureLevelForWorkers();
             return TimeMath.Min(nextDeadline, isReady == false ? TimeMath.Min(wakeAt, Context.Now + ReadinessInterval) : wakeAt);
         }
     }
@@ -194,7 +194,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public List<ReadOnlyMemory<byte>> CopiedValues { get; } = []; // job bodies that the log can reference instead of copying
 
-        public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<JobCommand> codec) => JobCommandCodec.GetLevel(command);
+        public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<JobCommand> codec) => JobCommandCodec.GetFeatureLevel(command);
 
         public bool TryUnload() => driver.Read(static replica => replica.TryUnload());
 

@@ -21,7 +21,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private readonly CancellationTokenSource _cancellation = new();
     private (string? Type, string Message)? _failure;
-    private WorkerOptions? _policy;
+    private WorkerOptions? _handlerOptions;
     private volatile bool _hasTimedOut;
     private int _hasResult;
 
@@ -96,8 +96,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             // that an unavailable table does not use up the job's attempts.
             await OutboxOrigin.CatchUpAsync(worker.Services, Job.Body, _cancellation.Token).ConfigureAwait(false);
             _cancellation.Token.ThrowIfCancellationRequested();
-            (_policy, var handler) = worker.Prepare(this);
-            using (_policy.Timeout is { } timeout ? driver.Context.TimeProvider.CreateTimer(_ => OnTimeout(), null, timeout, AbandonDelay) : null)
+            (_handlerOptions, var handler) = worker.Prepare(this);
+            using (_handlerOptions.Timeout is { } timeout ? driver.Context.TimeProvider.CreateTimer(_ => OnTimeout(), null, timeout, AbandonDelay) : null)
                 await handler(_cancellation.Token).ConfigureAwait(false);
 
             // A handler that polls the token may return normally with its work unfinished, which must not complete the job.
@@ -114,7 +114,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
                 _failure ??= (error.GetType().FullName, error.Message);
             // Without handler options, the job failed before its handler started, for example during deserialization.
             if (hasFailed && TryClaimResult())
-                result = _policy is null ? Decline(error) : IsBackpressure(exception) ? Postpone(exception) : Fail(error);
+                result = _handlerOptions is null ? Decline(error) : IsBackpressure(exception) ? Postpone(exception) : Fail(error);
             else if (exception is not OperationCanceledException)
                 JobsLog.HandlerFailedLate(driver.Logger, exception, driver.Name, Job.Number);
         }
@@ -142,7 +142,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private bool TryClaimResult() => SettlementCompletion is null && Interlocked.Exchange(ref _hasResult, 1) == 0;
 
-    private TimeoutException CreateTimeoutError(Exception? cause) => new($"The handler did not finish within its Timeout of {_policy?.Timeout}.", cause);
+    private TimeoutException CreateTimeoutError(Exception? cause) => new($"The handler did not finish within its Timeout of {_handlerOptions?.Timeout}.", cause);
 
     private (Outcome, TimeSpan, string) Postpone(Exception error)
     {
@@ -159,7 +159,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private (Outcome, TimeSpan, string) Fail(Exception error)
     {
-        var (attemptNumber, options) = (Job.CountFailedAttempts() + 1, _policy ?? worker.Options);
+        var (attemptNumber, options) = (Job.CountFailedAttempts() + 1, _handlerOptions ?? worker.Options);
         if (attemptNumber >= options.MaxAttempts)
             return options.DiscardsFailedJobs ? Discard(error) : MoveToDeadLetters(error);
         var delay = ComputeBackoff(options.RetryDelay, options.MaxRetryDelay, attemptNumber - 1);

@@ -50,7 +50,7 @@ internal sealed class JobScheduler(JobDriver driver)
             // Payload factories may read the node's data, and a release that never becomes ready must not change any schedule.
             if (!driver.Group.IsOnline || !_core.HasWork(schedules) || driver.DescribeUnusableComponent() is not null)
                 return _nextPlanAt;
-            var input = new ScheduleInput(driver.WallTime, now, driver.Group.IsLeader, GetPeerHashes());
+            var input = new ScheduleInput(driver.QuorumUnixTimeMs, now, driver.Group.IsLeader, GetPeerHashes());
             foreach (var change in _core.Plan(schedules, input))
             {
                 var declaration = _core.FindDeclaration(change.Name);
@@ -62,7 +62,7 @@ internal sealed class JobScheduler(JobDriver driver)
     }
 
     /// <summary>Reads the schedules from the local replica, ordered by name.</summary>
-    public List<JobSchedule> List() => [.. ReadSchedules().ByName.Values.Where(static storedSchedule => storedSchedule.IsListed()).Select(static storedSchedule => new JobSchedule(storedSchedule))];
+    public List<JobSchedule> List() => [.. ReadSchedules().ByName.Values.Where(static storedSchedule => storedSchedule.IsVisibleToApplication()).Select(static storedSchedule => new JobSchedule(storedSchedule))];
 
     public async ValueTask SetAsync(ScheduleDeclaration schedule, PreparedJob job, CancellationToken cancellationToken)
     {
@@ -71,7 +71,7 @@ internal sealed class JobScheduler(JobDriver driver)
 
         ScheduleChange Set(StoredSchedule? storedSchedule)
         {
-            var value = storedSchedule?.Redefine(schedule.Rule, schedule.Cron, driver.WallTime) ?? new StoredSchedule(schedule.Name, schedule.Rule).WithProcessedUntil(driver.WallTime, schedule.Cron);
+            var value = storedSchedule?.Redefine(schedule.Rule, schedule.Cron, driver.QuorumUnixTimeMs) ?? new StoredSchedule(schedule.Name, schedule.Rule).WithProcessedUntil(driver.QuorumUnixTimeMs, schedule.Cron);
             return new(value.Name, value.Version, value with { Job = job, ApplicationHash = 0, DeclarerHash = 0 });
         }
     }
@@ -109,7 +109,7 @@ internal sealed class JobScheduler(JobDriver driver)
         CronSchedule? cron;
         lock (_lock)
             cron = _core.FindDeclaration(storedSchedule.Name) is { } declaration && declaration.Matches(storedSchedule) ? declaration.Cron : CronSchedule.FromRule(storedSchedule.Rule);
-        return cron is not null ? storedSchedule.WithProcessedUntil(Math.Max(storedSchedule.ProcessedUntil, driver.WallTime), cron) with { IsPaused = false } : throw new InvalidOperationException(
+        return cron is not null ? storedSchedule.WithProcessedUntil(Math.Max(storedSchedule.ProcessedUntil, driver.QuorumUnixTimeMs), cron) with { IsPaused = false } : throw new InvalidOperationException(
             $"The schedule \"{storedSchedule.Name}\" was not resumed, because this host does not have the time zone \"{storedSchedule.Rule.TimeZoneId}\". Install the time zone data (tzdata).");
     }
 
@@ -126,7 +126,7 @@ internal sealed class JobScheduler(JobDriver driver)
     private ValueTask<bool> ModifyAsync(string name, Func<StoredSchedule, StoredSchedule?> modify, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(name);
-        return UpdateAsync(name, storedSchedule => storedSchedule?.IsListed() == true ? new(name, storedSchedule.Version, modify(storedSchedule)) : null, cancellationToken);
+        return UpdateAsync(name, storedSchedule => storedSchedule?.IsVisibleToApplication() == true ? new(name, storedSchedule.Version, modify(storedSchedule)) : null, cancellationToken);
     }
 
     /// <summary>Repeats a compare-and-swap until it succeeds. Returns false if <paramref name="plan"/> returns no change.</summary>
@@ -160,7 +160,7 @@ internal sealed class JobScheduler(JobDriver driver)
             if (schedules.ExceedsLevelOneCapacity(change) && driver.Context.LogLimiter.ShouldLog(nameof(JobsLog.ScheduleRecordsExhausted), out _))
                 JobsLog.ScheduleRecordsExhausted(driver.Logger, driver.Name);
             // Prefer a command of feature level 1, because activating level 2 prevents a downgrade of the library.
-            var reply = schedules.ToLevelOne(change, driver.WallTime, driver.Group.Time.NextTimestamp) switch
+            var reply = schedules.ToLevelOne(change, driver.QuorumUnixTimeMs, driver.Group.Time.NextTimestamp) switch
             {
                 ({ } job, _) => driver.EnqueueAsync(job, change.Job?.Details ?? default, CancellationToken.None),
                 (_, { } operation) => driver.ExecuteOperationAsync(operation, CancellationToken.None),

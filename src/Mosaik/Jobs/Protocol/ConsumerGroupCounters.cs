@@ -27,12 +27,12 @@ internal sealed record ConsumerGroupCounters
     public CounterSnapshot NewerSample { get; set; }
 
     /// <summary>Takes a new sample of the counters if one is due, so that <see cref="OlderSample"/> stays between 30 and 60 seconds old.</summary>
-    public void SampleIfDue(long now)
+    public void SampleIfDue(long nowMs)
     {
-        if (now - NewerSample.TakenAt < SampleIntervalMs)
+        if (nowMs - NewerSample.TakenAt < SampleIntervalMs)
             return;
-        var sample = new CounterSnapshot(now, EnqueuedCount, CompletedCount, FailedCount);
-        (OlderSample, NewerSample) = (now - NewerSample.TakenAt < 2 * SampleIntervalMs ? NewerSample : sample, sample);
+        var sample = new CounterSnapshot(nowMs, EnqueuedCount, CompletedCount, FailedCount);
+        (OlderSample, NewerSample) = (nowMs - NewerSample.TakenAt < 2 * SampleIntervalMs ? NewerSample : sample, sample);
     }
 }
 

@@ -8,7 +8,7 @@ namespace Mosaik.Jobs.Protocol;
 /// </remarks>
 internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 {
-    private readonly SortedSet<StoredJob>[] _lists = [.. Enum.GetValues<JobListKind>().Select(static _ => new SortedSet<StoredJob>(StoredJob.DueTimeComparer))];
+    private readonly SortedSet<StoredJob>[] _jobsByListKind = [.. Enum.GetValues<JobListKind>().Select(static _ => new SortedSet<StoredJob>(StoredJob.DueTimeComparer))];
     // In these two collections, a job's body stands for its ordering key: the comparer reads only the key inside the body.
     private readonly HashSet<byte[]> _ownedKeys = new(JobBody.OrderingKeyComparer);
     private readonly Dictionary<byte[], Queue<StoredJob>> _blockedByKey = new(JobBody.OrderingKeyComparer);
@@ -51,16 +51,16 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     public long OldestReadyAt => Math.Min(GetEarliestDueTime(JobListKind.Ready), GetEarliestDueTime(JobListKind.Interrupted));
 
     /// <summary>The jobs in one list, ordered by due time. Callers must not modify the set.</summary>
-    public SortedSet<StoredJob> this[JobListKind list] => _lists[(int)list];
+    public SortedSet<StoredJob> this[JobListKind list] => _jobsByListKind[(int)list];
 
     public static JobState GetState(JobListKind list) =>
         list switch { JobListKind.DeadLetters => JobState.DeadLetter, JobListKind.Delayed or JobListKind.Successor => JobState.Delayed, _ => JobState.Waiting };
 
-    public IEnumerable<SortedSet<StoredJob>> GetLists(JobState state) => _lists.Where((_, list) => GetState((JobListKind)list) == state);
+    public IEnumerable<SortedSet<StoredJob>> GetLists(JobState state) => _jobsByListKind.Where((_, list) => GetState((JobListKind)list) == state);
 
-    public StoredJob? Find(long number) => (_jobsByNumber ??= _lists.SelectMany(static jobs => jobs).ToDictionary(static job => job.Number)).GetValueOrDefault(number);
+    public StoredJob? Find(long number) => (_jobsByNumber ??= _jobsByListKind.SelectMany(static jobs => jobs).ToDictionary(static job => job.Number)).GetValueOrDefault(number);
 
-    public JobListKind GetListKind(StoredJob job) => (JobListKind)Array.FindIndex(_lists, jobs => jobs.Contains(job));
+    public JobListKind GetListKind(StoredJob job) => (JobListKind)Array.FindIndex(_jobsByListKind, jobs => jobs.Contains(job));
 
     public void Add(StoredJob job, long now)
     {

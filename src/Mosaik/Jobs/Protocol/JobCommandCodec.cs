@@ -17,7 +17,7 @@ internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
 
     public static JobCommandCodec Instance { get; } = new();
 
-    public static int GetLevel(ReadOnlySpan<byte> command) => command.StartsWith(CommandExtension.Marker) ? 2 : 1;
+    public static int GetFeatureLevel(ReadOnlySpan<byte> command) => command.StartsWith(CommandExtension.Marker) ? 2 : 1;
 
     public void Encode(JobCommand datum, IBufferWriter<byte> writer)
     {
@@ -33,7 +33,7 @@ internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
 
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out JobCommand datum)
     {
-        if (GetLevel(payload) == 1)
+        if (GetFeatureLevel(payload) == 1)
             return _levelOneCodec.TryDecode(payload, out datum) && datum.IsValid();
         datum = _levelTwoCodec.TryDecode(payload[CommandExtension.Marker.Length..], out var extendedCommand) ? extendedCommand.Command with { Extension = extendedCommand.Extension } : null;
         return datum is not null && datum.IsValid();

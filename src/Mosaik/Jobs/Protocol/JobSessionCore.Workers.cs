@@ -12,10 +12,10 @@ internal sealed partial class JobSessionCore
 
     private readonly List<LocalWorker> _workers = [];
     private readonly List<LocalAttempt> _attempts = [];
-    private readonly HashSet<long> _fencingTokens = [];
+    private readonly HashSet<long> _attemptFencingTokens = [];
     private readonly Queue<LocalAttempt> _attemptsToSettle = [];
     private bool _hasReplicaChanged;
-    private TimeSpan _nextReturnDeadline = TimeSpan.MaxValue;
+    private TimeSpan _nextHandlerReturnDeadline = TimeSpan.MaxValue;
 
     public IReadOnlyList<LocalWorker> Workers => _workers;
 
@@ -23,7 +23,7 @@ internal sealed partial class JobSessionCore
     public bool IsSuspended { get; set; }
 
     private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeaveDeadline ?? worker.DrainDeadline ?? TimeSpan.MaxValue)
-        .Append(_nextReturnDeadline)
+        .Append(_nextHandlerReturnDeadline)
         .Append(_attempts.Exists(DependsOnLease) ? _leases.ValidUntil : TimeSpan.MaxValue).Min();
 
     /// <summary>Adds a worker. This process must not already have a worker in the same consumer group.</summary>
@@ -74,11 +74,11 @@ internal sealed partial class JobSessionCore
                 StartOrReturnJob(attempt, isLeaseFresh);
         }
 
-        _attempts.RemoveAll(attempt => attempt is { IsAssigned: false, Worker: null } && _fencingTokens.Remove(attempt.Assignment.FencingToken));
+        _attempts.RemoveAll(attempt => attempt is { IsAssigned: false, Worker: null } && _attemptFencingTokens.Remove(attempt.Assignment.FencingToken));
         foreach (var worker in _workers.FindAll(static worker => worker is { IsStopping: true, RunningHandlerCount: 0 }))
         {
             worker.LeaveDeadline ??= now + LeaveTimeout;
-            if (now < worker.LeaveDeadline && IsRegistered(worker.Offer.Group))
+            if (now < worker.LeaveDeadline && HasOfferOrRunningJobs(worker.Offer.Group))
                 continue;
             _workers.Remove(worker);
             Effects.StoppedWorkers.Add(worker);
@@ -94,27 +94,27 @@ internal sealed partial class JobSessionCore
             attempt.IsAssigned = runningJobs?.ContainsKey(attempt.Assignment.FencingToken) == true;
         foreach (var assignment in runningJobs?.Values ?? [])
         {
-            if (_fencingTokens.Add(assignment.FencingToken))
+            if (_attemptFencingTokens.Add(assignment.FencingToken))
                 _attempts.Add(new LocalAttempt(assignment));
         }
 
         if (localProcess is not { WithdrawnJobs.Count: > 0 })
             return;
         foreach (var attempt in _attempts)
-            attempt.IsWithdrawn |= localProcess.WithdrawnJobs.GetValueOrDefault(attempt.Assignment.FencingToken) == WithdrawalReason.Canceled;
+            attempt.IsJobCanceled |= localProcess.WithdrawnJobs.GetValueOrDefault(attempt.Assignment.FencingToken) == WithdrawalReason.Canceled;
     }
 
     private void MarkLingeringHandlers(TimeSpan now)
     {
-        _nextReturnDeadline = TimeSpan.MaxValue;
+        _nextHandlerReturnDeadline = TimeSpan.MaxValue;
         foreach (var attempt in _attempts)
         {
             if (attempt is not { Worker: not null, IsAssigned: false, IsLingering: false })
                 continue;
             var unassignedAt = attempt.UnassignedAt ??= now;
             attempt.IsLingering = attempt.IsLeaseLost || attempt.Settlement is null || now - unassignedAt >= HandlerReturnTimeout;
-            if (!attempt.IsLingering && unassignedAt < _nextReturnDeadline - HandlerReturnTimeout)
-                _nextReturnDeadline = unassignedAt + HandlerReturnTimeout;
+            if (!attempt.IsLingering && unassignedAt < _nextHandlerReturnDeadline - HandlerReturnTimeout)
+                _nextHandlerReturnDeadline = unassignedAt + HandlerReturnTimeout;
         }
     }
 
@@ -122,7 +122,7 @@ internal sealed partial class JobSessionCore
     {
         var isRevoked = attempt is { IsAssigned: false, Settlement: null } or { IsSettlementAccepted: false };
         var isLost = DependsOnLease(attempt) && (isRevoked || !isLeaseValid);
-        if (!isLost && (attempt.IsHandlerCanceled || !(worker is { IsStopping: true, DrainDeadline: null } || attempt.IsWithdrawn)))
+        if (!isLost && (attempt.IsHandlerCanceled || !(worker is { IsStopping: true, DrainDeadline: null } || attempt.IsJobCanceled)))
             return;
         (attempt.IsHandlerCanceled, attempt.IsLeaseLost) = (true, isLost);
         Effects.AttemptsToCancel.Add(attempt);
@@ -130,7 +130,7 @@ internal sealed partial class JobSessionCore
 
     private void StartOrReturnJob(LocalAttempt attempt, bool isLeaseFresh)
     {
-        if (_workers.Find(worker => worker.Offer.Group == attempt.Assignment.Group) is not { IsStopping: false } worker || IsSuspended || attempt.IsWithdrawn || IsOverbooked(worker))
+        if (_workers.Find(worker => worker.Offer.Group == attempt.Assignment.Group) is not { IsStopping: false } worker || IsSuspended || attempt.IsJobCanceled || IsOverbooked(worker))
         {
             Settle(attempt, Outcome.Returned);
         }
@@ -146,7 +146,7 @@ internal sealed partial class JobSessionCore
     private bool IsOverbooked(LocalWorker worker) =>
         worker.RunningHandlerCount >= worker.Offer.Slots && !_attempts.Exists(attempt => attempt.Worker == worker && attempt is { IsAssigned: false, IsLingering: false });
 
-    private bool IsRegistered(string group) => _inFlightCommand?.WorkerHeartbeat.Offers.Any(offer => offer.Group == group) == true
+    private bool HasOfferOrRunningJobs(string group) => _inFlightCommand?.WorkerHeartbeat.Offers.Any(offer => offer.Group == group) == true
         || (Replica.FindProcess(_sessionId) is { } localProcess && (localProcess.FindOffer(group) is not null || localProcess.CountRunning(group) > 0));
 
     private void OnSettled(ReadOnlySpan<int> results)

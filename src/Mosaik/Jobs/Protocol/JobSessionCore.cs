@@ -26,8 +26,8 @@ internal sealed partial class JobSessionCore
     private readonly RequestQueue _requests;
     private JobCommand? _inFlightCommand;
     private ulong _lastCommandNumber;
-    private long _lastRenewal, _observedTime;
-    private TimeSpan _appliedAt;
+    private long _lastRenewalTicks, _wallClockMs;
+    private TimeSpan _lastAppliedAt;
 
     public JobSessionCore(ulong id, SessionSettings settings)
     {
@@ -63,7 +63,7 @@ internal sealed partial class JobSessionCore
             if (_leaderSince is null)
                 return next;
             if (Replica.NextDueAt is not long.MaxValue and var dueAt)
-                next = Min(next, _appliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(dueAt - Math.Max(Replica.Time, _observedTime), 0, JobLimits.MaxLeaseMs))));
+                next = Min(next, _lastAppliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(dueAt - Math.Max(Replica.Time, _wallClockMs), 0, JobLimits.MaxLeaseMs))));
             return Replica.Processes.Select(GetExpirationTime).Append(next).Min();
         }
     }
@@ -72,14 +72,14 @@ internal sealed partial class JobSessionCore
     public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? _sessionId : null;
 
     /// <summary>Records the wall-clock time, so that the leader sends a command if a clock jump has made a delayed job due.</summary>
-    public void ObserveTime(long time) => _observedTime = time;
+    public void ObserveTime(long time) => _wallClockMs = time;
 
     /// <summary>Applies a committed command, from this or another process, to the local replica.</summary>
     public void Apply(JobCommand command, long time, TimeSpan now)
     {
         // A duplicate does not advance the queue's time, so it must not restart the wait for the next delayed job.
         if (Replica.Sessions.IsNew(command.Number))
-            _appliedAt = now;
+            _lastAppliedAt = now;
         Replica.Apply(command, time);
         TrackLease(command.Number.Session, now);
         foreach (var expiration in command.Expirations)
@@ -92,7 +92,7 @@ internal sealed partial class JobSessionCore
         // A renewal that is in both the old and the new state keeps its deadline, so that snapshots do not extend a crashed process's
         // lease.
         var previousProcesses = Replica.Processes;
-        (Replica, _appliedAt, _hasReplicaChanged) = (replica, now, true);
+        (Replica, _lastAppliedAt, _hasReplicaChanged) = (replica, now, true);
         foreach (var process in previousProcesses.Concat(replica.Processes))
             TrackLease(process.Session, now);
     }
@@ -109,7 +109,7 @@ internal sealed partial class JobSessionCore
 
     public JobCommand TakeCommand(TimeSpan now)
     {
-        _lastRenewal = Math.Max(_lastRenewal + 1, now.Ticks);
+        _lastRenewalTicks = Math.Max(_lastRenewalTicks + 1, now.Ticks);
         var maxBytes = _requests.StartBatch(Replica, now);
 
         // The extension (the fields of feature level 2) is built before the jobs, so that a concurrent cancellation can never leave a job
@@ -117,7 +117,7 @@ internal sealed partial class JobSessionCore
         var extension = Replica.FeatureLevel > 1 || _requests.BatchRequiresLevelTwo ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
         return _inFlightCommand = new JobCommand(
             Replica.Sessions.CreateCommandNumber(_sessionId, ++_lastCommandNumber),
-            new WorkerHeartbeat(NodeName, _lastRenewal, LeaseMs, [.. GetOffers()]),
+            new WorkerHeartbeat(NodeName, _lastRenewalTicks, LeaseMs, [.. GetOffers()]),
             _settings.Admission with { MaxBytes = maxBytes },
             BuildSettlements(),
             _requests.BuildJobs(),

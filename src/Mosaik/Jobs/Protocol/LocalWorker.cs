@@ -38,7 +38,7 @@ internal sealed class LocalAttempt(Assignment assignment)
     public bool IsLeaseLost { get; set; }
 
     /// <summary>Whether the application or an operator has canceled the job itself, and not just this attempt's handler.</summary>
-    public bool IsWithdrawn { get; set; }
+    public bool IsJobCanceled { get; set; }
 
     /// <summary>The time at which the queue stopped assigning the job to this process, if the handler was still running.</summary>
     public TimeSpan? UnassignedAt { get; set; }

@@ -15,12 +15,12 @@ internal sealed partial class QueueReplicaCore
 
     private int ChangeSchedule(ScheduleChange change, AdmissionSettings admission)
     {
-        var (currentSchedule, records) = (_storedSchedules.GetValueOrDefault(change.Name), LevelOneSchedules.FindRecords(_levelOneSchedules.Values, change.Name));
-        if (change.ExpectedVersion != (currentSchedule?.Version ?? LevelOneSchedules.GetVersion(records)) || (change.RunAt > Time && !change.IsTriggered))
+        var (currentSchedule, levelOneRecords) = (_storedSchedules.GetValueOrDefault(change.Name), LevelOneSchedules.FindRecords(_levelOneSchedules.Values, change.Name));
+        if (change.ExpectedVersion != (currentSchedule?.Version ?? LevelOneSchedules.GetVersion(levelOneRecords)) || (change.RunAt > Time && !change.IsTriggered))
             return JobReply.Ignored;
 
         // A declared schedule moves from level 1 to level 2 even in a full queue, so that an operator can pause the schedule.
-        var (newSchedule, isUpgradedFromLevelOne) = (change.Value, records is not [] && change.Value?.Job is null);
+        var (newSchedule, isUpgradedFromLevelOne) = (change.Value, levelOneRecords is not [] && change.Value?.Job is null);
         if (newSchedule?.CountBytes() - (currentSchedule?.CountBytes() ?? 0) is > 0 and var growth && !isUpgradedFromLevelOne && Bytes + growth > admission.MaxBytes)
             return JobReply.Full;
         if (change.RunAt > 0 && newSchedule is not null && (change.Job ?? newSchedule.Job) is { } job)
@@ -31,7 +31,7 @@ internal sealed partial class QueueReplicaCore
                 return errorCode;
         }
 
-        foreach (var record in records)
+        foreach (var record in levelOneRecords)
             _levelOneSchedules.Remove(record.Name);
         PutSchedule(change.Name, newSchedule);
         return JobReply.Accepted;

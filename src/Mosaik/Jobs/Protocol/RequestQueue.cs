@@ -9,7 +9,7 @@ namespace Mosaik.Jobs.Protocol;
 /// because only those requests can drain a full queue. An administrative request is an "operation" in the original command format (feature
 /// level 1), and a "control" in the newer format (level 2).
 /// </summary>
-internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequest> completedRequests)
+internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, List<JobRequest> completedRequests)
 {
     public const int MaxBatchBytes = 256 * 1024;
 
@@ -24,7 +24,7 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
 
     public bool BatchRequiresLevelTwo => Controls.BatchCount > 0 || Buffers[_currentBufferIndex].Requests.BuildBatch(static request => request.RequiresLevelTwo, false).Contains(true);
 
-    private EnqueueBuffer[] Buffers => field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueBuffer(origin, maxBytes, completedRequests))];
+    private EnqueueBuffer[] Buffers => field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueBuffer(origin, maxQueueBytes, completedRequests))];
 
     private SessionCore<JobRequest> Operations => field ??= new(Fail);
 
@@ -32,7 +32,7 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
 
     public void Add(JobRequest request, TimeSpan now)
     {
-        (request.StartedAt, request.Timeout) = (now, timeout);
+        (request.StartedAt, request.Timeout) = (now, requestTimeout);
         if (request.IsJob)
             Buffers[(int)request.Origin].Add(request);
         else if (Operations.WaitingCount + Controls.WaitingCount >= 64 * JobLimits.MaxBatchItems)
@@ -56,14 +56,14 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
 
             // Administrative requests can enqueue jobs too, and must not use the capacity that is reserved for handlers.
             if (Buffers[_currentBufferIndex].Origin == JobOrigin.Publisher)
-                TakeControls();
+                MoveControlsToBatch();
             if (Buffers[_currentBufferIndex].GetNextSendTime(replica) <= now)
                 return Buffers[_currentBufferIndex].FillBatch(replica);
             if (Controls.BatchCount > 0)
                 break;
         }
 
-        return maxBytes;
+        return maxQueueBytes;
     }
 
     public NewJob[] BuildJobs() => Buffers[_currentBufferIndex].Requests.BuildBatch(static request => request.Job, NoOpJob);
@@ -104,7 +104,7 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
         }
     }
 
-    private void TakeControls()
+    private void MoveControlsToBatch()
     {
         for (var bytes = 0; bytes < MaxBatchBytes && Controls is { BatchCount: < JobLimits.MaxBatchItems, NextRequest: { } request }; Controls.MoveNextToBatch())
             bytes += request.Bytes;

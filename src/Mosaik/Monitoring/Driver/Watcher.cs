@@ -19,7 +19,7 @@ internal sealed class Watcher : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly NetworkDiscovery _discovery;
     private readonly LocalNode _node;
-    private readonly StatusSource _source;
+    private readonly StatusSource _localStatus;
     private readonly WatchSettings _settings;
     private readonly Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? _isPortClosed;
     private readonly WatchCore _core;
@@ -35,9 +35,9 @@ internal sealed class Watcher : IAsyncDisposable
     /// unavailable. Its second argument returns whether the result is still needed.
     /// </summary>
     public Watcher(
-        NetworkDiscovery discovery, StatusSource source, WatchSettings settings, Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? isPortClosed)
+        NetworkDiscovery discovery, StatusSource localStatus, WatchSettings settings, Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? isPortClosed)
     {
-        (_discovery, _node, _source, _settings, _isPortClosed) = (discovery, discovery.Driver.Node, source, settings, isPortClosed);
+        (_discovery, _node, _localStatus, _settings, _isPortClosed) = (discovery, discovery.Driver.Node, localStatus, settings, isPortClosed);
         _core = new WatchCore(_node.NetworkId, _node.Id, _node.Name, settings.Names);
         _stopSource = CancellationTokenSource.CreateLinkedTokenSource(_node.Termination);
         _nextUpdate = new Completion(_node.Links.Scheduler);
@@ -130,10 +130,10 @@ internal sealed class Watcher : IAsyncDisposable
         var observations = peers.ConvertAll(peer =>
             new PeerObservation(peer.Entry, selectedIds.Contains(peer.Id) ? EnsurePoller(peer)?.GetReachability() : null, _node.PathTo(peer.Id), peer.Rtt));
         var localReport = _settings.IncludesSelf
-            ? _source.ReadDetails(CreateRequest(_node.Id))
-            : _source.ReadMinimalReport() with
+            ? _localStatus.ReadDetails(CreateRequest(_node.Id))
+            : _localStatus.ReadMinimalReport() with
             {
-                Details = new NodeDetails { Events = _source.GetEventsAfter(CreateRequest(_node.Id).LastEventSequence), Configuration = _source.ReadConfiguration() },
+                Details = new NodeDetails { Events = _localStatus.GetEventsAfter(CreateRequest(_node.Id).LastEventSequence), Configuration = _localStatus.ReadConfiguration() },
             };
         var now = _node.Now;
         if (_settings.IncludesSelf)

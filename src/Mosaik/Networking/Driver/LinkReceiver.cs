@@ -17,8 +17,8 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
     private static readonly TimeSpan LargeFrameTotalTimeout = TimeSpan.FromDays(1);
 
     private readonly FrameBuffer _frames = new();
-    private FrameBudget.Permit? _permit;
-    private long _unreportedBytes;
+    private FrameBudget.Permit? _largeFramePermit;
+    private long _bytesPendingInMetrics;
     private long _lastReadAt;
     private long _totalBytesRead;
     private int _isReceiving;
@@ -86,7 +86,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
             ReleasePermit();
             if (_frames.TryRead(MaxPayload, out payload) != FrameStatus.Complete)
                 return false;
-            _unreportedBytes += payload.Length;
+            _bytesPendingInMetrics += payload.Length;
             return true;
         }
         finally
@@ -101,7 +101,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
     /// </summary>
     public void ReleasePayload()
     {
-        if (_permit is null)
+        if (_largeFramePermit is null)
             return;
         BeginReceive();
         ReleasePermit();
@@ -144,7 +144,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
         ReleasePermit();
         if (token.IsCancellationRequested || _frames.TryRead(MaxPayload, out var payload) != FrameStatus.Complete)
             return ReadAsync(deadline, token);
-        _unreportedBytes += payload.Length;
+        _bytesPendingInMetrics += payload.Length;
         EndReceive();
         return new ValueTask<ReadOnlyMemory<byte>>(payload);
     }
@@ -164,7 +164,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
                 var status = bytesToSkip > 0 ? FrameStatus.Incomplete : _frames.TryRead(MaxPayload, out payload);
                 if (status == FrameStatus.Complete)
                 {
-                    _unreportedBytes += payload.Length;
+                    _bytesPendingInMetrics += payload.Length;
                     FlushMetrics();
                     State.SampleRtt();
                     return payload;
@@ -180,7 +180,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
                 }
 
                 var memory = _frames.GetMemory();
-                if (_permit is null && _frames.DeclaredLength is { } declaredLength and > FrameBudget.PermitThreshold
+                if (_largeFramePermit is null && _frames.DeclaredLength is { } declaredLength and > FrameBudget.PermitThreshold
                     && State.Context.GetFrameBudget(State.Protocol) is { } budget)
                 {
                     var bytesBeforePermit = FrameBudget.PermitThreshold - _frames.BufferedBytes;
@@ -190,7 +190,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
                     }
                     else
                     {
-                        _permit = await budget.AcquireAsync(State.RemoteId, declaredLength, token).ConfigureAwait(false);
+                        _largeFramePermit = await budget.AcquireAsync(State.RemoteId, declaredLength, token).ConfigureAwait(false);
                         if (deadline is null)
                         {
                             deadline = largeFrameDeadline = new Deadline(
@@ -247,16 +247,16 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
 
     private void ReleasePermit()
     {
-        _permit?.Dispose();
-        _permit = null;
+        _largeFramePermit?.Dispose();
+        _largeFramePermit = null;
     }
 
     private void FlushMetrics()
     {
-        if (_unreportedBytes == 0)
+        if (_bytesPendingInMetrics == 0)
             return;
-        State.Context.Metrics.OnReceived(_unreportedBytes);
-        _unreportedBytes = 0;
+        State.Context.Metrics.OnReceived(_bytesPendingInMetrics);
+        _bytesPendingInMetrics = 0;
     }
 
     private void BeginReceive()

@@ -44,7 +44,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
     public ValueTask SendFramedAsync(ReadOnlyMemory<byte> frames, int frameCount, CancellationToken cancellationToken = default)
     {
         BeginSend();
-        return WriteAsync(frames, frames.Length - (frameCount * FrameBuffer.HeaderLength), cancellationToken);
+        return WriteFramedAsync(frames, frames.Length - (frameCount * FrameBuffer.HeaderLength), cancellationToken);
     }
 
     public void Dispose()
@@ -69,7 +69,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
             throw;
         }
 
-        return FlushAsync(length, deadline, token);
+        return WriteEncodedMessageAsync(length, deadline, token);
     }
 
     private int Encode<T>(T value, IFrameCodec<T> codec)
@@ -105,7 +105,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<int> FlushAsync(int payloadBytes, Deadline? deadline, CancellationToken token)
+    private async ValueTask<int> WriteEncodedMessageAsync(int payloadBytes, Deadline? deadline, CancellationToken token)
     {
         try
         {
@@ -141,7 +141,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask WriteAsync(ReadOnlyMemory<byte> frames, int payloadBytes, CancellationToken token)
+    private async ValueTask WriteFramedAsync(ReadOnlyMemory<byte> frames, int payloadBytes, CancellationToken token)
     {
         try
         {

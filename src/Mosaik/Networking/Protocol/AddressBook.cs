@@ -89,24 +89,24 @@ internal sealed class AddressBook
         Merge(peer, (int)AddressSource.Signed, addresses, now + RetainedEntryLifetime, now);
 
     /// <summary>Records an open connection to the peer at this address.</summary>
-    public void OnConnected(PeerId peer, TransportAddress address, bool isDialler, TimeSpan now)
+    public void OnConnected(PeerId peer, TransportAddress address, bool isOutbound, TimeSpan now)
     {
         var entry = GetOrAdd(peer);
-        var item = AddOrRefresh(entry, GetPathSource(isDialler), address, now + GetPathLifetime(address, isDialler), now);
+        var item = AddOrRefresh(entry, GetPathSource(isOutbound), address, now + GetPathLifetime(address, isOutbound), now);
         item.OpenConnectionCount++;
         OnChanged(peer, entry, now);
     }
 
     /// <summary>Records that the connection closed, and restarts the address's lifetime.</summary>
-    public void OnDisconnected(PeerId peer, TransportAddress address, bool isDialler, TimeSpan now)
+    public void OnDisconnected(PeerId peer, TransportAddress address, bool isOutbound, TimeSpan now)
     {
         if (!_peers.TryGetValue(peer, out var entry))
             return;
-        var item = entry.Items.Find(i => i.Source == GetPathSource(isDialler) && i.Address == address);
+        var item = entry.Items.Find(i => i.Source == GetPathSource(isOutbound) && i.Address == address);
         if (item is null || item.OpenConnectionCount == 0)
             return;
         item.OpenConnectionCount--;
-        item.ExpiresAt = now + GetPathLifetime(address, isDialler);
+        item.ExpiresAt = now + GetPathLifetime(address, isOutbound);
         OnChanged(peer, entry, now);
     }
 
@@ -136,10 +136,10 @@ internal sealed class AddressBook
     /// Returns how long a connection's path is remembered. An inbound relayed path expires sooner, because a peer stays connected only to
     /// its home relay, and disconnects from other relays after a minute.
     /// </summary>
-    private static TimeSpan GetPathLifetime(TransportAddress address, bool isDialler) =>
-        address is TransportAddress.Relay && !isDialler ? RelayedPathLifetime : PathLifetime;
+    private static TimeSpan GetPathLifetime(TransportAddress address, bool isOutbound) =>
+        address is TransportAddress.Relay && !isOutbound ? RelayedPathLifetime : PathLifetime;
 
-    private static int GetPathSource(bool isDialler) => isDialler ? OutboundPathSource : (int)AddressSource.Inbound;
+    private static int GetPathSource(bool isOutbound) => isOutbound ? OutboundPathSource : (int)AddressSource.Inbound;
 
     private static bool IsHint(int source) =>
         source is (int)AddressSource.Mdns or (int)AddressSource.Gossip or (int)AddressSource.Dht;

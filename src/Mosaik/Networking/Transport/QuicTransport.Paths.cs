@@ -105,15 +105,15 @@ public sealed partial class QuicTransport
     private (IReadOnlyList<IPEndPoint> Direct, IReadOnlyList<IPEndPoint> Relayed) GetPathsTo(
         PeerId peer, IReadOnlyList<TransportAddress> addresses)
     {
-        IReadOnlyList<(IPAddress, int)> networks;
+        IReadOnlyList<(IPAddress, int)> localSubnets;
         lock (_lock)
-            networks = _networks;
+            localSubnets = _localSubnets;
         var hasIpv6 = LocalEndPoints.Any(static e => e.AddressFamily == AddressFamily.InterNetworkV6);
         var hasIpv4 = LocalEndPoints.Any(static e => e.AddressFamily == AddressFamily.InterNetwork)
             || LocalEndPoints.Any(static e => e.Address.Equals(IPAddress.IPv6Any));
         var direct = DialOrder.Sort(
             addresses.OfType<TransportAddress.Ip>().Take(MaxDirectAddresses).Select(static a => a.ToEndPoint()),
-            networks,
+            localSubnets,
             hasIpv4,
             hasIpv6);
         var relayed = _relays?.GetPaths(peer, addresses.OfType<TransportAddress.Relay>().Select(static a => a.Url)) ?? [];

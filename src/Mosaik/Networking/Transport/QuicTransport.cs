@@ -20,7 +20,7 @@ public sealed partial class QuicTransport : ITransport
     private readonly bool _usesHostInterfaces;
     private readonly IDisposable? _networkWatcher;
     private readonly Lock _lock = new();
-    private IReadOnlyList<(IPAddress Address, int PrefixLength)> _networks = [];
+    private IReadOnlyList<(IPAddress Address, int PrefixLength)> _localSubnets = [];
     private IReadOnlyList<IPEndPoint> _addresses = [];
 
     private QuicTransport(TransportOptions options, QuicEndpoint endpoint, RelayManager? relays)
@@ -267,13 +267,13 @@ public sealed partial class QuicTransport : ITransport
     private void RefreshLocalAddresses()
     {
         var boundEndPoints = LocalEndPoints;
-        var networks = _usesHostInterfaces
+        var localSubnets = _usesHostInterfaces
             ? LocalInterfaces.GetAddresses()
             : [.. boundEndPoints.Select(static e => (e.Address, DefaultPrefixLength))];
-        var addresses = ExpandWildcards(boundEndPoints, [.. networks.Select(static n => n.Address)]);
+        var addresses = ExpandWildcards(boundEndPoints, [.. localSubnets.Select(static n => n.Address)]);
         lock (_lock)
         {
-            _networks = networks;
+            _localSubnets = localSubnets;
             _addresses = addresses;
         }
 

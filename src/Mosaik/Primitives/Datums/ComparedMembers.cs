@@ -32,10 +32,10 @@ internal sealed class ComparedMembers
         }
 
         var properties = contract?.Properties ?? [];
-        var coveredFields = publicMembers.Concat(allMembers.Where(MemberStorage.IsIgnored)).Concat(properties.Select(static property => property.AttributeProvider as MemberInfo))
+        var exposedOrIgnoredFields = publicMembers.Concat(allMembers.Where(MemberStorage.IsIgnored)).Concat(properties.Select(static property => property.AttributeProvider as MemberInfo))
             .Select(MemberStorage.FindBackingField).OfType<FieldInfo>().Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
         PrivateFields = [.. allMembers.OfType<FieldInfo>()
-            .Where(field => !isFramework && !coveredFields.Contains((field.DeclaringType, field.Name)) && !field.FieldType.IsAssignableTo(typeof(Delegate)))
+            .Where(field => !isFramework && !exposedOrIgnoredFields.Contains((field.DeclaringType, field.Name)) && !field.FieldType.IsAssignableTo(typeof(Delegate)))
             .Select(static field => CreateMember(field, $"Expose the field as a property, mark it with [JsonInclude], {IgnoreAdvice}"))];
         if (contract is null)
         {
@@ -117,7 +117,7 @@ internal sealed class ComparedMembers
     {
         try
         {
-            return getter(owner) is var value && value is IEnumerator and IEnumerable query ? query.Cast<object>().ToList() : value;
+            return getter(owner) is var value && value is IEnumerator and IEnumerable lazySequence ? lazySequence.Cast<object>().ToList() : value;
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

@@ -77,8 +77,8 @@ internal static class JsonContracts
             return [];
         if (type.HasProperties() && type is { CreateObject: null, ConstructorAttributeProvider: null, Type.IsAbstract: false, PolymorphismOptions: null })
             return [type.Type];
-        var cases = type.PolymorphismOptions?.DerivedTypes.Select(derived => type.Options.FindContract(derived.DerivedType)) ?? [];
-        return type.Properties.Where(type.IsDeserialized).Select(GetValueContract).Concat(cases).Append(type.GetElementContract()).SelectMany(inner => inner.FindTypesWithoutConstructor(visitedTypes));
+        var polymorphicCases = type.PolymorphismOptions?.DerivedTypes.Select(derived => type.Options.FindContract(derived.DerivedType)) ?? [];
+        return type.Properties.Where(type.IsDeserialized).Select(GetValueContract).Concat(polymorphicCases).Append(type.GetElementContract()).SelectMany(inner => inner.FindTypesWithoutConstructor(visitedTypes));
     }
 
     public static JsonIgnoreCondition? GetIgnoreCondition(this JsonPropertyInfo property) =>
@@ -97,8 +97,8 @@ internal static class JsonContracts
     /// matching discriminator.
     /// </summary>
     public static JsonTypeInfo ResolveDerivedContract(this JsonTypeInfo type, JsonElement value) =>
-        type.PolymorphismOptions is { } cases && value.ValueKind == JsonValueKind.Object && value.TryGetProperty(cases.TypeDiscriminatorPropertyName, out var name)
-            ? type.Options.FindContract(cases.DerivedTypes.FirstOrDefault(derived => FormattableString.Invariant($"{derived.TypeDiscriminator}") == name.ToString()).DerivedType) ?? type
+        type.PolymorphismOptions is { } polymorphicCases && value.ValueKind == JsonValueKind.Object && value.TryGetProperty(polymorphicCases.TypeDiscriminatorPropertyName, out var name)
+            ? type.Options.FindContract(polymorphicCases.DerivedTypes.FirstOrDefault(derived => FormattableString.Invariant($"{derived.TypeDiscriminator}") == name.ToString()).DerivedType) ?? type
             : type;
 
     /// <summary>
@@ -113,8 +113,8 @@ internal static class JsonContracts
     {
         if (type is null || type.Kind == JsonTypeInfoKind.None || !visitedTypes.Add(type.Type))
             return true;
-        if (type.PolymorphismOptions is { } cases && type.Type.IsAbstract)
-            return cases.DerivedTypes.All(derived => derived.TypeDiscriminator is not null && IsDeserializable(type.Options.FindContract(derived.DerivedType), visitedTypes));
+        if (type.PolymorphismOptions is { } polymorphicCases && type.Type.IsAbstract)
+            return polymorphicCases.DerivedTypes.All(derived => derived.TypeDiscriminator is not null && IsDeserializable(type.Options.FindContract(derived.DerivedType), visitedTypes));
         if (type.HasProperties())
         {
             var boundParameterCount = type.Properties.Count(static property => property.AssociatedParameter is { IsMemberInitializer: false });

@@ -44,7 +44,7 @@ internal static class JsonSetters
             // Skip a member whose type cannot be deserialized. Trying to read it would make the whole object fail to deserialize.
             var contract = property.CustomConverter is null ? originalOptions.FindContract(property.PropertyType) : null;
             var field = MemberStorage.FindBackingField(member);
-            if (contract?.IsDeserializable() == false || (field is not null && (!assignedFields.Add(field) || IsFilledBySetter(field))))
+            if (contract?.IsDeserializable() == false || (field is not null && (!assignedFields.Add(field) || IsCollectionUsedByPublicSetter(field))))
                 continue;
             if (field is not null && CreateSetter(field, property, contract) is { } setter)
                 property.Set = setter;
@@ -52,7 +52,7 @@ internal static class JsonSetters
                 property.Set = writableProperty.SetValue;
         }
 
-        bool IsFilledBySetter(FieldInfo field) => FindGenericInterface(field.FieldType, typeof(ICollection<>)) is not null && type.Properties.Any(other =>
+        bool IsCollectionUsedByPublicSetter(FieldInfo field) => FindGenericInterface(field.FieldType, typeof(ICollection<>)) is not null && type.Properties.Any(other =>
             other is { Set: not null, AttributeProvider: PropertyInfo { SetMethod: { IsPublic: true } setter } } && MemberStorage.ReferencesMember(setter, field));
     }
 

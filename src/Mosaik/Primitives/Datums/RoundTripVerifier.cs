@@ -79,9 +79,9 @@ internal sealed class RoundTripVerifier
             return null;
         if (value is null || copy is null)
         {
-            var isIntended = contract is { Kind: JsonTypeInfoKind.None, Type.IsValueType: false } ? contract.HasSameJson(value, copy)
+            var isNullExpected = contract is { Kind: JsonTypeInfoKind.None, Type.IsValueType: false } ? contract.HasSameJson(value, copy)
                 : value is JsonElement { ValueKind: JsonValueKind.Null } || (value is not null && contract?.Options.ReferenceHandler == ReferenceHandler.IgnoreCycles && _visited?.Contains(value) == true);
-            return isIntended ? null : ChangedValueLoss;
+            return isNullExpected ? null : ChangedValueLoss;
         }
 
         if (contract is not null && !contract.HasProperties() && (contract.Kind == JsonTypeInfoKind.None || value is not IEnumerable))

@@ -191,7 +191,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         do
         {
             if (Queue.TryRead(out _))
-                Context.Metrics.RecordDiscarded(Labels);
+                Context.Metrics.RecordDroppedByConsumer(Labels);
             else if (Queue.IsCompleted)
                 return new ValueTask<bool>(false);
         }

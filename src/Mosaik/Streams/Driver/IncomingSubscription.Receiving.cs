@@ -41,7 +41,7 @@ internal sealed partial class IncomingSubscription<T>
     public void ReportProgress()
     {
         var waitSequence = Volatile.Read(ref _waitSequence);
-        if (!_acceptsProgressReports || (waitSequence == _reportedWaitSequence && waitSequence % 2 == 0))
+        if (!_producerAcceptsProgressReports || (waitSequence == _reportedWaitSequence && waitSequence % 2 == 0))
             return; // the producer does not accept reports, or no message has waited since the last report
         _reportedWaitSequence = waitSequence;
         Volatile.Write(ref _isProgressReportPending, 1);

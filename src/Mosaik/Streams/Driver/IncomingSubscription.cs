@@ -28,7 +28,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private readonly LogLimiter _logLimiter;
     private readonly Task _loop;
 
-    private PeerEntry _entry;
+    private PeerEntry _producerEntry;
     private IDatumCodec<T> _codec; // the codec for the current connection
     private volatile ChannelInfo? _channel; // the public view of this subscription, listed in Consumer.Producers
     private CriteriaMatcher<T>? _filter;
@@ -36,7 +36,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private bool _isRepeatedFailure;
     private bool _needsRttCheck;
     private bool _readsAhead; // the producer applies no backpressure (Rust), so the consumer must keep reading
-    private bool _acceptsProgressReports;
+    private bool _producerAcceptsProgressReports;
     private bool _livenessCheckFailed;
     private bool _hasReportedTooSlow; // reset after each attempt
     private StreamId _requestedStreamId;
@@ -57,7 +57,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _logLimiter = new LogLimiter(consumer.Context.TimeProvider, TimeSpan.FromMinutes(1));
         _consumer = consumer;
         _context = consumer.Context;
-        _entry = entry;
+        _producerEntry = entry;
         _codec = _defaultCodec = consumer.Options.ReceiveHooks?.GetCodec(entry.Id) ?? consumer.Codec;
         _schedule = new ReconnectCore(consumer.CreateBackoff(), _context.Random);
         _retrySignal = new Signal(_context.Scheduler, _context.TimeProvider);
@@ -68,7 +68,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// <summary>Updates the producer's peer entry. Changed content triggers an early reconnection attempt.</summary>
     public void Update(PeerEntry entry, bool contentChanged)
     {
-        Interlocked.Exchange(ref _entry, entry); // a channel that is being created concurrently reads the new entry itself
+        Interlocked.Exchange(ref _producerEntry, entry); // a channel that is being created concurrently reads the new entry itself
         if (_channel is { } channel)
             _consumer.Channels.UpdatePeer(channel, entry);
         if (contentChanged)
@@ -108,7 +108,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         _stop.Dispose();
     }
 
-    public PeerId ProducerId => _entry.Id;
+    public PeerId ProducerId => _producerEntry.Id;
 
     private async Task RunAsync()
     {
@@ -191,7 +191,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 return (SubscriptionEndReason.Unsuitable, null, false);
             }
 
-            _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _entry));
+            _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _producerEntry));
             var handshake = new StreamHandshake(_context.NetworkId, _requestedStreamId).Encode(
                 _consumer.Options.ReceiveHooks is null || _context.Options.EmulatesRust ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressingMarker);
             await link.SendRawAsync(handshake, _stop.Token).ConfigureAwait(false);
@@ -240,7 +240,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
     private ValueTask<Link> OpenLinkAsync(CancellationToken cancellationToken) => ProducerId == _context.LocalId
         ? _context.InProcessLinks.OpenAsync(cancellationToken)
-        : _context.OpenLinkAsync(_entry.Address, cancellationToken);
+        : _context.OpenLinkAsync(_producerEntry.Address, cancellationToken);
 
     /// <summary>Evaluates the producer with this connection's round-trip time, before the handshake is sent.</summary>
     private bool CheckEligibility(TimeSpan? rtt)
@@ -249,7 +249,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         if (rtt is { } sample)
             _context.Discovery.RecordRttSample(ProducerId, sample);
         if ((_context.MaxRtt is { } limit && smoothedRtt > limit)
-            || !_consumer.Rules.Evaluate(Volatile.Read(ref _entry), smoothedRtt).IsAllowed)
+            || !_consumer.Rules.Evaluate(Volatile.Read(ref _producerEntry), smoothedRtt).IsAllowed)
         {
             StreamsLog.ProducerIneligible(_context.Logger, _consumer.Name, ProducerId);
             return false;
@@ -277,9 +277,9 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         // The producer appends a marker (a fixed byte string) for each optional feature that it supports. If the producer does not evaluate
         // criteria, it sends everything and the consumer filters locally.
         var extension = payload.Span[StreamHandshake.Size..];
-        _filter = StreamHandshake.TryConsumeMarker(ref extension, CriteriaCodec.Marker) ? null : _consumer.Matcher;
+        _filter = StreamHandshake.TryConsumeMarker(ref extension, CriteriaCodec.BlockPrefix) ? null : _consumer.Matcher;
         _readsAhead = !StreamHandshake.TryConsumeMarker(ref extension, StreamHandshake.BackpressureMarker);
-        _acceptsProgressReports = StreamHandshake.TryConsumeMarker(ref extension, StreamHandshake.ProgressReportsMarker);
+        _producerAcceptsProgressReports = StreamHandshake.TryConsumeMarker(ref extension, StreamHandshake.ProgressReportsMarker);
         return CheckLayoutCompatibility(extension) ? null : CloseCode.NotAllowed;
     }
 
@@ -313,7 +313,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     {
         try
         {
-            await _context.Discovery.SyncIgnoringClockSkewAsync(_entry.Address, _stop.Token).ConfigureAwait(false);
+            await _context.Discovery.SyncIgnoringClockSkewAsync(_producerEntry.Address, _stop.Token).ConfigureAwait(false);
             return true;
         }
         catch (OperationCanceledException)
@@ -346,10 +346,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     {
         if (_channel is { } existing)
             return existing;
-        var channel = _context.CreateChannel(_consumer.StreamId, ProducerId, _context.LocalId, _entry, _consumer.Options.Criteria);
+        var channel = _context.CreateChannel(_consumer.StreamId, ProducerId, _context.LocalId, _producerEntry, _consumer.Options.Criteria);
         _channel = channel;
         _consumer.Channels.Add(channel);
-        _consumer.Channels.UpdatePeer(channel, Volatile.Read(ref _entry));
+        _consumer.Channels.UpdatePeer(channel, Volatile.Read(ref _producerEntry));
         return channel;
     }
 

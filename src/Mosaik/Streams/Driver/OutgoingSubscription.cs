@@ -41,14 +41,14 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private int _preambleBytes; // sent before the backlog: the StartStream response and the framing layer's first messages
     private int _isClosing;
     private volatile bool _isDraining;
-    private volatile bool _isDrained;
+    private volatile bool _isDrainAcknowledged;
 
     /// <summary>
     /// Registers the subscription for all later messages. The caller must hold the producer's lock. <paramref name="filterIndex"/> is the
     /// index of the consumer's filter in the producer's criteria table, or <c>NoFilter</c> if the producer does not filter.
     /// </summary>
     public OutgoingSubscription(
-        ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore core, StreamId requestedStreamId, Criteria criteria, int filterIndex)
+        ProducerDriver<T> producer, Link link, PeerEntry peer, FanOutCore fanOut, StreamId requestedStreamId, Criteria criteria, int filterIndex)
     {
         var context = producer.Context;
         _producer = producer;
@@ -58,7 +58,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         _closeCompletion = new Completion(context.Scheduler);
         Flushes = new FlushWaiters(context.Scheduler);
         _channel = context.CreateChannel(producer.StreamId, producer: context.LocalId, consumer: link.RemoteId, peer, criteria);
-        Backlog = core.Add(this, filterIndex);
+        Backlog = fanOut.Add(this, filterIndex);
     }
 
     public PeerId ConsumerId => _channel.ConsumerId;
@@ -73,7 +73,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// authorization, because the remaining messages were then not meant to be delivered.
     /// </summary>
     public bool IsDrainIncomplete(CloseCode reason) =>
-        _isDraining && !_isDrained && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
+        _isDraining && !_isDrainAcknowledged && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
 
     public long AcknowledgedBytes => (_link.Sender.State.Stream.AcknowledgedBytes - _preambleBytes) ?? long.MaxValue;
 
@@ -174,7 +174,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
 
                 // Wait until the consumer has acknowledged everything. The drain timeout interrupts this wait.
                 await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
-                _isDrained = true;
+                _isDrainAcknowledged = true;
                 await _link.CloseAsync(CloseCode.GracefulShutdown).ConfigureAwait(false);
                 Close(CloseCode.GracefulShutdown);
             }
@@ -198,7 +198,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         // Each marker announces a protocol extension that Rust nodes lack. The layout block is the schema of the message type.
         var startMessage = new StreamHandshake(context.NetworkId, _requestedStreamId).Encode(
             context.Options.EmulatesRust ? []
-                : [.. Backlog.FilterIndex == Backlog.NoFilter ? [] : CriteriaCodec.Marker, .. StreamHandshake.BackpressureMarker,
+                : [.. Backlog.FilterIndex == Backlog.NoFilter ? [] : CriteriaCodec.BlockPrefix, .. StreamHandshake.BackpressureMarker,
                     .. StreamHandshake.ProgressReportsMarker, .. _producer.LayoutBlock]);
         _preambleBytes = SharedFrame.HeaderLength + startMessage.Length;
         await _link.SendRawAsync(startMessage, CancellationToken.None).ConfigureAwait(false);

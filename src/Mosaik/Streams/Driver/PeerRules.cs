@@ -28,7 +28,7 @@ internal sealed class PeerRules
         _context = context;
         _streamName = streamName;
         _predicate = predicate;
-        if (context.RejectsUnsafeTickets)
+        if (context.RejectsUnsafeTicketValidators)
             tickets.ThrowIfUnsafe();
         _ticketValidators = [.. tickets.LogWarnings(context.Logger)];
     }

@@ -193,7 +193,7 @@ internal sealed partial class ProducerDriver<T>
     {
         effects.Apply();
         if (effects.SkippedCount > 0)
-            _context.Metrics.RecordDropped(Labels, effects.SkippedCount);
+            _context.Metrics.RecordDroppedByProducer(Labels, effects.SkippedCount);
         if (effects.IsUndelivered)
             OnUndelivered(message);
     }

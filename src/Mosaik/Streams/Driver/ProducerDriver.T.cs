@@ -32,11 +32,11 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private readonly ConditionSource _onlineSource;
     private readonly FanOutCore _core;
     private readonly CriteriaTable<T> _criteria = new();
-    private readonly ConsumerGate? _gate;
+    private readonly ConsumerGate? _authorizationGate;
     private readonly LogLimiter _undeliveredLogLimiter;
     private readonly LinkedList<PendingSend<T>> _sendQueue = [];
     private readonly List<OutgoingSubscription<T>> _subscriptions = [];
-    private readonly Signal _wake;
+    private readonly Signal _backgroundLoopSignal;
     private readonly Completion _whenClosed;
     private readonly Task _backgroundLoop;
 
@@ -55,18 +55,18 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _maxMessageBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
         _core = new FanOutCore(
             options.BufferSize, options.MaxBufferedBytes, options.Lagging, options.StallTimeout);
-        _wake = new Signal(context.Scheduler, context.TimeProvider);
+        _backgroundLoopSignal = new Signal(context.Scheduler, context.TimeProvider);
         _whenClosed = new Completion(context.Scheduler);
         Labels = context.Metrics.CreateLabels(streamId);
         (Channels, _onlineSource) = context.CreateConditions(Name);
-        EntryTracker = new ConsumerEntryTracker(context, Channels, _wake);
+        EntryTracker = new ConsumerEntryTracker(context, Channels, _backgroundLoopSignal);
         _undeliveredLogLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         var defaultCondition = new ChannelCondition(Channels);
         _onlineCounter = (options.OnlineWhen?.Invoke(defaultCondition) ?? defaultCondition).CreateCounter();
         When = new StreamWhen(Channels, _onlineSource);
         Channels.Observe(_onlineCounter, OnChannelsChanged);
         var rules = new PeerRules(context, Name, options.AcceptIf, options.Tickets);
-        _gate = rules.IsEmpty ? null : new ConsumerGate(context, rules, Revoke);
+        _authorizationGate = rules.IsEmpty ? null : new ConsumerGate(context, rules, Revoke);
         context.Metrics.InitializeProducerSeries(streamId, Labels); // after everything that can throw
         _backgroundLoop = context.Scheduler.Start(RunBackgroundLoopAsync);
     }
@@ -127,7 +127,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         CriteriaMatcher<T>? matcher = null;
         var refusal = _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity : CompileFilter(criteria, out matcher);
-        if (refusal is null && _gate?.TryEnter(peer) == false)
+        if (refusal is null && _authorizationGate?.TryEnter(peer) == false)
             refusal = CloseCode.NotAllowed;
         else if (refusal is null)
             refusal = await ServeAllowedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
@@ -139,7 +139,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         await link.CloseAsync(code).ConfigureAwait(false);
     }
 
-    public void Reevaluate() => _gate?.ReevaluateAll();
+    public void Reevaluate() => _authorizationGate?.ReevaluateAll();
 
     /// <summary>How long a closing stream waits for consumers to receive its accepted messages.</summary>
     public TimeSpan DrainTimeout => _options.DrainTimeout ?? _context.Options.DrainTimeout;
@@ -275,18 +275,18 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
                 RecordMissed(channel.ConsumerId, missedCount);
         }
 
-        _gate?.Leave(channel.ConsumerId);
+        _authorizationGate?.Leave(channel.ConsumerId);
         if (previousState == ChannelState.Connected)
             _context.Metrics.AdjustConsumerCount(StreamId, Labels, -1);
         StreamsLog.ConsumerLeft(_context.Logger, Name, channel.ConsumerId, reason);
         if (reason == CloseCode.TooSlow)
         {
-            _context.Metrics.RecordDropped(Labels, missedCount);
+            _context.Metrics.RecordDroppedByProducer(Labels, missedCount);
             StreamsLog.ConsumerLagging(_context.Logger, Name, channel.ConsumerId, missedCount);
         }
         else if (subscription.IsDrainIncomplete(reason))
         {
-            _context.Metrics.RecordAbandoned(Labels, missedCount);
+            _context.Metrics.RecordUnsentAtClose(Labels, missedCount);
             StreamsLog.DrainTimedOut(_context.Logger, Name, channel.ConsumerId, missedCount, DrainTimeout);
         }
 
@@ -325,10 +325,10 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         try
         {
-            _wake.Set();
+            _backgroundLoopSignal.Set();
             Channels.Close(CloseCode.GracefulShutdown, CreateClosedException);
-            if (_gate is not null)
-                await _gate.StopAsync().ConfigureAwait(false);
+            if (_authorizationGate is not null)
+                await _authorizationGate.StopAsync().ConfigureAwait(false);
             await _backgroundLoop.ConfigureAwait(false);
         }
         finally
@@ -364,7 +364,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
                 : null;
             if (refusal is not null)
             {
-                _gate?.Leave(link.RemoteId);
+                _authorizationGate?.Leave(link.RemoteId);
                 return refusal;
             }
 
@@ -373,7 +373,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         }
 
         _context.Metrics.OnSubscriptionAccepted(Labels);
-        if (_gate?.IsRevoked(link.RemoteId) == true)
+        if (_authorizationGate?.IsRevoked(link.RemoteId) == true)
             subscription.Revoke(); // revoked between the authorization and the registration
         ProcessSendQueue(); // the new subscription has buffer space
         await subscription.RunAsync(isAddressable).ConfigureAwait(false);
@@ -404,7 +404,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
         // Processing the send queue can run user code, such as UndeliveredSink, so it must not happen under the channel set's lock.
         if (isMet)
-            _wake.Set();
+            _backgroundLoopSignal.Set();
     }
 
     /// <summary>Starts the stall timer when a sender finds the buffer full. The caller must hold the lock.</summary>
@@ -414,7 +414,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             return;
         _core.OnSenderBlocked(_context.Now);
         if (_core.StallDeadline is not null)
-            _wake.Set();
+            _backgroundLoopSignal.Set();
     }
 
     /// <summary>
@@ -436,9 +436,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             effects.Apply();
             ProcessSendQueue();
             if (delay is { } remaining)
-                await _wake.WaitAsync(remaining > TimeSpan.Zero ? remaining : TimeSpan.FromMilliseconds(1)).ConfigureAwait(false);
+                await _backgroundLoopSignal.WaitAsync(remaining > TimeSpan.Zero ? remaining : TimeSpan.FromMilliseconds(1)).ConfigureAwait(false);
             else
-                await _wake.WaitAsync().ConfigureAwait(false);
+                await _backgroundLoopSignal.WaitAsync().ConfigureAwait(false);
         }
     }
 }

@@ -13,7 +13,7 @@ namespace Mosaik.Streams.Driver;
 /// <summary>The services and state that all streams of a node share.</summary>
 internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) : ModuleContext(discovery, WireProtocol.Streams, logger)
 {
-    private long _generation;
+    private long _lastChannelGeneration;
     private volatile bool _isStopping;
 
     public required StreamsOptions Options { get; init; }
@@ -26,7 +26,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Whether <see cref="DefaultFormat"/> is JSON only because that is the default of <c>AddMosaikCluster</c>.</summary>
     public bool IsFormatImplicit { get; init; }
 
-    public bool RejectsUnsafeTickets { get; init; }
+    public bool RejectsUnsafeTicketValidators { get; init; }
 
     public FramePool Frames { get; } = new();
 
@@ -89,7 +89,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
 
     /// <summary>Creates a channel (one subscription). Its generation is a sequential id that is unique within the node.</summary>
     public ChannelInfo CreateChannel(StreamId stream, PeerId producer, PeerId consumer, PeerEntry peer, Criteria criteria) =>
-        new(Interlocked.Increment(ref _generation), stream, producer, consumer, peer, TimeProvider, Scheduler, criteria);
+        new(Interlocked.Increment(ref _lastChannelGeneration), stream, producer, consumer, peer, TimeProvider, Scheduler, criteria);
 
     /// <summary>
     /// Returns whether an online condition is met. A predicate that threw is logged and treated as not met, so user code cannot crash the

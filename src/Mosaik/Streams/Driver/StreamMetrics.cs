@@ -16,12 +16,12 @@ internal sealed class StreamMetrics
     private readonly GuardedCounter _consumersRejected;
     private readonly GuardedCounter _itemsSent;
     private readonly GuardedCounter _bytesSent;
-    private readonly GuardedCounter _itemsDropped;
+    private readonly GuardedCounter _itemsDroppedByProducer;
     private readonly GuardedCounter _itemsUndelivered;
-    private readonly GuardedCounter _itemsAbandoned;
+    private readonly GuardedCounter _itemsUnsentAtClose;
     private readonly GuardedCounter _itemsConsumed;
     private readonly GuardedCounter _bytesConsumed;
-    private readonly GuardedCounter _itemsDiscarded;
+    private readonly GuardedCounter _itemsDroppedByConsumer;
     private readonly GuardedCounter _itemsUndecodable;
     private readonly GuardedCounter _messagesTotal;
     private readonly GuardedCounter _bytesTotal;
@@ -48,17 +48,17 @@ internal sealed class StreamMetrics
             "mosaik.streams.producer.consumers.rejected", null, "Subscriptions rejected by an access rule, a ticket check or a limit.");
         _itemsSent = meter.CreateCounter<long>("mosaik.streams.producer.items.sent", null, "Messages sent, counted once per consumer.");
         _bytesSent = meter.CreateCounter<long>("mosaik.streams.producer.bytes.sent", "By", "Payload bytes sent.");
-        _itemsDropped = meter.CreateCounter<long>(
+        _itemsDroppedByProducer = meter.CreateCounter<long>(
             "mosaik.streams.producer.items.dropped", null, "Messages that consumers missed because they were lagging.");
         _itemsUndelivered = meter.CreateCounter<long>("mosaik.streams.producer.items.undelivered", null,
             "Messages that were not delivered to any consumer.");
-        _itemsAbandoned = meter.CreateCounter<long>(
+        _itemsUnsentAtClose = meter.CreateCounter<long>(
             "mosaik.streams.producer.items.abandoned", null, "Messages still waiting to be sent to a consumer when the stream was closed.");
         _itemsConsumed = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.received", null, "Messages read by the application.");
         _bytesConsumed = meter.CreateCounter<long>("mosaik.streams.consumer.bytes.received", "By",
             "Payload bytes read by the application.");
-        _itemsDiscarded = meter.CreateCounter<long>(
+        _itemsDroppedByConsumer = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.dropped", null, "Messages dropped because a consumer's queue was full.");
         _itemsUndecodable = meter.CreateCounter<long>(
             "mosaik.streams.consumer.items.undecodable", null, "Messages that could not be deserialized.");
@@ -79,7 +79,7 @@ internal sealed class StreamMetrics
     public void InitializeProducerSeries(StreamId stream, in TagList labels)
     {
         GuardedCounter.Initialize(
-            labels, _consumersAccepted, _consumersRejected, _itemsSent, _bytesSent, _itemsDropped, _itemsUndelivered, _itemsAbandoned,
+            labels, _consumersAccepted, _consumersRejected, _itemsSent, _bytesSent, _itemsDroppedByProducer, _itemsUndelivered, _itemsUnsentAtClose,
             _messagesTotal, _bytesTotal);
         AdjustConsumerCount(stream, labels, 0);
     }
@@ -89,7 +89,7 @@ internal sealed class StreamMetrics
     public void OnConsumerOpened(StreamId stream, in TagList labels)
     {
         _consumersActive.Add(1, labels);
-        GuardedCounter.Initialize(labels, _itemsConsumed, _bytesConsumed, _itemsDiscarded, _itemsUndecodable, _messagesTotal, _bytesTotal);
+        GuardedCounter.Initialize(labels, _itemsConsumed, _bytesConsumed, _itemsDroppedByConsumer, _itemsUndecodable, _messagesTotal, _bytesTotal);
         AdjustProducerCount(stream, labels, 0);
     }
 
@@ -119,15 +119,15 @@ internal sealed class StreamMetrics
         AddToTotals(labels, items, bytes);
     }
 
-    public void RecordDropped(in TagList labels, long items) => _itemsDropped.Add(items, labels);
+    public void RecordDroppedByProducer(in TagList labels, long items) => _itemsDroppedByProducer.Add(items, labels);
 
     /// <summary>Counts the messages that were still queued for one consumer when the stream closed.</summary>
-    public void RecordAbandoned(in TagList labels, long items) => _itemsAbandoned.Add(items, labels);
+    public void RecordUnsentAtClose(in TagList labels, long items) => _itemsUnsentAtClose.Add(items, labels);
 
     /// <summary>Counts a message that had no recipient.</summary>
     public void RecordUndelivered(in TagList labels) => _itemsUndelivered.Add(1, labels);
 
-    public void RecordDiscarded(in TagList labels) => _itemsDiscarded.Add(1, labels);
+    public void RecordDroppedByConsumer(in TagList labels) => _itemsDroppedByConsumer.Add(1, labels);
 
     /// <summary>Counts a batch of received messages.</summary>
     public void RecordArrived(in TagList labels, long items, long bytes) => AddToTotals(labels, items, bytes);

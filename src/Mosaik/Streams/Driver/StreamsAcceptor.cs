@@ -64,8 +64,8 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         {
             context.Metrics.OnConnectionAccepted();
             peer = new PeerInfo(peer.Entry, context.Discovery.PreviewSmoothedRtt(peer.Id, inbound.Connection.Rtt));
-            var isAddressable = payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressingMarker);
-            await producer.ServeAsync(link, peer, requestedStreamId, criteria, isAddressable).ConfigureAwait(false);
+            var canSkipMessagesForOtherNodes = payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressingMarker);
+            await producer.ServeAsync(link, peer, requestedStreamId, criteria, canSkipMessagesForOtherNodes).ConfigureAwait(false);
         }
         else
         {

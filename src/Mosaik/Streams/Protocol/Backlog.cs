@@ -45,7 +45,7 @@ internal sealed class Backlog
     private static readonly TimeSpan InlineBurst = InlineInterval * 8;
 
     private readonly int _maxRingCapacity;
-    private readonly InFlightFrames _inFlight = new();
+    private readonly InFlightFrames _unacknowledgedFrames = new();
     private readonly SmallFrameRing _smallFrames = new();
     private (SharedFrame? Frame, int Length)[] _ring; // Frame is null for a small frame, whose bytes are copied to _smallFrames
     private int _head;
@@ -101,7 +101,7 @@ internal sealed class Backlog
     public long DroppedCount { get; private set; }
 
     /// <summary>Returns the number and payload bytes of the batched messages that the consumer has not acknowledged.</summary>
-    public (long Count, long Bytes) GetUnacknowledged() => _inFlight.Acknowledge(Owner.AcknowledgedBytes);
+    public (long Count, long Bytes) GetUnacknowledged() => _unacknowledgedFrames.Acknowledge(Owner.AcknowledgedBytes);
 
     /// <summary>Updates <see cref="MatchRate"/> for a published message.</summary>
     public void RecordPublish(bool isMatch) => MatchRate += ((isMatch ? 1 : 0) - MatchRate) * MatchRateWeight;
@@ -193,8 +193,8 @@ internal sealed class Backlog
 
     private int FillBatch(int maxBytes)
     {
-        var (count, bytes, copiedCount, copiedBytes) = (0, 0L, 0, 0);
-        _inFlight.Acknowledge(Owner.AcknowledgedBytes);
+        var (count, bytes, smallFrameCount, smallFrameBytes) = (0, 0L, 0, 0);
+        _unacknowledgedFrames.Acknowledge(Owner.AcknowledgedBytes);
         while (_waitingCount > 0 && count < MaxBatchFrames)
         {
             ref var entry = ref _ring[_head];
@@ -204,19 +204,19 @@ internal sealed class Backlog
             _waitingCount--;
             count++;
             bytes += entry.Length;
-            _inFlight.Add(entry.Length);
+            _unacknowledgedFrames.Add(entry.Length);
             if (entry.Frame is null)
             {
-                (copiedCount, copiedBytes) = (copiedCount + 1, copiedBytes + entry.Length);
+                (smallFrameCount, smallFrameBytes) = (smallFrameCount + 1, smallFrameBytes + entry.Length);
                 continue;
             }
 
-            _smallFrames.Take(copiedCount, copiedBytes, Batch);
+            _smallFrames.Take(smallFrameCount, smallFrameBytes, Batch);
             Batch.Add(entry.Frame);
-            (copiedCount, copiedBytes, entry.Frame) = (0, 0, null);
+            (smallFrameCount, smallFrameBytes, entry.Frame) = (0, 0, null);
         }
 
-        _smallFrames.Take(copiedCount, copiedBytes, Batch);
+        _smallFrames.Take(smallFrameCount, smallFrameBytes, Batch);
         _batchCount += count;
         _batchBytes += bytes;
         _waitingBytes -= bytes;

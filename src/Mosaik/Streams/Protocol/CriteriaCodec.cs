@@ -24,7 +24,7 @@ internal static class CriteriaCodec
     private const uint AnyOfVariant = 0;
 
     /// <summary>The prefix of a block. A producer sends the prefix alone to confirm the filter.</summary>
-    public static ReadOnlySpan<byte> Marker => "crit\x01"u8;
+    public static ReadOnlySpan<byte> BlockPrefix => "crit\x01"u8;
 
     /// <summary>Encodes the block. It is empty if there are no conditions.</summary>
     public static byte[] Encode(ImmutableArray<Criterion> conditions)
@@ -32,7 +32,7 @@ internal static class CriteriaCodec
         if (conditions.IsEmpty)
             return [];
         var writer = new PostcardWriter(stackalloc byte[512]);
-        writer.WriteRaw(Marker);
+        writer.WriteRaw(BlockPrefix);
         writer.WriteCount(conditions.Length);
         foreach (var condition in conditions)
             Write(ref writer, condition);
@@ -43,11 +43,11 @@ internal static class CriteriaCodec
     public static bool TryDecode(ReadOnlySpan<byte> extension, out Criteria criteria)
     {
         criteria = Criteria.Default;
-        if (!extension.StartsWith(Marker))
+        if (!extension.StartsWith(BlockPrefix))
             return true;
         if (extension.Length > Criteria.MaxBytes)
             return false;
-        var reader = new PostcardReader(extension[Marker.Length..]);
+        var reader = new PostcardReader(extension[BlockPrefix.Length..]);
         var conditions = reader.ReadList(Criteria.MaxConditions, ReadCondition, minItemBytes: 2);
         if (!reader.Require(conditions.Length > 0))
             return false;

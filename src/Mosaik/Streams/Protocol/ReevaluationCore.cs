@@ -25,14 +25,14 @@ internal sealed class ReevaluationCore<TKey>
     public TimeSpan? NextDueAt => _immediateQueue.Count > 0 ? TimeSpan.MinValue : _schedule.Count > 0 ? _schedule.Min.At : null;
 
     /// <summary>Records an evaluation, replacing any pending re-evaluation of the peer. Both times are monotonic.</summary>
-    public void OnEvaluated(TKey key, TimeSpan now, bool dependsOnRtt, TimeSpan? expiresAt)
+    public void OnEvaluated(TKey key, TimeSpan now, bool dependsOnRtt, TimeSpan? ticketExpiresAt)
     {
         if (!_peers.TryGetValue(key, out var peer))
             _peers[key] = peer = new Peer();
         peer.EvaluatedAt = now;
         peer.DependsOnRtt = dependsOnRtt;
         peer.IsDueImmediately = false; // a stale entry in the immediate queue is skipped
-        Schedule(key, peer, expiresAt);
+        Schedule(key, peer, ticketExpiresAt);
         CheckInvariants();
     }
 

@@ -24,16 +24,16 @@ internal sealed class ContentionManager(GroupsContext context)
     private readonly Dictionary<byte[], LinkedList<Waiter>> _queues = new(EncodedKeyComparer.Instance);
     private readonly List<(ReadCondition Keys, uint Conflicts, TimeSpan Until)> _starvingTransactions = [];
 
-    public void OnRejected(uint conflicts, ReadCondition condition, TimeSpan roundTrip)
+    public void OnTransactionRejected(uint conflictCount, ReadCondition condition, TimeSpan roundTrip)
     {
-        if (conflicts < StarvationThreshold)
+        if (conflictCount < StarvationThreshold)
             return;
-        var pause = Math.Min(Math.Clamp(roundTrip.Ticks, MinPause.Ticks, MaxPause.Ticks) * conflicts, MaxPause.Ticks);
+        var pause = Math.Min(Math.Clamp(roundTrip.Ticks, MinPause.Ticks, MaxPause.Ticks) * conflictCount, MaxPause.Ticks);
         lock (_lock)
         {
             if (_starvingTransactions.Count == MaxStarvingTransactions)
                 _starvingTransactions.RemoveAt(0);
-            _starvingTransactions.Add((condition, conflicts, context.Now + new TimeSpan(pause)));
+            _starvingTransactions.Add((condition, conflictCount, context.Now + new TimeSpan(pause)));
         }
     }
 

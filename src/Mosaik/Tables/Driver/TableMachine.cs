@@ -19,7 +19,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 {
     public UniqueId Signature => signature;
 
-    public int MaxFeatureLevel => TableOutbox.FeatureLevel;
+    public int MaxFeatureLevel => TableOutbox.RequiredFeatureLevel;
 
     public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.MaxRetainedCommands };
 

@@ -57,7 +57,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
     {
         if (queue.Driver.Context != services.Groups.Context)
             throw new ArgumentException("The work queue must have been opened on the same node as the table.", nameof(queue));
-        options = OutboxOrigin.AddHeader(options, instance.Group.Definition.BaseId);
+        options = OutboxOrigin.AddHeader(options, instance.Group.Definition.IdWithoutSafety);
         return TableOutbox.CreateWrite(GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), queue.EncodeJob(value, options));
     }
 
@@ -93,7 +93,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
         return driver.ReadLocked(core => core.Outbox.WasRestoreDetected(ack));
     }
 
-    private static string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId);
+    private static string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.IdWithoutSafety);
 
     private async Task RunUntilClosedAsync(OutboxForwarder forwarder)
     {

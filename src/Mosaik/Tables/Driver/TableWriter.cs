@@ -73,7 +73,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     {
         try
         {
-            await Group.ActivateFeatureLevelAsync(TableOutbox.FeatureLevel, cancellationToken).ConfigureAwait(false);
+            await Group.ActivateFeatureLevelAsync(TableOutbox.RequiredFeatureLevel, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is GroupOfflineException or GroupTerminatedException or ObjectDisposedException)
         {

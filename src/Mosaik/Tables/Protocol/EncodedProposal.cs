@@ -18,7 +18,7 @@ internal readonly ref struct EncodedProposal
     {
         var (count, start, readRowCount) = (reader.ReadCount(TableLimits.MaxTransactionRows), reader.Position, 0L);
         for (; count > 0 && reader.IsValid(); count--)
-            readRowCount += Math.Max(1, new EncodedCondition(ref reader).Count);
+            readRowCount += Math.Max(1, new EncodedCondition(ref reader).ExpectedRowCount);
         reader.Require(readRowCount <= TableLimits.MaxTransactionRows);
         Conditions = batch[start..reader.Position];
 
@@ -29,7 +29,7 @@ internal readonly ref struct EncodedProposal
         }
 
         Writes = batch[start..reader.Position];
-        Conflicts = reader.ReadUInt32();
+        PriorConflictCount = reader.ReadUInt32();
     }
 
     /// <summary>The concatenated encodings of the conditions.</summary>
@@ -38,7 +38,7 @@ internal readonly ref struct EncodedProposal
     /// <summary>The concatenated encodings of the writes.</summary>
     public ReadOnlySpan<byte> Writes { get; }
 
-    public uint Conflicts { get; }
+    public uint PriorConflictCount { get; }
 
     /// <summary>Reads the header of a batch, and returns a reader that is positioned at the first proposal.</summary>
     public static PostcardReader OpenBatch(ReadOnlySpan<byte> batch, out CommandNumber number, out int proposalCount)
@@ -73,18 +73,18 @@ internal readonly ref struct EncodedCondition
         From = reader.ReadBytes();
         IsRange = reader.ReadBool();
         _to = IsRange ? reader.ReadBytes() : default;
-        (Count, Revision) = (reader.ReadUInt32(), reader.ReadUInt64());
+        (ExpectedRowCount, Revision) = (reader.ReadUInt32(), reader.ReadUInt64());
     }
 
     public ReadOnlySpan<byte> From { get; }
 
     public bool IsRange { get; }
 
-    public uint Count { get; }
+    public uint ExpectedRowCount { get; }
 
     public ulong Revision { get; }
 
-    public ReadCondition Decode() => new(From.ToArray(), IsRange ? _to.ToArray() : null, Count, Revision);
+    public ReadCondition Decode() => new(From.ToArray(), IsRange ? _to.ToArray() : null, ExpectedRowCount, Revision);
 }
 
 /// <summary>A <see cref="RowWrite"/> whose key and content are slices of a batch.</summary>
@@ -97,12 +97,12 @@ internal readonly ref struct EncodedWrite
         SortKey = reader.ReadBytes();
         Content = reader.ReadBytes();
         Lifetime = (LifetimeKind)reader.ReadUInt32((uint)LifetimeKind.Unchanged);
-        Milliseconds = reader.TryReadInt64(out var milliseconds) ? milliseconds : 0;
+        LifetimeMilliseconds = reader.TryReadInt64(out var milliseconds) ? milliseconds : 0;
     }
 
     public EncodedWrite(RowWrite write)
     {
-        (Kind, Lifetime, Milliseconds) = (write.Kind, write.Lifetime, write.Milliseconds);
+        (Kind, Lifetime, LifetimeMilliseconds) = (write.Kind, write.Lifetime, write.Milliseconds);
         SortKey = write.SortKey;
         Content = write.Content;
     }
@@ -115,15 +115,15 @@ internal readonly ref struct EncodedWrite
 
     public LifetimeKind Lifetime { get; }
 
-    public long Milliseconds { get; }
+    public long LifetimeMilliseconds { get; }
 
     public bool IsValid()
     {
         var reader = new PostcardReader(Content, PostcardForm.Canonical);
-        return SortKey.Length <= TableLimits.MaxSortKeyBytes && Milliseconds is >= 0 and <= AgreedClock.MaxTimestamp
+        return SortKey.Length <= TableLimits.MaxSortKeyBytes && LifetimeMilliseconds is >= 0 and <= AgreedClock.MaxTimestamp
             && (Kind != WriteKind.Set || (reader.TryReadBytes(TableLimits.MaxKeyBytes, out _) && reader.TryReadBytes(TableLimits.MaxValueBytes, out _)))
             && (Kind == WriteKind.Enqueue ? Content.Length is > TableOutbox.IdBytes and <= TableLimits.MaxValueBytes : reader.IsAtEnd);
     }
 
-    public RowWrite Decode() => new(Kind, SortKey.ToArray(), Content.ToArray(), Lifetime, Milliseconds);
+    public RowWrite Decode() => new(Kind, SortKey.ToArray(), Content.ToArray(), Lifetime, LifetimeMilliseconds);
 }

@@ -81,7 +81,7 @@ internal sealed partial class TableCore
         foreach (var item in items)
         {
             var row = (TableItem)item;
-            rows.Add(row.SnapshotCopy);
+            rows.Add(row.AsSavedRow);
             bytes += row.Size + Proposal.OverheadBytes;
             if (--remainingCount > 0 && bytes < ChunkBytes)
                 continue;

@@ -16,7 +16,7 @@ namespace Mosaik.Tables.Protocol;
 /// </summary>
 internal sealed partial class TableCore(TableLimits limits)
 {
-    private const int MinSharedUpdateBytes = 512;
+    private const int MinUpdateBytesToShareWithLog = 512;
 
     private readonly RowIndex _rows = RowIndex.CreateKeyIndex();
     // Each lambda returns the rank by which the index orders a row, or null to omit the row.
@@ -102,17 +102,17 @@ internal sealed partial class TableCore(TableLimits limits)
                 Outbox.Acknowledge(acknowledge.Ack);
                 break;
             case TableCommand.Expire:
-                Sweep(() => NextExpiry <= Time ? _byExpiry[0] : null, Expire);
+                UpdateRowsUpToLimit(() => NextExpiry <= Time ? _byExpiry[0] : null, Expire);
                 break;
             case TableCommand.ExpireRows expire:
                 foreach (var overdueRow in expire.Rows.Select(FindUnchangedRow).OfType<TableItem>())
                     Expire(overdueRow);
                 break;
             case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal:
-                Sweep(() => _byOwner.FindFirstByRank(revoke.Owner), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired)));
+                UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(revoke.Owner), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired)));
                 break;
             case TableCommand.Release release:
-                Sweep(() => _byOwner.FindFirstByRank(release.Owner), Expire);
+                UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(release.Owner), Expire);
                 break;
             case TableCommand.Copy copy:
                 CopyRow(copy.Write);
@@ -136,7 +136,7 @@ internal sealed partial class TableCore(TableLimits limits)
             return;
         var session = number.Session;
         if (_suspendedRows.Count > 0)
-            Sweep(() => _suspendedRows.FindFirstByRank(session), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set)));
+            UpdateRowsUpToLimit(() => _suspendedRows.FindFirstByRank(session), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set)));
         var reply = new byte[proposalCount * sizeof(ulong)];
         for (var i = 0; i < proposalCount; i++)
             BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (Commit(new EncodedProposal(ref reader, batch), session) + 1) ?? 0);
@@ -154,7 +154,7 @@ internal sealed partial class TableCore(TableLimits limits)
             var condition = new EncodedCondition(ref reader);
             if (condition.IsRange ? _rows.Tree.Current.Satisfies(condition.Decode()) : _rows.Tree.Current.HasRevision(condition.From, condition.Revision))
                 continue;
-            OnRejected?.Invoke(proposal.Conflicts, condition.Decode());
+            OnRejected?.Invoke(proposal.PriorConflictCount, condition.Decode());
             return null;
         }
 
@@ -189,7 +189,7 @@ internal sealed partial class TableCore(TableLimits limits)
 
         // An updated row is likely to be updated again. If the log referenced every version of a small row, the garbage collector would
         // have to trace and move all those arrays instead of one array per batch.
-        if (write.Kind == WriteKind.Set && (Count > previousCount || row.Size >= MinSharedUpdateBytes))
+        if (write.Kind == WriteKind.Set && (Count > previousCount || row.Size >= MinUpdateBytesToShareWithLog))
             CopiedValues?.Add(row.Content);
         if (row.ExpiresAt != 0)
             OnExpirationScheduled?.Invoke(row.Revision, write.Lifetime == LifetimeKind.Duration);
@@ -222,8 +222,8 @@ internal sealed partial class TableCore(TableLimits limits)
 
         var (expiresAt, owner) = write.Lifetime switch
         {
-            LifetimeKind.Duration => (Math.Clamp(Time + write.Milliseconds, 1, AgreedClock.MaxTimestamp), 0UL),
-            LifetimeKind.Until => (Math.Max(1, write.Milliseconds), 0UL),
+            LifetimeKind.Duration => (Math.Clamp(Time + write.LifetimeMilliseconds, 1, AgreedClock.MaxTimestamp), 0UL),
+            LifetimeKind.Until => (Math.Max(1, write.LifetimeMilliseconds), 0UL),
             LifetimeKind.Process => (0L, session),
             LifetimeKind.Unchanged when oldRow is not null => (oldRow.ExpiresAt, oldRow.Owner),
             _ => (0L, 0UL),
@@ -233,7 +233,7 @@ internal sealed partial class TableCore(TableLimits limits)
             : oldRow?.WithMetadata(revision, expiresAt, owner, TableChangeKind.Set);
     }
 
-    private void Sweep(Func<TableItem?> getNextRow, Action<TableItem> updateRow)
+    private void UpdateRowsUpToLimit(Func<TableItem?> getNextRow, Action<TableItem> updateRow)
     {
         for (var i = 0; i < limits.MaxSweepRows && getNextRow() is { } row; i++)
             updateRow(row);

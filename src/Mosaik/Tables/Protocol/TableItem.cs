@@ -16,7 +16,7 @@ internal class TableItem : StoredItem
 
     protected TableItem(byte[] data, ulong revision) => (_data, Revision) = (data, revision);
 
-    public SavedRow SnapshotCopy => new(KeyBytes.ToArray(), Bytes.ToArray(), Revision, ExpiresAt, Owner, Kind);
+    public SavedRow AsSavedRow => new(KeyBytes.ToArray(), Bytes.ToArray(), Revision, ExpiresAt, Owner, Kind);
 
     public ulong Revision { get; }
 

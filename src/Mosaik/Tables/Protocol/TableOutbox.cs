@@ -13,7 +13,7 @@ namespace Mosaik.Tables.Protocol;
 /// </summary>
 internal sealed class TableOutbox
 {
-    public const int FeatureLevel = 3;
+    public const int RequiredFeatureLevel = 3;
     public const int IdBytes = 16;
 
     /// <summary>The first byte of the outbox's snapshot chunks. A chunk of rows starts with its row count, which is never 0.</summary>

@@ -152,7 +152,7 @@ internal sealed class PendingItem(RowWrite write, PendingTransaction transaction
     private readonly bool _hasLifetime = write.Lifetime != LifetimeKind.Unlimited;
 
     /// <summary>Records that the application has received the row as a <see cref="TableRow{TKey, TValue}"/>, which shows the lifetime.</summary>
-    public void OnExposed() => transaction.IsMetadataNeeded |= _hasLifetime;
+    public void OnReturnedToApplication() => transaction.IsMetadataNeeded |= _hasLifetime;
 
     /// <summary>Returns the revision, or 0 before the commit. A transaction that reads it before the commit is rerun in a later round.</summary>
     public ulong ReadRevision()

@@ -25,10 +25,10 @@ internal sealed class TtlTracker
     public TimeSpan NextDeadline => _pendingExpirations.TryPeek(out var first) ? first.Due : TimeSpan.MaxValue;
 
     /// <summary>Records that a revision has given a row an expiration time.</summary>
-    public void OnExpirationScheduled(ulong revision, bool isRelative, long time, TimeSpan now)
+    public void OnExpirationScheduled(ulong revision, bool hasTtl, long replicatedTime, TimeSpan now)
     {
-        _lastAbsoluteRevision = isRelative ? _lastAbsoluteRevision : revision;
-        long? offset = revision == _lastAbsoluteRevision ? null : QuorumClock.ToOffset(time, now);
+        _lastAbsoluteRevision = hasTtl ? _lastAbsoluteRevision : revision;
+        long? offset = revision == _lastAbsoluteRevision ? null : QuorumClock.ToOffset(replicatedTime, now);
         var lastOffset = _runOffsets.Count == 0 ? null : _runOffsets[^1];
         if (offset == lastOffset || offset - lastOffset is >= 0 and <= 2 * QuorumClock.ToleranceMs)
             return;

@@ -93,7 +93,7 @@ public sealed class ReceiveRoleTests
     {
         using var receivers = new Receivers(isClosed ? TestTimeout * 2 : null);
         using var release = new ManualResetEventSlim();
-        Assert.True(receivers.Role.Batch.TryAdd(new Work(release.Set, null), mayBeFirst: true));
+        Assert.True(receivers.Role.Batch.TryAdd(new Work(release.Set, null), mayAddToEmptyBatch: true));
         var blocked = await receivers.BlockAsync(release);
         if (isClosed)
             receivers.Close();

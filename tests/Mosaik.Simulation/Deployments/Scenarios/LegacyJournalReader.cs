@@ -13,7 +13,7 @@ internal sealed class LegacyJournalReader : IJournalReplayTarget
 
     public static bool CanRead(IDisk folder) => folder.ListFiles().Where(JournalFiles.IsSegment).All(name => CanReadSegment(folder, name));
 
-    public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position) { }
+    public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> lengthPrefixedBytes, int position) { }
 
     public void Truncate(LogIndex fromIndex) { }
 

@@ -15,7 +15,7 @@ internal sealed class CallLedger
         _open.Add(token, new Call(node, mode, commands, 0));
 
     public void Queried(ClusterNode node, ulong token, bool isStrong) =>
-        _open.Add(token, new Call(node, SubmitMode.WaitForCommit, [], isStrong && node.Settings.IsMajority ? _acknowledged.Count : 0));
+        _open.Add(token, new Call(node, SubmitMode.WaitForCommit, [], isStrong && node.Settings.IsMajorityMode ? _acknowledged.Count : 0));
 
     public void Completed(ClusterNode node, CommandCompletion done)
     {
@@ -27,7 +27,7 @@ internal sealed class CallLedger
         foreach (var command in call.Commands)
         {
             if (!node.Log.TryGet(index, out var entry)
-                || JournalMachine.Decode(entry.Bytes.Span[(node.Settings.IsMajority ? 1 : 0)..]) != command)
+                || JournalMachine.Decode(entry.Bytes.Span[(node.Settings.IsMajorityMode ? 1 : 0)..]) != command)
                 throw new ClusterException($"{node}: entry {index} is not {command}, whose success names it.");
             index = index.Next;
         }

@@ -108,7 +108,7 @@ internal sealed class ClusterNode
         {
             if (!Log.TryGet(new LogIndex(i), out var entry))
                 continue;
-            if (!Settings.IsMajority)
+            if (!Settings.IsMajorityMode)
                 yield return JournalMachine.Decode(entry.Bytes.Span);
             else if ((EntryKind)entry.Bytes.Span[0] == EntryKind.Command)
                 yield return JournalMachine.Decode(entry.Bytes.Span[1..]);

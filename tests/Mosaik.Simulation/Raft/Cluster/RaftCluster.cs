@@ -269,7 +269,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     // term.
     private void CheckLeaders(ClusterNode node)
     {
-        if (!node.IsLeader || node.IsPlain || (!node.Settings.IsMajority && node.Core.Term == Term.One))
+        if (!node.IsLeader || node.IsPlain || (!node.Settings.IsMajorityMode && node.Core.Term == Term.One))
             return;
         if (!_leaders.TryAdd(node.Core.Term, node.Member) && _leaders[node.Core.Term] != node.Member)
             throw new ClusterException($"Two leaders in term {node.Core.Term}:\n{this}");
@@ -278,7 +278,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     // State Machine Safety, which only Majority guarantees: all nodes commit the same entry at each index.
     private void CheckCommitted(ClusterNode node)
     {
-        if (!node.Settings.IsMajority)
+        if (!node.Settings.IsMajorityMode)
             return;
         for (var i = node.CheckedCommit + 1; i <= node.Core.Committed.Index.Value; i++)
         {

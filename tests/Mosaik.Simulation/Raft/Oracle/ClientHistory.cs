@@ -215,7 +215,7 @@ internal sealed class ClientHistory
             var index = new LogIndex(range.Start.Value + (ulong)i);
             string? there = null;
             if (node.Log.TryGet(index, out var entry))
-                there = JournalMachine.Decode(entry.Bytes.Span[(node.Settings.IsMajority ? 1 : 0)..]);
+                there = JournalMachine.Decode(entry.Bytes.Span[(node.Settings.IsMajorityMode ? 1 : 0)..]);
             if (there != call.Commands[i] || index > node.Core.Committed.Index)
                 throw new InvariantViolationException("own-entry",
                     $"{node.Name} acknowledged {call.Commands[i]} at {index}, where its log has {there ?? "nothing"}; {node}");

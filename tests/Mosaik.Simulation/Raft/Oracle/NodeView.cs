@@ -214,7 +214,7 @@ internal sealed class NodeView(ClusterNode node)
     public void Append(LogEntry entry)
     {
         Log.Add(entry);
-        if (Node.Settings.IsMajority && ConfigEntry.IsConfigEntry(entry.Bytes.Span)
+        if (Node.Settings.IsMajorityMode && ConfigEntry.IsConfigEntry(entry.Bytes.Span)
             && ConfigEntry.TryRead(entry.Bytes.Span, Node.Settings.InitialVoterCount, out var config))
             ConfigEntries.Add(((ulong)Log.Count, config!));
     }

@@ -174,7 +174,7 @@ internal sealed partial class RaftOracle
         OfflineOutcome? expectedOutcome = done.Failure?.Reason switch
         {
             null => null,
-            OfflineReason.Overwritten when view.Node.Settings.IsMajority && done.AssignedRange?.End <= view.Node.Core.Committed.Index =>
+            OfflineReason.Overwritten when view.Node.Settings.IsMajorityMode && done.AssignedRange?.End <= view.Node.Core.Committed.Index =>
                 OfflineOutcome.Lost,
             OfflineReason.NoLeader or OfflineReason.Candidate or OfflineReason.Unauthorized or OfflineReason.Diverged =>
                 OfflineOutcome.NotSubmitted,

@@ -137,7 +137,7 @@ internal sealed partial class RaftOracle
         var settings = view.Node.Settings;
         long bytes = 0;
         foreach (var entry in entries.Entries)
-            bytes += entry.Bytes.Length - (settings.IsMajority ? 1 : 0);
+            bytes += entry.Bytes.Length - (settings.IsMajorityMode ? 1 : 0);
         var count = entries.Entries.Count;
         var isWithin = count <= settings.MaxBatchCommands && bytes <= settings.MaxBatchBytes;
         var isCall = view.CallSizes.Any(size => size == count || (size > count && settings.MaxEntryBytesPerMessage < SmallMessage));

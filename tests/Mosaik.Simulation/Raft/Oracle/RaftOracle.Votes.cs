@@ -69,7 +69,7 @@ internal sealed partial class RaftOracle
             candidacy.Granted.Add(view.MemberIdOf(from));
         else if (vote == Vote.Abstained)
             candidacy.Abstained.Add(view.MemberIdOf(from));
-        if (candidacy.ElectedAtIndex is not { } elected || view.Node.Settings.IsMajority)
+        if (candidacy.ElectedAtIndex is not { } elected || view.Node.Settings.IsMajorityMode)
             return;
         if (vote == Vote.Granted)
             candidacy.Committee[view.MemberIdOf(from)] = Math.Max(candidacy.Committee.GetValueOrDefault(view.MemberIdOf(from)), elected);

@@ -124,7 +124,7 @@ public sealed class BackupFormatTests : IDisposable
         var snapshot = (await reader.ReadIndexAsync((await reader.ListAsync(default)).Single().GroupDirectory, default)).Snapshots.Single();
         var (foreign, time) = (new ObjectBodyBuffer(), snapshot.Time + 1);
         foreign.AddEntry(new Term(77), [1], time);
-        await reader.Client.WriteAsync(new LogObjectName(snapshot.IndexRootPrefix + 1, snapshot.IndexRootPrefix + 1, time, time, IsLinked: true, 0).Format(snapshot.Epoch), foreign.WrittenMemory, default);
+        await reader.Client.WriteAsync(new LogObjectName(snapshot.Index + 1, snapshot.Index + 1, time, time, IsLinked: true, 0).Format(snapshot.Epoch), foreign.WrittenMemory, default);
         Assert.Contains("continues another log", (await reader.VerifyAsync(default)).Single().Problems.Single().Message, StringComparison.Ordinal);
     });
 

@@ -41,7 +41,7 @@ public sealed class HistoryGateTests
         var member = _group["X"];
         Assert.True(_group.Leader.Log.TryGet(LogIndex.One, out var first));
         var gate = ReceiveWithoutClaim(member, _group.Leader, first.Term, [first, new(first.Term, new byte[] { (byte)EntryKind.Command, 1 })]);
-        Assert.True(gate.Claim is { HasWrites: true, IsEstablished: false });
+        Assert.True(gate.Claim is { HasWrites: true, BelongsToHistory: false });
 
         var id = origin == "same" ? UniqueId.Hash(first.Bytes.Span) : UniqueId.From(origin);
         var history = origin == "assigned" ? GroupHistory.CreateWithRetroactiveId(id, DateTimeOffset.UnixEpoch) : GroupHistory.CreateBootstrapped(id, DateTimeOffset.UnixEpoch);

@@ -44,7 +44,7 @@ public sealed class HistoryRuleTests
                 HistoryRelation.LocalIsYounger => there == HistoryRelation.LocalIsOlder,
                 _ => there == here,
             });
-            Assert.False(here == HistoryRelation.LocalLoses && one is { HasWrites: true, IsEstablished: true });
+            Assert.False(here == HistoryRelation.LocalLoses && one is { HasWrites: true, BelongsToHistory: true });
         }
     }
 

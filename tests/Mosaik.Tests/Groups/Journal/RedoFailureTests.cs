@@ -31,7 +31,7 @@ public sealed class RedoFailureTests : IDisposable
     public RedoFailureTests()
     {
         (_disk, _clock) = (_world.NewDisk(), new JumpingClock(_world.World.Time));
-        TextFile.Write(_disk.Root, RedoFence.NodeName, ("peer", "a"), ("network", "b"));
+        TextFile.Write(_disk.Root, RedoFence.NodeFileName, ("peer", "a"), ("network", "b"));
         _writers = Enumerable.Range(0, 3).Select(static i => GroupId.From($"group {i}")).ToDictionary(static id => id, id => new JournalWriter(Open(id)));
         _flusher = new SharedFlusher(
             new ObservedDisk(_disk.Root, () => _onDelete?.Invoke()), Limits, (job, done) => _jobs.Enqueue((job, done)), _clock, _random,
@@ -44,7 +44,7 @@ public sealed class RedoFailureTests : IDisposable
     [Fact]
     public void Batches_complete_after_a_cleanup_that_outlasts_the_retry_delay() => _world.Run(() =>
     {
-        _disk.FileInUse = RedoFence.NodeName;
+        _disk.FileInUse = RedoFence.NodeFileName;
         _onDelete = StallWhileGroupsWrite;
         Write();
         Assert.Null(_onDelete);
@@ -56,7 +56,7 @@ public sealed class RedoFailureTests : IDisposable
     [Fact]
     public void Batches_are_durable_after_a_failed_cleanup_whose_warning_outlasts_the_retry_delay() => _world.Run(() =>
     {
-        _disk.FileInUse = RedoFence.NodeName;
+        _disk.FileInUse = RedoFence.NodeFileName;
         _onDelete = () =>
         {
             _onWarning = StallWhileGroupsWrite;
@@ -76,7 +76,7 @@ public sealed class RedoFailureTests : IDisposable
     {
         Write();
         Write();
-        _disk.FileInUse = RedoFence.NodeName;
+        _disk.FileInUse = RedoFence.NodeFileName;
         await _world.World.DelayAsync(5);
         RunJobs();
         Assert.True(RedoFence.IsSet(_disk.Root));

@@ -38,7 +38,7 @@ public sealed class PortGuessingTests
         Assert.True(plan.TryAccept(TimeSpan.Zero, Ids[1]));
         Assert.False(plan.TryAccept(TimeSpan.Zero, Ids[2]));
         Assert.Null(plan.TryStartOutbound(TimeSpan.Zero, Ids[2]));
-        plan.CompleteAttempt(TimeSpan.FromSeconds(2), Ids[1], isDialler: false, PortGuessOutcome.Missed, sentDatagrams: 2000);
+        plan.CompleteAttempt(TimeSpan.FromSeconds(2), Ids[1], isOutbound: false, PortGuessOutcome.Missed, sentDatagrams: 2000);
         Assert.False(plan.TryAccept(TimeSpan.FromSeconds(21), Ids[2]));
         Assert.Null(plan.TryStartOutbound(TimeSpan.FromSeconds(21), Ids[2]));
         Assert.True(plan.TryAccept(TimeSpan.FromSeconds(22), Ids[2]));
@@ -63,7 +63,7 @@ public sealed class PortGuessingTests
             if (plan.TryStartOutbound(TimeSpan.FromSeconds(second), Ids[1]) is not { } round)
                 continue;
             begun.Add((second, round));
-            plan.CompleteAttempt(TimeSpan.FromSeconds(second), Ids[1], isDialler: true, PortGuessOutcome.Missed, sentDatagrams: 256);
+            plan.CompleteAttempt(TimeSpan.FromSeconds(second), Ids[1], isOutbound: true, PortGuessOutcome.Missed, sentDatagrams: 256);
         }
 
         Assert.Equal([(0, 0), (5, 1), (35, 2), (215, 3), (1295, 4), (3095, 5)], begun);

@@ -51,10 +51,10 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     /// Makes one attempt to copy the source. Returns the number of items copied if this attempt completed the copy; otherwise, null.
     /// </summary>
     /// <exception cref="MigrationFailedException">The migration has failed, and retrying will not help.</exception>
-    public async Task<int?> CopyAsync(CollectionReader source, Register<string> register, CancellationToken cancellationToken)
+    public async Task<int?> CopyAsync(CollectionReader source, Register<string> progressRegister, CancellationToken cancellationToken)
     {
         var term = target.Group.When.Status.Current.Core.Term;
-        var storedRecord = await register.GetAsync(cancellationToken).ConfigureAwait(false);
+        var storedRecord = await progressRegister.GetAsync(cancellationToken).ConfigureAwait(false);
         var record = storedRecord.HasValue ? MigrationRecord.Parse(storedRecord.Value) : null;
         if (!await IsLeaderInTermAsync(term, cancellationToken).ConfigureAwait(false) || (record is { IsComplete: true } && target.ContainsRevision(record.TargetRevision)))
             return null;
@@ -72,7 +72,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
                     + (IsTargetRestored ? "or set IgnoreLateWrites to keep the restored collection as it is" : "or remove the declaration"));
             }
 
-            await CompleteWithoutCopyAsync(sourceState, isCompleteCopy, register, storedRecord, cancellationToken).ConfigureAwait(false);
+            await CompleteWithoutCopyAsync(sourceState, isCompleteCopy, progressRegister, storedRecord, cancellationToken).ConfigureAwait(false);
             return null;
         }
 
@@ -109,29 +109,29 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         {
             var (expected, replacement) = (storedRecord, new Optional<string>(next.Encode()));
             storedRecord = replacement;
-            return await register.TryCompareExchangeAsync(expected, replacement, cancellationToken).ConfigureAwait(false);
+            return await progressRegister.TryCompareExchangeAsync(expected, replacement, cancellationToken).ConfigureAwait(false);
         }
     }
 
     /// <summary>Marks the migration as complete when the target is already in use but the progress record has been lost.</summary>
-    public async Task RecreateLostRecordAsync(CollectionReader source, Register<string> register, CancellationToken cancellationToken)
+    public async Task RecreateLostRecordAsync(CollectionReader source, Register<string> progressRegister, CancellationToken cancellationToken)
     {
-        var storedRecord = await register.GetAsync(cancellationToken).ConfigureAwait(false);
+        var storedRecord = await progressRegister.GetAsync(cancellationToken).ConfigureAwait(false);
         if (storedRecord.HasValue && MigrationRecord.Parse(storedRecord.Value).IsComplete)
             return;
         await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
-        await CompleteWithoutCopyAsync(source.State, isCompleteCopy: false, register, storedRecord, cancellationToken).ConfigureAwait(false);
+        await CompleteWithoutCopyAsync(source.State, isCompleteCopy: false, progressRegister, storedRecord, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
     /// Marks the migration as complete without changing the target. Unless <paramref name="isCompleteCopy"/> is true, any items in the source are
     /// later reported as writes that the target lacks.
     /// </summary>
-    private async Task CompleteWithoutCopyAsync(CollectionState source, bool isCompleteCopy, Register<string> register, Optional<string> storedRecord, CancellationToken cancellationToken)
+    private async Task CompleteWithoutCopyAsync(CollectionState source, bool isCompleteCopy, Register<string> progressRegister, Optional<string> storedRecord, CancellationToken cancellationToken)
     {
         var digest = isCompleteCopy || source.Items.Count == 0 ? MigrationPlan.ComputeDigest(source) : MigrationRecord.NoDigest;
         var record = new MigrationRecord(IsComplete: true, Term: 0, digest, source.Revision, target.State.Revision) { KeepsSourceSealed = isCompleteCopy };
-        await register.CompareExchangeAsync(storedRecord, record.Encode(), cancellationToken).ConfigureAwait(false);
+        await progressRegister.CompareExchangeAsync(storedRecord, record.Encode(), cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<bool> IsLeaderInTermAsync(Term term, CancellationToken cancellationToken)

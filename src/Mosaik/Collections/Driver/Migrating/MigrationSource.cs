@@ -16,7 +16,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     public bool IsSealed => source.SharedInstance.Group.IsSealed;
 
     /// <summary>Whether this node requires the source to stay sealed.</summary>
-    public bool HoldsSeal
+    public bool RequiresSeal
     {
         get;
         set
@@ -61,7 +61,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
             await data.Workers.RunAsync(() =>
             {
                 _similarStoredGroups = [];
-                foreach (var (id, file) in data.Index.Find(file => GroupFile.RemoveCollectionId(file.Label) == description))
+                foreach (var (id, file) in data.GroupFiles.Find(file => GroupFile.RemoveCollectionId(file.Label) == description))
                     _similarStoredGroups.Add((id, file.Name));
             }).ConfigureAwait(false);
         }

@@ -47,7 +47,7 @@ internal sealed class Migrator : IAsyncDisposable
     private readonly MigrationHandles _initialHandles;
     private readonly TimeSpan _startedAt;
     private volatile MigrationHandles _handles;
-    private (CollectionState Source, MigrationRecord Record, bool HasChanged)? _lastComparison;
+    private (CollectionState Source, MigrationRecord Record, bool HasChanged)? _lastLateWriteCheck;
     private (CollectionState Source, bool HasFailed)? _lastConversion;
     private TimeSpan _nextDryRunAt;
     private Dictionary<PeerId, TimeSpan> _targetWriterFirstSeenAt = [];
@@ -56,10 +56,10 @@ internal sealed class Migrator : IAsyncDisposable
     {
         (_target, _initialHandles, _handles, _copier, _context, _logger) = (target, handles, handles, copier, context, logger);
         (_tasks, _startedAt) = (new TaskSet(context.Scheduler), context.Now);
-        _source = new MigrationSource(handles.Source, context) { HoldsSeal = true };
+        _source = new MigrationSource(handles.Source, context) { RequiresSeal = true };
         _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
-        target.Group.DeferBackupWhile(() => !Gate.IsOpen && !Gate.IsCopyComplete);
+        target.Group.MarkAsMigrationTargetForBackup(() => !Gate.IsOpen && !Gate.IsCopyComplete);
         _findingsRegistration = context.Discovery.Driver.Node.Findings.Register(_readiness.ReadFindings);
         _tasks.Start(RunAsync);
     }
@@ -89,7 +89,7 @@ internal sealed class Migrator : IAsyncDisposable
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
         await _handles.DisposeAsync().ConfigureAwait(false);
         await _initialHandles.DisposeAsync().ConfigureAwait(false);
-        _source.HoldsSeal = false;
+        _source.RequiresSeal = false;
         _stopSource.Dispose();
     }
 
@@ -101,7 +101,7 @@ internal sealed class Migrator : IAsyncDisposable
             while (_target.Group.State != Groups.GroupState.Terminated)
             {
                 await AdvanceAndHandleErrorsAsync().ConfigureAwait(false);
-                _source.HoldsSeal = _readiness.Step != MigrationStep.RejectCalls && !AllowsSourceWrites; // a failed migration must let the old release write again
+                _source.RequiresSeal = _readiness.Step != MigrationStep.RejectCalls && !AllowsSourceWrites; // a failed migration must let the old release write again
                 // RejectCalls and Open are the two final steps.
                 await pollDelay.WaitAsync(_readiness.Step >= MigrationStep.RejectCalls ? IdlePollInterval : BusyPollInterval, _stopSource.Token).ConfigureAwait(false);
             }
@@ -172,11 +172,11 @@ internal sealed class Migrator : IAsyncDisposable
             && !handles.Source.SharedInstance.Options.AllowBootstrap && _context.Now - _startedAt >= ConnectTimeout && _source.IsAbsent;
         var step = new MigrationRule
         {
-            Record = record,
+            Progress = record,
             IsRegisterOnline = handles.ProgressRegister.When.Online().IsMet,
             IsSourceOnline = handles.Source.When.Online().IsMet,
             HasLateWrites = hasLateWrites,
-            NeedsSeal = !isSealed && !AllowsSourceWrites && MigrationSource.CanBeSealed(handles.Source),
+            MustSealSource = !isSealed && !AllowsSourceWrites && MigrationSource.CanBeSealed(handles.Source),
             IsRestoredWithoutSource = isRestoredWithoutSource,
             IsTargetOnline = _target.Group.IsOnline,
             IsTargetLeader = _target.Group.IsLeader && handles.ProgressRegister is Register<string>,
@@ -282,17 +282,17 @@ internal sealed class Migrator : IAsyncDisposable
     {
         if (_target.Options.IgnoreLateWrites)
             return false;
-        if (_lastComparison?.Record != record)
+        if (_lastLateWriteCheck?.Record != record)
         {
             if (!source.When.Online().IsMet)
                 return null;
             await source.CatchUpAsync(_stopSource.Token).ConfigureAwait(false);
-            _lastComparison = null;
+            _lastLateWriteCheck = null;
         }
 
         var state = source.SharedInstance.State;
-        if (_lastComparison is not { } comparison || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasSameItemsAs(comparison.Source)))
-            _lastComparison = comparison = (state, record, MigrationHandles.HasSourceChanged(state, record));
+        if (_lastLateWriteCheck is not { } comparison || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasSameItemsAs(comparison.Source)))
+            _lastLateWriteCheck = comparison = (state, record, MigrationHandles.HasSourceChanged(state, record));
         return comparison.HasChanged;
     }
 

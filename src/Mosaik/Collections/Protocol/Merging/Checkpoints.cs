@@ -12,14 +12,14 @@ namespace Mosaik.Collections.Protocol.Merging;
 internal sealed class Checkpoints(SnapshotSyncOptions options)
 {
     private const int CheckpointsPerLog = 4;
-    private const int MaxCheckpointsBeforeLog = 3;
+    private const int MaxCheckpointsOlderThanLog = 3;
 
     /// <summary>
     /// An upper bound on the time to detect a failure. When a connection is reported lost, the partition started at most this long ago.
     /// </summary>
     private static readonly TimeSpan MaxFailureDetectionTime = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan MaxPartitionDuration = TimeSpan.FromDays(7);
-    private static readonly TimeSpan GracePeriod = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MergeGracePeriod = TimeSpan.FromMinutes(1);
 
     private List<Checkpoint> _checkpoints = [new(CollectionState.Empty, TimeSpan.MinValue)];
     private long _appliedBytesAtLastCheckpoint;
@@ -51,8 +51,8 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
                 _checkpoints.RemoveAt(i--);
         }
 
-        while (_checkpoints.Count > MaxCheckpointsBeforeLog && _checkpoints[MaxCheckpointsBeforeLog].SavedEntries is not null)
-            _checkpoints.Remove(_checkpoints.Take(MaxCheckpointsBeforeLog + 1).MinBy(static c => c.PinnedUntil)!); // the list is not empty
+        while (_checkpoints.Count > MaxCheckpointsOlderThanLog && _checkpoints[MaxCheckpointsOlderThanLog].SavedEntries is not null)
+            _checkpoints.Remove(_checkpoints.Take(MaxCheckpointsOlderThanLog + 1).MinBy(static c => c.PinnedUntil)!); // the list is not empty
     }
 
     public void OnRestored(CollectionState state) => _checkpoints.Add(new Checkpoint(state, TimeSpan.MinValue));
@@ -65,12 +65,12 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         checkpointBeforeOutage?.Pin(peer, now + MaxPartitionDuration);
 
         // If a snapshot has recently replaced the log, the member may have diverged before that. Also pin a checkpoint of the old log.
-        if (_checkpoints.FindLast(static c => c.SavedEntries is not null) is { } earlierCheckpoint && !(checkpointBeforeOutage?.TakenAt <= now - GracePeriod))
+        if (_checkpoints.FindLast(static c => c.SavedEntries is not null) is { } earlierCheckpoint && !(checkpointBeforeOutage?.TakenAt <= now - MergeGracePeriod))
             earlierCheckpoint.Pin(peer, now + MaxPartitionDuration);
     }
 
     /// <summary>Lets a reconnected member's pins expire after a grace period, which leaves time for the merge.</summary>
-    public void OnReconnected(PeerId peer, TimeSpan now) => UpdatePinExpiry(peer, now + GracePeriod);
+    public void OnReconnected(PeerId peer, TimeSpan now) => UpdatePinExpiry(peer, now + MergeGracePeriod);
 
     /// <summary>
     /// Called when a snapshot replaces the log. Keeps only the pinned checkpoints up to the fork point. <paramref name="remoteSuffix"/>
@@ -82,7 +82,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         _checkpoints.RemoveAll(c => remoteSuffix is null || c.Index > forkIndex);
 
         // The partition may have further sides that reconnect later. Their members are unknown, so pin under the default peer id.
-        _checkpoints.LastOrDefault()?.Pin(default, now + GracePeriod);
+        _checkpoints.LastOrDefault()?.Pin(default, now + MergeGracePeriod);
         List<Checkpoint> retainedCheckpoints = [];
         foreach (var checkpoint in _checkpoints.Where(c => c.PinnedUntil > now))
         {

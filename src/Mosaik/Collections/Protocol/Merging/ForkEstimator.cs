@@ -35,7 +35,7 @@ internal sealed class ForkEstimator
 
     // The end of the log when this node lost its last connection. Reset to null once this node has sent its state to another member.
     private LogCursor? _logEndAtIsolation;
-    private (Term Previous, Term Last) _termsWithLeader;
+    private (Term Previous, Term Last) _lastTwoTermsWithLeader;
     private bool _hasStarted;
     private bool _hasCommitted;
 
@@ -83,7 +83,7 @@ internal sealed class ForkEstimator
         if (!_hasStarted)
             (_logEndAtIsolation, _lastEntryOnLostPeers) = (host.Bonds.Count == 0 ? host.Log.Last : null, host.Log.Last);
         _hasStarted = true;
-        RecordSample(host);
+        RecordLogEndAndLeader(host);
     }
 
     public void OnCommitted(ISyncHost host)
@@ -92,7 +92,7 @@ internal sealed class ForkEstimator
         if (!_hasCommitted && !host.IsLeader)
             _lastEntryOnLostPeers = host.Log.Last;
         _hasCommitted = true;
-        RecordSample(host);
+        RecordLogEndAndLeader(host);
         if (!IsUniqueTerm(host.Term) && HasDotNetLeader(host))
             AddUniqueTerm(host.Term);
     }
@@ -177,7 +177,7 @@ internal sealed class ForkEstimator
             return false;
 
         // If this node never saw a leader in the entry's term, the entry may come from a side that this node has not yet reconnected to.
-        var lastLeaderTerm = _termsWithLeader.Last == host.Term ? _termsWithLeader.Previous : _termsWithLeader.Last;
+        var lastLeaderTerm = _lastTwoTermsWithLeader.Last == host.Term ? _lastTwoTermsWithLeader.Previous : _lastTwoTermsWithLeader.Last;
         var isOtherSide = entry is { Term: var term } && term < host.Term && term > host.Log.Last.Term && term > lastLeaderTerm;
         foreach (var bond in host.Bonds)
             isOtherSide |= IsNewBond(bond, host.Now) && !_replicatingPeers.Contains(bond.Peer);
@@ -191,12 +191,12 @@ internal sealed class ForkEstimator
         _uniqueTerms.Add(term);
     }
 
-    private void RecordSample(ISyncHost host)
+    private void RecordLogEndAndLeader(ISyncHost host)
     {
         if (!host.HasHadLegacyPeer)
             return;
         _timeline.Record(host.Now, host.Log.Last, host.IsOnline ? host.Leader : null);
-        if (host.Leader is not null && host.Term != _termsWithLeader.Last)
-            _termsWithLeader = (_termsWithLeader.Last, host.Term);
+        if (host.Leader is not null && host.Term != _lastTwoTermsWithLeader.Last)
+            _lastTwoTermsWithLeader = (_lastTwoTermsWithLeader.Last, host.Term);
     }
 }

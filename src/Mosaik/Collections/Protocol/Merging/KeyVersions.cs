@@ -14,33 +14,33 @@ internal sealed class KeyVersions
     /// <summary>The maximum number of terms in a key's version. The oldest term is dropped first.</summary>
     public const int MaxTerms = 16;
 
-    private readonly Dictionary<ulong, KeyState> _keys = [];
+    private readonly Dictionary<ulong, KeyState> _statesByKeyHash = [];
 
     // The versions announced by the latest MergeMarker, the log entry that precedes a batch of merge commands. Those commands copy existing
     // writes from another log, so they keep these versions instead of counting as new writes.
     private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announcedVersions = [];
 
     /// <summary>The states by key hash, in the order in which they were added.</summary>
-    public IEnumerable<KeyValuePair<ulong, KeyState>> All => _keys;
+    public IEnumerable<KeyValuePair<ulong, KeyState>> All => _statesByKeyHash;
 
-    public KeyState this[ulong key] => CollectionsMarshal.GetValueRefOrAddDefault(_keys, key, out _) ??= new KeyState();
+    public KeyState this[ulong keyHash] => CollectionsMarshal.GetValueRefOrAddDefault(_statesByKeyHash, keyHash, out _) ??= new KeyState();
 
-    public KeyState? Find(ulong key) => _keys.GetValueOrDefault(key);
+    public KeyState? Find(ulong keyHash) => _statesByKeyHash.GetValueOrDefault(keyHash);
 
     /// <summary>
     /// Returns the version that was announced for a merge command's key, and whether this log already had a newer write. Returns null if
     /// the entry is a new write.
     /// </summary>
-    public (EntryId[] Writes, bool IsStale)? FindAnnouncedVersion(AppliedEntry entry, ulong key) =>
-        entry.IsMergeCommand && _announcedVersions.TryGetValue(key, out var version) ? version : null;
+    public (EntryId[] Writes, bool IsStale)? FindAnnouncedVersion(AppliedEntry entry, ulong keyHash) =>
+        entry.IsMergeCommand && _announcedVersions.TryGetValue(keyHash, out var version) ? version : null;
 
     public void OnAnnounced(IEnumerable<KeyVersion> versions)
     {
         _announcedVersions.Clear();
-        foreach (var (key, writes) in versions)
+        foreach (var (keyHash, writes) in versions)
         {
-            var state = this[key];
-            _announcedVersions[key] = (writes, writes[^1].IsCoveredBy(state.SeenWrites) && state.GetWritesSince(writes[^1]).Any(write => !write.IsCoveredBy(writes)));
+            var state = this[keyHash];
+            _announcedVersions[keyHash] = (writes, writes[^1].IsCoveredBy(state.SeenWrites) && state.GetWritesSince(writes[^1]).Any(write => !write.IsCoveredBy(writes)));
             if (state.IsOlderThan(writes))
                 state.StaleChange = null;
             state.AddSeenWrites(writes);

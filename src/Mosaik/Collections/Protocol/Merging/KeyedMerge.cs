@@ -28,7 +28,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     private readonly HashSet<ulong> _unorderedKeys = [];
 
     // Hashes of the values that the application has overwritten since the merge began. SupersededValues covers the time before the merge.
-    private readonly HashSet<UInt128> _overwrittenValues = [];
+    private readonly HashSet<UInt128> _valuesOverwrittenDuringMerge = [];
 
     // The MergeMarker (a coordination entry) that starts the most recent batch, while that batch is waiting to be submitted.
     private byte[]? _queuedMarker;
@@ -216,13 +216,13 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
 
     /// <summary>Whether a merge command has written a value that is older than the value in the preview.</summary>
     protected virtual bool IsStale(AppliedEntry entry, StoredItem key, StoredItem? value) =>
-        (entry.IsMergeCommand && _overwrittenValues.Contains(HashKeyAndValue(key, value))) || (MayOverlapOtherProposer && SupersededValues.Contains(HashKeyAndValue(key, value)));
+        (entry.IsMergeCommand && _valuesOverwrittenDuringMerge.Contains(HashKeyAndValue(key, value))) || (MayOverlapOtherProposer && SupersededValues.Contains(HashKeyAndValue(key, value)));
 
     /// <summary>Copies a committed write into the preview, where it replaces any pending change.</summary>
     protected virtual void ApplyToPreview(AppliedEntry entry, StoredItem key, StoredItem? value)
     {
         if (!entry.IsMergeCommand && !StoredItem.AreEqual(Core.Find(key), value))
-            _overwrittenValues.Add(HashKeyAndValue(key, Core.Find(key)));
+            _valuesOverwrittenDuringMerge.Add(HashKeyAndValue(key, Core.Find(key)));
         _unorderedKeys.Remove(HashKey(key));
         Core.Put(key, value);
     }

@@ -121,8 +121,8 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     /// Returns the last entry that the local log shares with another member's log, or null if their term histories do not determine it.
     /// Logs with different lineage ids were bootstrapped separately, and share no entry.
     /// </summary>
-    public LogCursor? FindForkPoint(ISyncHost host, CausalHistory? remoteHistory, UniqueId? lineage) =>
-        host.LineageToSend is { } localLineage && lineage is not null && localLineage != lineage ? LogCursor.Zero
+    public LogCursor? FindForkPoint(ISyncHost host, CausalHistory? remoteHistory, UniqueId? remoteLineage) =>
+        host.LineageToSend is { } localLineage && remoteLineage is not null && localLineage != remoteLineage ? LogCursor.Zero
         : remoteHistory is null ? null
         : CausalHistory.Terms.FindLastCommonEntry(remoteHistory.Terms);
 
@@ -141,21 +141,21 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     /// Plans the installation of a fetched snapshot, including any merge. <paramref name="forkUpperBound"/> is the leader's upper bound on the fork
     /// point.
     /// </summary>
-    public PendingSnapshotInstall PrepareInstallation(ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? lineage, LogCursor? forkUpperBound)
+    public PendingSnapshotInstall PrepareInstallation(ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? remoteLineage, LogCursor? forkUpperBound)
     {
         if (host.HasHadLegacyPeer)
             Estimator.OnSnapshotFetched(offer, CausalHistory, createCore());
         var remoteHistory = offer.CausalHistory;
-        var forkFromTerms = FindForkPoint(host, remoteHistory, lineage);
+        var forkFromTerms = FindForkPoint(host, remoteHistory, remoteLineage);
         var (lastSharedEntry, isExact) = forkFromTerms is null || host.HasHadLegacyPeer ? Estimator.Estimate(host, CausalHistory, remoteHistory, forkFromTerms, forkUpperBound) : (forkFromTerms, true);
-        var rollbackIndex = host.FindLastSurvivingEntry(offer.LastIncluded, lineage, lastSharedEntry)?.Index;
+        var rollbackIndex = host.FindLastSurvivingEntry(offer.LastIncluded, remoteLineage, lastSharedEntry)?.Index;
         var fork = rollbackIndex ?? host.Committed.Index;
         var suffix = host.Committed.Index.IsZero && offer.Suffix?.UndoCommands is not null ? offer.Suffix : offer.Suffix?.SliceAfter(fork.Value);
         Merge? merge = null;
         if (rollbackIndex is not null || ActiveMerge is not null)
         {
             var historyWithEntryIds = Estimator.AreEntriesUnique(host, CausalHistory, fork.Next) ? remoteHistory : null;
-            var scope = new MergeScope(CausalHistory, host.LineageToSend, historyWithEntryIds, lineage, fork, ActiveMerge?.Scope) { HasRustMembers = host.HasHadLegacyPeer };
+            var scope = new MergeScope(CausalHistory, host.LineageToSend, historyWithEntryIds, remoteLineage, fork, ActiveMerge?.Scope) { HasRustMembers = host.HasHadLegacyPeer };
             var replay = new MergeReplay(createCore(), scope, Checkpoints.GetRetainedRanges(fork.Value, host.Log, _state), suffix ?? offer.Suffix);
             merge = Merge.Create(createCore(), localPeer, scope, replay);
             merge.Report.HasAllChanges = isExact || rollbackIndex is null;

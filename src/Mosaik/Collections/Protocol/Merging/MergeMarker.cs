@@ -59,9 +59,9 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionV
             Span<byte> bytes = stackalloc byte[sizeof(ulong)];
             writer.WriteUInt64(VersionsPayloadType);
             writer.WriteCount(Versions.Count);
-            foreach (var (key, writes) in Versions)
+            foreach (var (keyHash, writes) in Versions)
             {
-                BinaryPrimitives.WriteUInt64LittleEndian(bytes, key);
+                BinaryPrimitives.WriteUInt64LittleEndian(bytes, keyHash);
                 writer.WriteRaw(bytes);
                 EntryId.WriteList(ref writer, writes);
             }
@@ -72,10 +72,10 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionV
 
     private static KeyVersion ReadVersion(ref PostcardReader reader)
     {
-        var key = reader.TryReadRaw(sizeof(ulong), out var raw) ? BinaryPrimitives.ReadUInt64LittleEndian(raw) : 0;
+        var keyHash = reader.TryReadRaw(sizeof(ulong), out var raw) ? BinaryPrimitives.ReadUInt64LittleEndian(raw) : 0;
         var writes = EntryId.ReadList(ref reader, KeyVersions.MaxTerms);
         reader.Require(writes.Length > 0);
-        return new KeyVersion(key, writes);
+        return new KeyVersion(keyHash, writes);
     }
 }
 

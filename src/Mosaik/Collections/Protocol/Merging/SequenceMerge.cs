@@ -50,7 +50,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         foreach (var element in inheritedElements.Concat(Enumerable.Range(firstAppendedIndex, local.Items.Count - firstAppendedIndex).Select(i => local.Items[i])))
         {
             _elements.Enqueue(element);
-            Add(_pendingCounts, element);
+            IncrementCount(_pendingCounts, element);
             yield return 1;
         }
 
@@ -81,7 +81,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
             return [EncodeVersionsMarker([])];
         }
 
-        while (_elements.TryPeek(out var first) && TryRemove(_committedCounts, first))
+        while (_elements.TryPeek(out var first) && TryDecrementCount(_committedCounts, first))
             _elements.Dequeue();
 
         // A batch stops at an element that was committed out of order. The next batch skips it.
@@ -109,17 +109,17 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         var position = FindFirstDifference(baseItems, currentItems);
         var baseCounts = new Dictionary<UInt128, int>();
         foreach (var element in baseItems.GetRange(position, baseItems.Count - position))
-            Add(baseCounts, element);
+            IncrementCount(baseCounts, element);
         foreach (var element in currentItems.GetRange(position, currentItems.Count - position))
-            yield return (position++, !TryRemove(baseCounts, element));
+            yield return (position++, !TryDecrementCount(baseCounts, element));
     }
 
     private static UInt128 HashElement(StoredItem element) => XxHash128.HashToUInt128(element.Bytes);
 
-    private static void Add(Dictionary<UInt128, int> multiset, StoredItem element) =>
+    private static void IncrementCount(Dictionary<UInt128, int> multiset, StoredItem element) =>
         CollectionsMarshal.GetValueRefOrAddDefault(multiset, HashElement(element), out _)++;
 
-    private static bool TryRemove(Dictionary<UInt128, int> multiset, StoredItem element)
+    private static bool TryDecrementCount(Dictionary<UInt128, int> multiset, StoredItem element)
     {
         var hash = HashElement(element);
         if (multiset.Remove(hash, out var count) && count > 1)
@@ -152,15 +152,15 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
 
     private void OnAppended(StoredItem element)
     {
-        if (!TryRemove(_pendingCounts, element))
+        if (!TryDecrementCount(_pendingCounts, element))
             return;
-        Add(_committedCounts, element);
+        IncrementCount(_committedCounts, element);
         PostponeTakeover();
     }
 
     private IEnumerable<StoredItem> GetUncommittedElements()
     {
         var committedCounts = new Dictionary<UInt128, int>(_committedCounts);
-        return _elements.Where(element => !TryRemove(committedCounts, element));
+        return _elements.Where(element => !TryDecrementCount(committedCounts, element));
     }
 }

@@ -18,12 +18,12 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
 
     // Keys with writes that the winning log has not seen. Their versions must be announced in a marker even if no command is needed, for
     // example if a key was changed and then reverted.
-    private readonly SortedSet<ulong> _unannouncedKeys = [];
+    private readonly SortedSet<ulong> _unannouncedKeyHashes = [];
     private ulong[] _inFlightAnnouncements = [];
 
     // Keys whose local value lost a conflict. Other members would treat an announced write as merged, so these versions are announced only
     // just before the application writes the key again.
-    private readonly HashSet<ulong> _conflictingKeys = [];
+    private readonly HashSet<ulong> _conflictingKeyHashes = [];
 
     public override void OnMarker(MergeMarker marker, VersionVector mergedEntries)
     {
@@ -31,7 +31,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         {
             var state = _versions[keyHash];
             if (state.GetWritesSince(state.Origin).All(write => write.IsCoveredBy(writes)))
-                _unannouncedKeys.Remove(keyHash);
+                _unannouncedKeyHashes.Remove(keyHash);
 
             // The marker's sender knows a newer write, and will propose it if necessary. Drop the local pending change.
             if (state.Key is { } key && state.IsOlderThan(writes) && IsPending(key))
@@ -50,7 +50,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     {
         base.OnProposalCompleted(isCommitted);
         if (!isCommitted)
-            _unannouncedKeys.UnionWith(_inFlightAnnouncements);
+            _unannouncedKeyHashes.UnionWith(_inFlightAnnouncements);
         _inFlightAnnouncements = [];
     }
 
@@ -78,7 +78,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
             if ((state.Key ?? _remoteVersions.Find(keyHash)?.Key) is { } key)
                 keys.Add(key);
             else if (!Array.TrueForAll(state.SeenWrites, Scope.RemoteEntries.Contains))
-                _unannouncedKeys.Add(keyHash);
+                _unannouncedKeyHashes.Add(keyHash);
             yield return 1;
         }
 
@@ -97,20 +97,20 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         // A fallback for missing versions: the local log changed the key and then reverted it, but another member has merged only the first
         // change. The revert must then be merged too.
         var wasRevertedLocally = Scope.OverlapsOtherMerge && !remoteVersion.IsFromApplication && SupersededValues.Contains(HashKeyAndValue(key, remote));
-        var isLocalValue = (IsLocalNewer(localVersion, remoteVersion) ?? (wasRevertedLocally || ShouldLocalValueWin(key, local, remote))) && Core.CanReplace(remote);
-        var result = isLocalValue ? local : remote;
+        var isValueFromLocalLog = (IsLocalNewer(localVersion, remoteVersion) ?? (wasRevertedLocally || ShouldLocalValueWin(key, local, remote))) && Core.CanReplace(remote);
+        var result = isValueFromLocalLog ? local : remote;
         var isConflict = ReportOutcome(key, local, result, wasMerged: localVersion.Origin.IsCoveredBy(remoteVersion.SeenWrites));
         if (isConflict && !Replay.IsBaseExact)
             localVersion.ClearSeenWrites(); // a member with the exact merge base may find no conflict; do not treat its command as stale
         else if (isConflict && Array.TrueForAll(localVersion.SeenWrites, Scope.LocalEntries.Contains))
-            _conflictingKeys.Add(keyHash); // the marker that ends the merge (Done) covers these writes, so do not announce yet
+            _conflictingKeyHashes.Add(keyHash); // the marker that ends the merge (Done) covers these writes, so do not announce yet
         else if (isConflict || (StoredItem.AreEqual(result, storedValue) && !localVersion.SeenWrites.All(write => Scope.RemoteEntries.Contains(write) || write.IsCoveredBy(remoteVersion.SeenWrites))))
-            _unannouncedKeys.Add(keyHash);
+            _unannouncedKeyHashes.Add(keyHash);
 
         (localVersion.Key, localVersion.IsFromApplication) = (key, false);
-        if (!isLocalValue || localVersion.SeenWrites.Length > 0)
+        if (!isValueFromLocalLog || localVersion.SeenWrites.Length > 0)
         {
-            var origin = !isLocalValue ? remoteVersion.Origin : localVersion.Origin == default ? localVersion.SeenWrites[^1] : localVersion.Origin;
+            var origin = !isValueFromLocalLog ? remoteVersion.Origin : localVersion.Origin == default ? localVersion.SeenWrites[^1] : localVersion.Origin;
             localVersion.AddSeenWrites(remoteVersion.SeenWrites);
             localVersion.SetOrigin(origin);
         }
@@ -126,23 +126,23 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         // An application write made during the merge wins over concurrent values. It also wins over all values from the local log, even if
         // the sender has seen the write. The reason is that a local caller may have written the same value again, which the versions do not
         // record.
-        var (state, isLocalValue) = (_versions[HashKey(key)], Scope.LocalEntries.Contains(writes[^1])); // the last write is the origin
+        var (state, isValueFromLocalLog) = (_versions[HashKey(key)], Scope.LocalEntries.Contains(writes[^1])); // the last write is the origin
         var isConcurrent = state.IsFromApplication && !Array.Exists(writes, state.Origin.MayPrecede);
-        return isStale || (state.IsFromApplication && isLocalValue) || ((isConcurrent || isLocalValue) && !state.Origin.IsCoveredBy(writes) && !Scope.RemoteEntries.Contains(state.Origin));
+        return isStale || (state.IsFromApplication && isValueFromLocalLog) || ((isConcurrent || isValueFromLocalLog) && !state.Origin.IsCoveredBy(writes) && !Scope.RemoteEntries.Contains(state.Origin));
     }
 
     protected override void ApplyToPreview(AppliedEntry entry, StoredItem key, StoredItem? value)
     {
         // A write that changed only the preview looks like a no-op in the log, so its version must be announced.
         if (!StoredItem.AreEqual(Core.Find(key), value) && StoredItem.AreEqual(Core.Find(entry.Before, key), value))
-            _unannouncedKeys.Add(HashKey(key));
+            _unannouncedKeyHashes.Add(HashKey(key));
         else if (!entry.IsMergeCommand && !StoredItem.AreEqual(Core.Find(entry.Before, key), Core.Find(key)))
-            _conflictingKeys.Add(HashKey(key));
+            _conflictingKeyHashes.Add(HashKey(key));
         _versions.OnWritten(entry, HashKey(key), key);
         base.ApplyToPreview(entry, key, value);
     }
 
-    protected override bool DropMergedChanges(VersionVector mergedEntries) => base.DropMergedChanges(mergedEntries) && _unannouncedKeys.Count == 0;
+    protected override bool DropMergedChanges(VersionVector mergedEntries) => base.DropMergedChanges(mergedEntries) && _unannouncedKeyHashes.Count == 0;
 
     // If both logs are available, the versions already show which writes another member has merged. That member's done marker then matters
     // only for keys that conflict with a remote application write.
@@ -154,8 +154,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     {
         if (base.BuildNextBatch() is { Count: > 0 } batch)
             return batch;
-        _inFlightAnnouncements = [.. _unannouncedKeys.Take(MaxBatchCount)];
-        _unannouncedKeys.ExceptWith(_inFlightAnnouncements);
+        _inFlightAnnouncements = [.. _unannouncedKeyHashes.Take(MaxBatchCount)];
+        _unannouncedKeyHashes.ExceptWith(_inFlightAnnouncements);
         return _inFlightAnnouncements is [] ? [] : [EncodeVersionsMarker([.. _inFlightAnnouncements.Select(GetVersion)])];
     }
 
@@ -163,7 +163,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     {
         var keyHash = HashKey(key);
         var hasCommand = base.TryAddToBatch(batch, key);
-        if ((hasCommand || _unannouncedKeys.Contains(keyHash) || _conflictingKeys.Contains(keyHash)) && _versions[keyHash].SeenWrites.Length > 0)
+        if ((hasCommand || _unannouncedKeyHashes.Contains(keyHash) || _conflictingKeyHashes.Contains(keyHash)) && _versions[keyHash].SeenWrites.Length > 0)
             batch.Versions.Add(GetVersion(keyHash));
         return hasCommand;
     }

@@ -38,7 +38,7 @@ internal enum MigrationStep
 internal sealed record MigrationRule
 {
     /// <summary>The local copy of the progress record, or null if there is none.</summary>
-    public MigrationRecord? Record { get; init; }
+    public MigrationRecord? Progress { get; init; }
 
     public bool IsRegisterOnline { get; init; }
 
@@ -50,7 +50,7 @@ internal sealed record MigrationRule
     /// </summary>
     public bool? HasLateWrites { get; init; }
 
-    public bool NeedsSeal { get; init; }
+    public bool MustSealSource { get; init; }
 
     /// <summary>
     /// Whether the target was restored from a backup without its source, and this node is not allowed to bootstrap the missing source.
@@ -82,22 +82,22 @@ internal sealed record MigrationRule
     /// </summary>
     public bool AreTargetWritersRecent { get; init; }
 
-    private bool IsTargetInUse => HasUnawareTargetWriters && !AreTargetWritersRecent;
+    private bool IsTargetUsedByUnawareReplicas => HasUnawareTargetWriters && !AreTargetWritersRecent;
 
     // Seal the source only if items will be copied. If the target already has items and no copy is in progress, the copy step either fails
     // or accepts the target unchanged.
-    private MigrationStep CopyStep => NeedsSeal && (IsTargetEmpty || Record is { IsComplete: false }) ? MigrationStep.Seal : MigrationStep.Copy;
+    private MigrationStep CopyStep => MustSealSource && (IsTargetEmpty || Progress is { IsComplete: false }) ? MigrationStep.Seal : MigrationStep.Copy;
 
     public MigrationStep GetNextStep()
     {
-        if (Record is { IsComplete: true })
-            return GetStepAfterCopy(Record);
+        if (Progress is { IsComplete: true })
+            return GetStepAfterCopy(Progress);
 
         // The target is in use, but the progress register has no quorum. This happens when a later release, which no longer declares the
         // migration, is being rolled back to this release.
-        if (!IsRegisterOnline && IsTargetInUse && IsTargetOnline && !IsTargetEmpty)
+        if (!IsRegisterOnline && IsTargetUsedByUnawareReplicas && IsTargetOnline && !IsTargetEmpty)
             return MigrationStep.Open;
-        if (Record is null && IsRestoredWithoutSource && !IsTargetEmpty)
+        if (Progress is null && IsRestoredWithoutSource && !IsTargetEmpty)
             return MigrationStep.Open;
         return !IsSourceOnline ? MigrationStep.AwaitSource
             : HasUnawareSourceWriters || HasUnawareTargetWriters ? MigrationStep.AwaitRollout
@@ -119,9 +119,9 @@ internal sealed record MigrationRule
 
         // A rollback may have unsealed the source. Seal it again only when the target is online, so that the old release can write to the
         // source until the target is usable.
-        return IsTargetInUse || IsRestoredWithoutSource ? MigrationStep.Open
+        return IsTargetUsedByUnawareReplicas || IsRestoredWithoutSource ? MigrationStep.Open
             : HasLateWrites is null ? MigrationStep.AwaitSource
-            : !(record.KeepsSourceSealed && NeedsSeal) ? MigrationStep.Open
+            : !(record.KeepsSourceSealed && MustSealSource) ? MigrationStep.Open
             : IsTargetOnline ? MigrationStep.Seal
             : MigrationStep.AwaitTarget;
     }

@@ -34,9 +34,9 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
     {
         if (_itemsInRustOrder is null)
         {
-            _itemsInRustOrder = order.Sort(items, out var positions);
-            for (var boundary = batchSize; boundary < positions.Length; boundary += batchSize)
-                _hasTieAcrossBatches |= positions[boundary - 1] == positions[boundary];
+            _itemsInRustOrder = order.Sort(items, out var hashTriePositions);
+            for (var boundary = batchSize; boundary < hashTriePositions.Length; boundary += batchSize)
+                _hasTieAcrossBatches |= hashTriePositions[boundary - 1] == hashTriePositions[boundary];
         }
 
         return !_hasTieAcrossBatches;

@@ -28,7 +28,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private readonly List<SnapshotOffer> _offers = [];
     private SnapshotOffer? _selectedOffer;
     private readonly TimeSpan _startedAt;
-    private readonly LogIndex _initialTargetIndex;
+    private readonly LogIndex _catchUpTargetAtStart;
 
     // An upper bound on the last entry that the local log shares with the leader's log, if the leader has reported that the logs diverge.
     private LogCursor? _forkUpperBound;
@@ -54,9 +54,9 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         // A Rust leader reports only the end of its log. Its later entries have its own term, so the local log cannot share them.
         if (!leader.SupportsExtensions)
             _forkUpperBound = firstMessage.Previous;
-        _isAwaitingOfferWithHistory = replica.History is not null && (leader.SupportsExtensions || (!host.Committed.Index.IsZero && MayLearnForkPoint()));
+        _isAwaitingOfferWithHistory = replica.MergeHistory is not null && (leader.SupportsExtensions || (!host.Committed.Index.IsZero && MayLearnForkPoint()));
         SnapshotBytes = 0;
-        _initialTargetIndex = MessageBuffer.Target.Index;
+        _catchUpTargetAtStart = MessageBuffer.Target.Index;
     }
 
     public override TimeSpan NextDeadline => _pendingInstall is not null ? Host.Now : _selectedOffer is null ? _nextRequestAt : _ranges.GetNextDeadline(Host.Now);
@@ -131,7 +131,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         // A member that has unloaded its state to free memory needs a snapshot at or after its own commit index. If the leader's commit
         // index is lower, send the local commit index so that the leader can adopt it.
         return canResumeFromLog || (Host.IsUnloaded && MessageBuffer.LeaderCommit < Host.Committed.Index)
-            ? SnapshotMessage.CreateRequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.CausalHistory)
+            ? SnapshotMessage.CreateRequestFrame(Host.Committed, Host.LineageToSend, _replica.MergeHistory?.CausalHistory)
             : SnapshotMessage.CreateRequestFrame();
     }
 
@@ -156,7 +156,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             return false;
         var isFromCurrentLog = offer.LastIncluded.Term == Host.Term || sender.Peer == Leader.Peer;
         if (!isFromCurrentLog || !IsSnapshotUsable(offer.LastIncluded) || (Host.IsUnloaded && offer.LastIncluded.Index < Host.Committed.Index)
-            || (Host.Settings.IsMajority && offer.VoterSet?.Decode(Host.Settings.InitialVoterCount) is null))
+            || (Host.Settings.IsMajorityMode && offer.VoterSet?.Decode(Host.Settings.InitialVoterCount) is null))
             return true;
         var trackedOffer = _offers.Find(o => o.LastIncluded == offer.LastIncluded && (sender.SupportsExtensions ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
         if (trackedOffer is null)
@@ -193,7 +193,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>
     /// Whether the entries that follow a snapshot are buffered or can be requested again. A Rust leader never resends entries.
     /// </summary>
-    private bool IsSnapshotUsable(LogCursor lastIncluded) => AreLaterEntriesBuffered(lastIncluded) || (Leader.SupportsExtensions && lastIncluded.Index >= _initialTargetIndex);
+    private bool IsSnapshotUsable(LogCursor lastIncluded) => AreLaterEntriesBuffered(lastIncluded) || (Leader.SupportsExtensions && lastIncluded.Index >= _catchUpTargetAtStart);
 
     private void SelectOffer(SnapshotOffer? offer)
     {
@@ -240,7 +240,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         // The lineage identifies the bootstrap that started a log. A Rust leader does not send it, but in term 1 it can be derived from the
         // leader, because that leader bootstrapped the group.
         var lineage = LeaderLineage ?? (!Leader.SupportsExtensions && Host.Term == Term.One ? Lineage.Compute(Leader.Member) : null);
-        _pendingInstall = _replica.History?.PrepareInstallation(Host, state, offer, lineage, _forkUpperBound) ?? new PendingSnapshotInstall(state, []) { ForkUpperBound = _forkUpperBound };
+        _pendingInstall = _replica.MergeHistory?.PrepareInstallation(Host, state, offer, lineage, _forkUpperBound) ?? new PendingSnapshotInstall(state, []) { ForkUpperBound = _forkUpperBound };
         return TryContinueInstall();
     }
 
@@ -248,7 +248,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         if (_selectedOffer is not { } offer || _pendingInstall is not { } pendingInstall || !pendingInstall.TryFinish())
             return true;
-        _replica.History?.OnSnapshotInstalling(Host, offer.LastIncluded, pendingInstall);
+        _replica.MergeHistory?.OnSnapshotInstalling(Host, offer.LastIncluded, pendingInstall);
         _replica.Install(pendingInstall.Items, offer.LastIncluded, pendingInstall);
         _replica.Observer?.OnSnapshotInstalled(Host.Now - _startedAt, offer.ItemCount);
         Host.InstallSnapshot(Leader, offer.LastIncluded, LeaderLineage, offer.VoterSet?.Decode(Host.Settings.InitialVoterCount), pendingInstall.ForkUpperBound);

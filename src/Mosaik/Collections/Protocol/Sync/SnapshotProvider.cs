@@ -32,9 +32,9 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     private readonly ChunkRequestQueue<SnapshotMessage.Fetch> _fetches = new(host);
     private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
 
-    public override RetainedTail? Tail => _tail;
+    public override RetainedTail? RetainedEntries => _tail;
 
-    public override TermHistory? Terms => replica.History?.CausalHistory.Terms;
+    public override TermHistory? Terms => replica.MergeHistory?.CausalHistory.Terms;
 
     public override TimeSpan NextDeadline
     {
@@ -69,8 +69,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     public override void OnCommitted(LogCursor committed)
     {
         base.OnCommitted(committed);
-        replica.History?.OnCommitted(host, _tail.MaxPrunableIndex);
-        foreach (var (requester, lastIncluded, items, history) in replica.DrainSnapshots())
+        replica.MergeHistory?.OnCommitted(host, _tail.MaxPrunableIndex);
+        foreach (var (requester, lastIncluded, items, causalHistory) in replica.DrainSnapshots())
         {
             var voters = host.CommittedConfigEntry;
             if (voters?.Index > lastIncluded.Index)
@@ -79,30 +79,30 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             _requestedAt.Remove(requester);
             if (host.Bonds.Find(requester) is not { } bond)
                 continue;
-            replica.History?.Estimator.OnCatchUpServing(bond);
+            replica.MergeHistory?.Estimator.OnCatchUpServing(bond);
             if (!bond.SupportsExtensions && !CanServeRust(snapshot, bond))
                 continue;
             snapshot.WasOfferedToRust |= !bond.SupportsExtensions;
-            var suffix = replica.History?.GetSuffixToSend(host, requester, _forkIndexByPeer.Remove(requester, out var fork) ? fork : null, lastIncluded.Index, items);
-            SendOffer(requester, snapshot, voters, bond.SupportsExtensions ? history : null, suffix);
+            var entriesSinceFork = replica.MergeHistory?.GetSuffixToSend(host, requester, _forkIndexByPeer.Remove(requester, out var fork) ? fork : null, lastIncluded.Index, items);
+            SendOffer(requester, snapshot, voters, bond.SupportsExtensions ? causalHistory : null, entriesSinceFork);
         }
     }
 
-    public override bool TryPrepareCall(ReadOnlyMemory<byte> command) => replica.History?.TryPrepareCommand(host, command) ?? true;
+    public override bool TryPrepareCall(ReadOnlyMemory<byte> command) => replica.MergeHistory?.TryPrepareCommand(host, command) ?? true;
 
-    public override void OnBondUp(BondView bond) => replica.History?.OnBondUp(host, bond);
+    public override void OnBondUp(BondView bond) => replica.MergeHistory?.OnBondUp(host, bond);
 
     public override void OnBondDown(BondView bond)
     {
         _requestedAt.Remove(bond.Peer);
         _forkIndexByPeer.Remove(bond.Peer);
         _fetches.RemoveRequests(bond);
-        replica.History?.OnBondDown(host, bond);
+        replica.MergeHistory?.OnBondDown(host, bond);
     }
 
     public override void Advance(TimeSpan now)
     {
-        replica.History?.OnAdvance(host);
+        replica.MergeHistory?.OnAdvance(host);
         if (_fetches.TryDequeue(out var requester, out var fetch))
             ServeFetch(requester, fetch);
         _retainedSnapshots.RemoveAll(s => s.ExpiresAt <= now);
@@ -110,8 +110,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private void HandleRequest(BondView sender, SnapshotMessage.Request request)
     {
-        replica.History?.Estimator.OnCatchUpServing(sender);
-        if (request.CausalHistory is not null && replica.History?.FindForkPoint(host, request.CausalHistory, request.Lineage) is { } fork)
+        replica.MergeHistory?.Estimator.OnCatchUpServing(sender);
+        if (request.CausalHistory is not null && replica.MergeHistory?.FindForkPoint(host, request.CausalHistory, request.Lineage) is { } fork)
             _forkIndexByPeer[sender.Peer] = fork.Index;
         if (request.LastCommitted is { } lastCommitted && lastCommitted.Index >= host.Log.Available.Start)
         {
@@ -132,7 +132,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         {
             if (host.Now < requestedAt + MinRequestInterval)
                 return; // a request is already in flight
-            if (host.Settings.IsMajority)
+            if (host.Settings.IsMajorityMode)
                 OfferCommittedState(sender);
         }
 
@@ -154,9 +154,9 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     }
 
     private void SendOffer(
-        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters, CausalHistory? history = null, LogSuffix? suffix = null)
+        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters, CausalHistory? causalHistory = null, LogSuffix? entriesSinceFork = null)
     {
-        host.Send(requester, SnapshotMessage.CreateOfferFrame(snapshot.LastIncluded, snapshot.Count, SnapshotVoters.FromConfig(voters), history, suffix));
+        host.Send(requester, SnapshotMessage.CreateOfferFrame(snapshot.LastIncluded, snapshot.Count, SnapshotVoters.FromConfig(voters), causalHistory, entriesSinceFork));
         replica.Observer?.OnSnapshotOffered();
     }
 

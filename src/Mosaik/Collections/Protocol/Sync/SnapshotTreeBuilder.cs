@@ -34,31 +34,31 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
 
     private readonly TreeBuilder<StoredItem> _items = new();
     private readonly CanonicalCodec? _keyCodec = core.KeyCodec;
-    private readonly int _partCount = core.PackedPartCount; // the parts (such as key and value) per item; 0 if items cannot be packed
+    private readonly int _packedPartCount = core.PackedPartCount; // the parts (such as key and value) per item; 0 if items cannot be packed
     private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength];
-    private int _blockBytes, _blockSlotMask;
+    private int _blockLength, _packedSlotMask;
 
     // The previous item. If it was packed, Item is null, and its bytes start at offset Start in _block.
     private (ulong Rank, StoredItem? Item, int Start) _previousItem;
 
     public override int Count => _items.Count;
 
-    private ReadOnlySpan<byte> LastKey => (_previousItem.Item ?? new ArrayItem(_block[_previousItem.Start.._blockBytes])).KeyBytes;
+    private ReadOnlySpan<byte> LastKey => (_previousItem.Item ?? new ArrayItem(_block[_previousItem.Start.._blockLength])).KeyBytes;
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public override bool TryRead(ref CommandReader reader)
     {
-        if (_partCount == 0)
+        if (_packedPartCount == 0)
             return core.ReadItem(ref reader, out var itemRank) is { } item && TryAdd(itemRank, ReuseExistingItem(item));
         var start = reader.Position;
-        var rank = reader.ReadParts(_keyCodec, _partCount, out var first, out var second);
+        var rank = reader.ReadParts(_keyCodec, _packedPartCount, out var first, out var second);
         if (!reader.IsValid)
             return false;
-        var bytes = shouldPack && core.Count < MinItemCountForReuse ? reader.GetSmallItemBytes(start, _partCount, first, second) : default;
-        if (!TryAddSlot(rank, first, bytes.IsEmpty ? ReuseExistingItem(reader.CreateItem(start, _partCount, first, second)) : null))
+        var bytes = shouldPack && core.Count < MinItemCountForReuse ? reader.GetSmallItemBytes(start, _packedPartCount, first, second) : default;
+        if (!TryAddSlot(rank, first, bytes.IsEmpty ? ReuseExistingItem(reader.CreateItem(start, _packedPartCount, first, second)) : null))
             return false;
-        bytes.CopyTo(_block.AsSpan(_blockBytes));
-        _blockBytes += bytes.Length;
+        bytes.CopyTo(_block.AsSpan(_blockLength));
+        _blockLength += bytes.Length;
         return true;
     }
 
@@ -79,9 +79,9 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
         if (Count % TreeNode.Capacity == 0)
             FlushBlock();
         if (item is null)
-            _blockSlotMask |= 1 << (Count % TreeNode.Capacity);
+            _packedSlotMask |= 1 << (Count % TreeNode.Capacity);
         _items.Add(rank, item);
-        _previousItem = (rank, item, _blockBytes);
+        _previousItem = (rank, item, _blockLength);
         return true;
     }
 
@@ -99,9 +99,9 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
 
     private void FlushBlock()
     {
-        if (_blockSlotMask > 0)
-            _items.SetPackedItems(new PackedItems(_block[.._blockBytes], _blockSlotMask, _partCount));
-        (_blockBytes, _blockSlotMask) = (0, 0);
+        if (_packedSlotMask > 0)
+            _items.SetPackedItems(new PackedItems(_block[.._blockLength], _packedSlotMask, _packedPartCount));
+        (_blockLength, _packedSlotMask) = (0, 0);
     }
 }
 

@@ -24,7 +24,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
 
     private readonly Lock _lock = new();
     private readonly long _startTimestamp = discovery.TimeProvider.GetTimestamp();
-    private readonly List<SeedName> _names = [];
+    private readonly List<DnsSeed> _dnsSeeds = [];
 
     // The known addresses of each peer that was configured by id and has not sent its catalog yet.
     private readonly SortedDictionary<PeerId, List<Seed>> _seedsByUnsyncedPeer = new(discovery.Options.BootstrapPeers
@@ -44,7 +44,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     public void AddName(DnsEndPoint name)
     {
         lock (_lock)
-            _names.Add(new SeedName(name));
+            _dnsSeeds.Add(new DnsSeed(name));
     }
 
     /// <summary>Records the result of a DNS lookup.</summary>
@@ -55,7 +55,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     {
         lock (_lock)
         {
-            var known = _names.First(n => n.EndPoint.Equals(name));
+            var known = _dnsSeeds.First(n => n.EndPoint.Equals(name));
 
             // Ignore addresses of an IP version that this node cannot use, unless the name has no other addresses. A dual-stack name lists
             // the same hosts under both IP versions.
@@ -69,7 +69,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     {
         lock (_lock)
         {
-            foreach (var seed in _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.EndPoint.Equals(endPoint)))
+            foreach (var seed in _dnsSeeds.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.EndPoint.Equals(endPoint)))
                 (seed.Peer, seed.PortClosedUntil) = (peer, TimeSpan.Zero);
         }
     }
@@ -87,10 +87,10 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         List<PeerEntry> confirmedPeers = [.. discovery.State.SignedEntries.Values.Select(static peer => peer.Entry).Where(entry => !isUnconfirmed(entry.Id))];
         lock (_lock)
         {
-            List<string> unresponsiveSeeds = [.. _names.Where(static n => n.Seeds is null).Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}")];
+            List<string> unresponsiveSeeds = [.. _dnsSeeds.Where(static n => n.Seeds is null).Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}")];
 
             // Exclude addresses that lead back to this node, which can happen behind NAT or a load balancer.
-            var remoteSeeds = _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
+            var remoteSeeds = _dnsSeeds.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
             unresponsiveSeeds.AddRange(ProbeUnmatchedSeeds(remoteSeeds, confirmedPeers).Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
             foreach (var peer in _seedsByUnsyncedPeer.Keys.Except(confirmedPeers.Select(static entry => entry.Id)).ToList())
             {
@@ -129,15 +129,15 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         var remainingSyncWait = discovery.InitialSync.GetRemainingTime();
         lock (_lock)
         {
-            var unmatchedSeeds = _names.Count == 0 ? [] : ProbeUnmatchedSeeds(_names.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
-            var includesLocalNode = _names.Exists(static n => n.IncludesLocalNode);
-            if (_names.Find(static n => n.Seeds is null) is { } unresolvedName)
+            var unmatchedSeeds = _dnsSeeds.Count == 0 ? [] : ProbeUnmatchedSeeds(_dnsSeeds.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
+            var includesLocalNode = _dnsSeeds.Exists(static n => n.IncludesLocalNode);
+            if (_dnsSeeds.Find(static n => n.Seeds is null) is { } unresolvedName)
                 return (PeerCoverage.Incomplete, $"The peer name {unresolvedName.EndPoint.Host} has not resolved yet.");
             if (unmatchedSeeds.Select(seed => DescribeAddressFamilyMismatch(seed.EndPoint)).OfType<string>().FirstOrDefault() is { } problem && (!includesLocalNode || unmatchedSeeds.Exists(IsUnresponsive)))
                 return (unmatchedSeeds.Exists(IsUnresponsive) ? PeerCoverage.Incomplete : PeerCoverage.Unverified, $"The peer {problem}.");
             if (unmatchedSeeds.FindAll(IsUnresponsive) is [_, ..] unresponsiveSeeds)
                 return (PeerCoverage.Incomplete, $"This node has not reached {FormatList(unresponsiveSeeds)}. Check that UDP is allowed between the replicas.");
-            if (remainingSyncWait is null && _names.Count == 0)
+            if (remainingSyncWait is null && _dnsSeeds.Count == 0)
                 return (PeerCoverage.Incomplete, "None of the configured peers has answered.");
             if (unmatchedSeeds.Count > 0 && !includesLocalNode)
                 return (PeerCoverage.Unverified, $"No node runs at {FormatList(unmatchedSeeds)}, and the peer names do not include this node. Check the name and the port in Mosaik:Peers.");
@@ -182,7 +182,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         });
     }
 
-    private sealed class SeedName(DnsEndPoint endPoint)
+    private sealed class DnsSeed(DnsEndPoint endPoint)
     {
         public DnsEndPoint EndPoint => endPoint;
 

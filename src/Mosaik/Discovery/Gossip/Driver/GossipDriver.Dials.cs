@@ -96,7 +96,7 @@ internal sealed partial class GossipDriver
         }
 
         GossipLog.DialFailed(_context.Logger, dial.Peer, problem!); // not null when the dial failed
-        peer.IsReleased = false;
+        peer.WasReleasedWhileDialing = false;
         if (peer.SendingConnection is not null)
             return;
         peer.PendingMessages.Clear();

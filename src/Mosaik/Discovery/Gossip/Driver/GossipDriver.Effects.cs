@@ -9,7 +9,7 @@ internal sealed partial class GossipDriver
     /// <summary>A connection is closed after this many payloads that do not match their message id.</summary>
     private const int MaxInvalidMessageIds = 16;
 
-    private readonly Queue<PeerId> _disconnectedPeers = new();
+    private readonly Queue<PeerId> _disconnectsToReport = new();
     private GossipConnection? _receivingConnection;
     private GossipMessage? _lastEncodedMessage;
     private byte[] _lastFrame = [];
@@ -28,7 +28,7 @@ internal sealed partial class GossipDriver
     private void DrainEffects()
     {
         ApplyEffects();
-        while (_disconnectedPeers.TryDequeue(out var peer))
+        while (_disconnectsToReport.TryDequeue(out var peer))
         {
             _core.OnPeerDisconnected(peer);
             ApplyEffects();

@@ -41,7 +41,7 @@ internal sealed partial class GossipDriver
             _peers[id] = peer = new GossipPeer(id);
         }
 
-        peer.IsReleased = false;
+        peer.WasReleasedWhileDialing = false;
         PromoteConnection(peer);
         if (peer.SendingConnection is { } connection)
             Enqueue(connection, outgoing);
@@ -65,7 +65,7 @@ internal sealed partial class GossipDriver
         if (peer.Dial is null && !TryDial(peer))
         {
             RemoveIfEmpty(peer);
-            _disconnectedPeers.Enqueue(peer.Id);
+            _disconnectsToReport.Enqueue(peer.Id);
             return;
         }
 
@@ -74,7 +74,7 @@ internal sealed partial class GossipDriver
             return;
         CancelDial(peer);
         RemoveIfEmpty(peer);
-        _disconnectedPeers.Enqueue(peer.Id);
+        _disconnectsToReport.Enqueue(peer.Id);
     }
 
     /// <summary>Drops a Join that is waiting for a connection, and cancels the dial if no other message needs it.</summary>
@@ -92,7 +92,7 @@ internal sealed partial class GossipDriver
             return;
         CancelDial(peer);
         RemoveIfEmpty(peer);
-        _disconnectedPeers.Enqueue(id);
+        _disconnectsToReport.Enqueue(id);
     }
 
     private void Enqueue(GossipConnection connection, OutboundGossip message)
@@ -149,10 +149,10 @@ internal sealed partial class GossipDriver
         SetSendingConnection(peer, connection);
         while (peer.PendingMessages.TryDequeue(out var pendingMessage))
             Enqueue(connection, pendingMessage);
-        if (peer.IsReleased && (isOutbound || peer.Dial is not null))
+        if (peer.WasReleasedWhileDialing && (isOutbound || peer.Dial is not null))
             StartLingering(peer);
         if (peer.Dial is null)
-            peer.IsReleased = false;
+            peer.WasReleasedWhileDialing = false;
         if (peer.ReceiveOnlyConnections.Count + (peer.SendingConnection is null ? 0 : 1) > MaxConnectionsPerPeer)
             peer.ReceiveOnlyConnections[0].Transport.Abort(CloseCode.None, DisconnectReason);
     }
@@ -183,7 +183,7 @@ internal sealed partial class GossipDriver
     {
         if (!_peers.TryGetValue(id, out var peer))
             return;
-        peer.IsReleased = peer.Dial is not null;
+        peer.WasReleasedWhileDialing = peer.Dial is not null;
         StartLingering(peer);
     }
 

@@ -32,7 +32,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     private readonly TaskSet _tasks;
     private readonly long _startTimestamp;
     private EndpointAddress? _changedAddress;
-    private int _handleDisposed;
+    private int _mustCheckUnusedTopics;
     private volatile bool _isStopping;
     private Task _loop = Task.CompletedTask;
 
@@ -74,7 +74,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     /// <summary>Makes the loop check for unused topics after a topic handle or its event stream was disposed.</summary>
     public void OnHandleDisposed()
     {
-        Volatile.Write(ref _handleDisposed, 1);
+        Volatile.Write(ref _mustCheckUnusedTopics, 1);
         _inbox.Wake();
     }
 
@@ -134,7 +134,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
                 timerWork.Action!(); // not null when Timer is null
         }
 
-        if (Interlocked.Exchange(ref _handleDisposed, 0) != 0)
+        if (Interlocked.Exchange(ref _mustCheckUnusedTopics, 0) != 0)
             LeaveUnusedTopics();
         return didWork;
     }

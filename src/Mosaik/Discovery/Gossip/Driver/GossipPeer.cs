@@ -21,7 +21,7 @@ internal sealed class GossipPeer(PeerId id)
     /// Whether gossip stopped needing this peer while a dial was in progress. If so, the new connection sends the waiting messages and is
     /// then closed when idle.
     /// </summary>
-    public bool IsReleased { get; set; }
+    public bool WasReleasedWhileDialing { get; set; }
 
     public bool IsEmpty => Dial is null && SendingConnection is null && ReceiveOnlyConnections.Count == 0;
 

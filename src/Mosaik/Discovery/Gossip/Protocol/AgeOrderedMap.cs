@@ -16,7 +16,7 @@ internal sealed class AgeOrderedMap<TKey, TValue>
 
     private readonly Dictionary<TKey, Entry> _entries = [];
     private Queue<(TKey Key, long Number)> _slotsByAge = new();
-    private long _lastSequence;
+    private long _lastInsertionNumber;
 
     public int Count => _entries.Count;
 
@@ -35,8 +35,8 @@ internal sealed class AgeOrderedMap<TKey, TValue>
     /// <summary>Adds or replaces an entry, making it the newest.</summary>
     public void Put(TKey key, TValue value, TimeSpan now)
     {
-        _entries[key] = new Entry(value, now, ++_lastSequence);
-        _slotsByAge.Enqueue((key, _lastSequence));
+        _entries[key] = new Entry(value, now, ++_lastInsertionNumber);
+        _slotsByAge.Enqueue((key, _lastInsertionNumber));
         if (_slotsByAge.Count > MinSlotsToCompact && _slotsByAge.Count > 2 * _entries.Count)
             _slotsByAge = new Queue<(TKey, long)>(_slotsByAge.Where(IsCurrent));
     }

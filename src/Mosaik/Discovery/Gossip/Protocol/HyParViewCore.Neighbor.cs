@@ -43,9 +43,9 @@ internal sealed partial class HyParViewCore
     /// </summary>
     private void DisconnectIfNotNeighbor(PeerId peer)
     {
-        if (emulatesIrohGossip || _activeView.Contains(peer) || _pendingPeers.Contains(peer) || _disconnectSent.Contains(peer))
+        if (emulatesIrohGossip || _activeView.Contains(peer) || _pendingPeers.Contains(peer) || _disconnectSentTo.Contains(peer))
             return;
-        AddBounded(_disconnectSent, peer);
+        AddBounded(_disconnectSentTo, peer);
         effects.Send(peer, new DisconnectMessage(true));
         effects.DisconnectPeer(peer);
     }
@@ -56,7 +56,7 @@ internal sealed partial class HyParViewCore
     /// Otherwise two nodes that mistake replies for requests would reply to each other indefinitely.
     /// </summary>
     private bool TryAcceptRepeatedRequest(PeerId peer) =>
-        !emulatesIrohGossip && _repliedTo.Contains(peer) && _repeatedRequests.Count < MaxTrackedPeers && _repeatedRequests.Add(peer);
+        !emulatesIrohGossip && _repliedTo.Contains(peer) && _repliedTwiceTo.Count < MaxTrackedPeers && _repliedTwiceTo.Add(peer);
 
     private static void AddBounded(HashSet<PeerId> peers, PeerId peer)
     {

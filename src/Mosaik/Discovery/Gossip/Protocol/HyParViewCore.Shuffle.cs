@@ -9,9 +9,9 @@ internal sealed partial class HyParViewCore
     {
         // The shuffle timer also expires these records of recent Neighbor and Disconnect exchanges.
         _refusingPeers.Clear(); // peers that refused a neighbor request may have capacity by now
-        _repeatedRequests.Clear();
+        _repliedTwiceTo.Clear();
         _lateReplyExpected.Clear();
-        _disconnectSent.Clear();
+        _disconnectSentTo.Clear();
         if (_activeView.PickRandom(random) is { } target)
         {
             List<GossipPeerInfo> nodes =

@@ -40,7 +40,7 @@ internal sealed partial class HyParViewCore
             _passiveView.Remove(peer);
             _livePassivePeers.Remove(peer);
             _lateReplyExpected.Remove(peer);
-            _disconnectSent.Remove(peer);
+            _disconnectSentTo.Remove(peer);
             _activeView.Add(peer);
             effects.Emit(new GossipEvent.NeighborUp(peer));
         }
@@ -132,7 +132,7 @@ internal sealed partial class HyParViewCore
 
     private void SendDisconnect(PeerId peer, bool isAlive)
     {
-        AddBounded(_disconnectSent, peer);
+        AddBounded(_disconnectSentTo, peer);
         SendShuffleReply(peer, ReplacementPeerCount);
         effects.Send(peer, new DisconnectMessage(isAlive));
         effects.DisconnectPeer(peer);

@@ -36,9 +36,9 @@ internal sealed partial class HyParViewCore(
     private readonly HashSet<PeerId> _livePassivePeers = [];
     private readonly HashSet<PeerId> _refusingPeers = []; // refused a neighbor request since the last shuffle
     private readonly HashSet<PeerId> _repliedTo = []; // the subset of the pending peers that was sent a reply, not a request
-    private readonly HashSet<PeerId> _repeatedRequests = []; // were sent a second reply since the last shuffle
+    private readonly HashSet<PeerId> _repliedTwiceTo = []; // were sent a second reply since the last shuffle
     private readonly HashSet<PeerId> _lateReplyExpected = []; // evicted from the active view while their reply was outstanding
-    private readonly HashSet<PeerId> _disconnectSent = [];
+    private readonly HashSet<PeerId> _disconnectSentTo = [];
     private readonly Dictionary<PeerId, PeerData> _peerData = []; // the encoded address that each peer advertises
     private readonly List<PeerId> _cleanupCandidates = [];
     private PeerData? _localPeerData = localPeerData;
@@ -192,9 +192,9 @@ internal sealed partial class HyParViewCore(
     {
         _pendingPeers.Remove(peer);
         _repliedTo.Remove(peer);
-        _repeatedRequests.Remove(peer);
+        _repliedTwiceTo.Remove(peer);
         _lateReplyExpected.Remove(peer);
-        _disconnectSent.Remove(peer);
+        _disconnectSentTo.Remove(peer);
     }
 
     private void CompleteStep()
@@ -228,7 +228,7 @@ internal sealed partial class HyParViewCore(
         Invariant.Holds(_activeView.Count <= options.ActiveViewCapacity && _passiveView.Count <= options.PassiveViewCapacity);
         Invariant.Holds(!_activeView.Contains(localId) && !_passiveView.Contains(localId));
         Invariant.Holds(_peerData.Count <= _activeView.Count + _passiveView.Count + _pendingPeers.Count, "peer data is kept only for active, passive and pending peers");
-        Invariant.Holds(_lateReplyExpected.Count <= MaxTrackedPeers && _disconnectSent.Count <= MaxTrackedPeers);
+        Invariant.Holds(_lateReplyExpected.Count <= MaxTrackedPeers && _disconnectSentTo.Count <= MaxTrackedPeers);
         for (var i = 0; i < _activeView.Count; i++)
             Invariant.Holds(!_passiveView.Contains(_activeView[i]));
     }

@@ -66,8 +66,8 @@ internal sealed class SharedRecord
     /// <summary>Encodes a record. If space allows, each node's first IPv4 address is repeated as an A record for other software.</summary>
     public byte[] Write(IReadOnlyList<RecordEntry> entries)
     {
-        var spareRecordCount = (MaxLength - Write(entries, 0).Length) / ARecordLength;
-        return Write(entries, Math.Max(0, spareRecordCount));
+        var maxARecords = (MaxLength - Write(entries, 0).Length) / ARecordLength;
+        return Write(entries, Math.Max(0, maxARecords));
     }
 
     /// <summary>Returns the other nodes' unexpired entries, with their TTLs reduced by the time since the last write.</summary>

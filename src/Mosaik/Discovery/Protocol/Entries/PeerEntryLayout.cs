@@ -118,17 +118,17 @@ internal readonly record struct PeerEntryLayout
 
     private static bool TrySkipTickets(ref PostcardReader reader, int count)
     {
-        ReadOnlySpan<byte> previous = default;
+        ReadOnlySpan<byte> previousTicketId = default;
         for (var i = 0; i < count; i++)
         {
             var start = reader.Position;
-            if (!reader.TryReadRaw(UniqueId.Length, out var key))
+            if (!reader.TryReadRaw(UniqueId.Length, out var ticketId))
                 return false;
-            if (reader.IsCanonical && i > 0 && previous.SequenceCompareTo(key) >= 0)
+            if (reader.IsCanonical && i > 0 && previousTicketId.SequenceCompareTo(ticketId) >= 0)
                 return reader.Fail(PostcardError.NotCanonical, start);
             if (!reader.TryReadRaw(UniqueId.Length, out _) || !reader.TryReadBytes(out _))
                 return false;
-            previous = key;
+            previousTicketId = ticketId;
         }
         return true;
     }

@@ -114,7 +114,7 @@ internal sealed partial class SyncTable
     /// <summary>Sets a timer for a peer. The timer is ignored if the peer's generation has changed by the time it fires.</summary>
     private void Schedule(PeerId id, PeerSyncState peer, TimeSpan dueAt) => _timers.Enqueue((id, peer.TimerGeneration), dueAt);
 
-    private void RunDueTimers(TimeSpan now, Predicate<PeerId> isFresh)
+    private void RunDueTimers(TimeSpan now, Predicate<PeerId> hasUnexpiredEntry)
     {
         while (_timers.TryPeek(out var timer, out var dueAt) && dueAt <= now)
         {
@@ -122,17 +122,17 @@ internal sealed partial class SyncTable
             if (!_peers.TryGetValue(timer.Id, out var peer) || peer.TimerGeneration != timer.Generation)
                 continue;
             if (peer.Phase == SyncPhase.Synced)
-                RecheckSynced(timer.Id, peer, now, isFresh);
+                RecheckSynced(timer.Id, peer, now, hasUnexpiredEntry);
             else if (peer.Phase == SyncPhase.AwaitingGossip)
                 EnqueueOrSkip(timer.Id, peer, SyncReason.Neighbor, now, TimeSpan.Zero); // no acceptable entry arrived by gossip
-            else if (isFresh(timer.Id) || peer.IsRetriedWithoutEntry(now))
+            else if (hasUnexpiredEntry(timer.Id) || peer.IsRetriedWithoutEntry(now))
                 Enqueue(timer.Id, peer);
             else if (!peer.IsBootstrap)
                 _peers.Remove(timer.Id);
         }
     }
 
-    private void RecheckSynced(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> isFresh)
+    private void RecheckSynced(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> hasUnexpiredEntry)
     {
         if (peer.HasLostConnection || peer.IsMissing)
         {
@@ -141,9 +141,9 @@ internal sealed partial class SyncTable
         }
         else if (_refreshInterval is not null)
         {
-            RefreshSynced(id, peer, now, isFresh);
+            RefreshSynced(id, peer, now, hasUnexpiredEntry);
         }
-        else if (peer.IsBootstrap && isFresh(id))
+        else if (peer.IsBootstrap && hasUnexpiredEntry(id))
         {
             ScheduleRecheck(id, peer, now);
         }
@@ -153,9 +153,9 @@ internal sealed partial class SyncTable
         }
     }
 
-    private void RefreshSynced(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> isFresh)
+    private void RefreshSynced(PeerId id, PeerSyncState peer, TimeSpan now, Predicate<PeerId> hasUnexpiredEntry)
     {
-        if (isFresh(id))
+        if (hasUnexpiredEntry(id))
         {
             peer.SetPhase(SyncPhase.Queued);
             _refreshQueue.Add(id);

@@ -175,11 +175,11 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
 
     /// <summary>Collects the syncs to start now. Call it after every input and timeout.</summary>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="isFresh">Returns true if the catalog has an unexpired entry for a peer.</param>
+    /// <param name="hasUnexpiredEntry">Returns true if the catalog has an unexpired entry for a peer.</param>
     /// <param name="starts">Receives the syncs.</param>
-    public void CollectDue(TimeSpan now, Predicate<PeerId> isFresh, List<SyncStart> starts)
+    public void CollectDue(TimeSpan now, Predicate<PeerId> hasUnexpiredEntry, List<SyncStart> starts)
     {
-        RunDueTimers(now, isFresh);
+        RunDueTimers(now, hasUnexpiredEntry);
         _learnedQueue.Refill(now);
         while (_runningSyncs.BackgroundCount < MaxBackgroundSyncs && DequeueNext(out var kind) is { } nextPeer)
         {
@@ -238,7 +238,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
             RecordFailure(sync.Peer, peer, outcome, now);
         }
         if (outcome == SyncOutcome.Succeeded && sync is { Kind: SyncKind.Learned, FoundNewPeers: false })
-            OnEmptySync();
+            OnNoNewPeersFound();
         if (!sync.IsBackground || !_peers.TryGetValue(sync.Peer, out var peerState) || !peerState.NeedsAnotherSync)
             return;
         peerState.NeedsAnotherSync = false;
@@ -301,7 +301,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     private static void Skip(PeerSyncState peer) => peer.SetPhase(SyncPhase.Synced);
 
     /// <summary>Handles a sync that found no new peer. After several in a row, the remaining learned peers are skipped.</summary>
-    private void OnEmptySync()
+    private void OnNoNewPeersFound()
     {
         if (!UsesGossip || !_learnedQueue.RecordEmptySync())
             return;

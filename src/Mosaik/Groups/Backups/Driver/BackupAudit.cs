@@ -13,7 +13,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 
     private volatile Sample? _overdueSample;
     private Sample? _nextSample;
-    private bool _isRunning, _hasStartedProbe;
+    private bool _isCheckRunning, _hasStartedProbe;
 
     /// <summary>The commit time of the sampled write that is missing from the store, or null if none is missing. Thread-safe.</summary>
     public TimeSpan? BehindSince => _overdueSample?.CommittedAt;
@@ -46,9 +46,9 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 
     private void StartNextCheck()
     {
-        if (_isRunning || _nextSample is not { } sample)
+        if (_isCheckRunning || _nextSample is not { } sample)
             return;
-        (_isRunning, _nextSample) = (true, null);
+        (_isCheckRunning, _nextSample) = (true, null);
         group.StartBackgroundTask(() => CheckAsync(sample));
     }
 
@@ -80,7 +80,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
         while (_overdueSample is not null);
         await group.Context.Loop.PostAsync(() =>
         {
-            _isRunning = false;
+            _isCheckRunning = false;
             StartNextCheck();
         }).ConfigureAwait(false);
     }

@@ -13,7 +13,7 @@ namespace Mosaik.Groups.Backups.Driver;
 /// </summary>
 internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimeProvider Time, TaskScheduler Scheduler, RandomSource Random) : IDisposable
 {
-    private const int DefaultMaxAttempts = 3, MinBytesPerSecond = 128 * 1024;
+    private const int MinAttemptsBeforeFailing = 3, MinBytesPerSecond = 128 * 1024;
 
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(15), ReadTimeout = TimeSpan.FromMinutes(2), ListingTimeout = TimeSpan.FromHours(1);
     private static readonly TimeSpan FirstRetryDelay = TimeSpan.FromMilliseconds(50), MaxRetryDelay = TimeSpan.FromSeconds(2);
@@ -122,7 +122,7 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
                     // The store's own message may contain a signed URL, so only the inner exception carries that message.
                     var failure = new BackupException(
                         BackupProblem.Unreachable, deadline.IsExpired ? "the backup store does not respond" : $"the backup store fails with {error.GetType().Name}", error);
-                    if (attempt >= DefaultMaxAttempts && ShouldRetry?.Invoke(failure) != true)
+                    if (attempt >= MinAttemptsBeforeFailing && ShouldRetry?.Invoke(failure) != true)
                         throw failure;
                 }
             }

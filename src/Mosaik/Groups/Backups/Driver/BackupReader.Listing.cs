@@ -36,21 +36,21 @@ internal sealed partial class BackupReader
         {
             var logs = await ListLogsAsync(epoch.Key, 0, cancellationToken).ConfigureAwait(false);
             group.Bytes += logs.Sum(static log => log.Bytes);
-            var previousEnd = 0UL;
+            var previousEndIndex = 0UL;
             foreach (var snapshot in epoch)
             {
-                var (continuesRange, start) = (previousEnd >= snapshot.IndexRootPrefix, DateTimeOffset.FromUnixTimeMilliseconds(snapshot.Time));
-                DateTimeOffset? end = null;
-                previousEnd = 0;
+                var (continuesRange, startTime) = (previousEndIndex >= snapshot.Index, DateTimeOffset.FromUnixTimeMilliseconds(snapshot.Time));
+                DateTimeOffset? endTime = null;
+                previousEndIndex = 0;
                 var problem = await RunCheckAsync(async () =>
                 {
                     var (point, last, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, logs, cancellationToken).ConfigureAwait(false);
                     group.Bytes += point.Snapshot?.Manifest.TotalBytes ?? 0;
                     if (verifyData)
                         await ReadAllAsync(point, cancellationToken).ConfigureAwait(false);
-                    (previousEnd, end) = missingLogError is null ? (last, DateTimeOffset.FromUnixTimeMilliseconds(point.Time)) : throw missingLogError;
+                    (previousEndIndex, endTime) = missingLogError is null ? (last, DateTimeOffset.FromUnixTimeMilliseconds(point.Time)) : throw missingLogError;
                 }).ConfigureAwait(false);
-                AddRange(group.Ranges, start, end ?? problem?.LastUsableTime, continuesRange);
+                AddRange(group.Ranges, startTime, endTime ?? problem?.LastUsableTime, continuesRange);
             }
         }
 
@@ -73,16 +73,16 @@ internal sealed partial class BackupReader
     }
 
     /// <summary>
-    /// Adds the time range that a snapshot can restore. Earlier ranges are cut off at <paramref name="start"/>, because a restore always
+    /// Adds the time range that a snapshot can restore. Earlier ranges are cut off at <paramref name="startTime"/>, because a restore always
     /// uses the latest snapshot before the requested time, even if that snapshot is corrupted.
     /// </summary>
-    private static void AddRange(List<(DateTimeOffset From, DateTimeOffset To)> ranges, DateTimeOffset start, DateTimeOffset? end, bool continuesRange)
+    private static void AddRange(List<(DateTimeOffset From, DateTimeOffset To)> ranges, DateTimeOffset startTime, DateTimeOffset? endTime, bool continuesRange)
     {
-        continuesRange &= ranges.RemoveAll(range => range.From >= start) == 0;
-        if (ranges is [.., var last] && (continuesRange || last.To >= start))
-            ranges[^1] = (last.From, continuesRange && end >= start ? end.Value : start.AddMilliseconds(-1));
-        if (!continuesRange && end >= start)
-            ranges.Add((start, end.Value));
+        continuesRange &= ranges.RemoveAll(range => range.From >= startTime) == 0;
+        if (ranges is [.., var last] && (continuesRange || last.To >= startTime))
+            ranges[^1] = (last.From, continuesRange && endTime >= startTime ? endTime.Value : startTime.AddMilliseconds(-1));
+        if (!continuesRange && endTime >= startTime)
+            ranges.Add((startTime, endTime.Value));
     }
 
     public async Task ReadAllAsync(RestorePoint point, CancellationToken cancellationToken)

@@ -50,7 +50,7 @@ internal sealed partial class BackupReader(BackupClient client)
 
     public async Task<(SnapshotName Snapshot, LogChain Chain)?> FindEpochEndAsync(BackupIndex index, EpochName epoch, CancellationToken cancellationToken) =>
         index.FindLatestSnapshot(epoch) is { } snapshot
-            ? (snapshot, new LogChain(snapshot, await ListLogsAsync(epoch, snapshot.IndexRootPrefix, cancellationToken).ConfigureAwait(false)))
+            ? (snapshot, new LogChain(snapshot, await ListLogsAsync(epoch, snapshot.Index, cancellationToken).ConfigureAwait(false)))
             : null;
 
     /// <summary>Returns the latest restore point at or before a time, or null if the backup does not contain the group.</summary>
@@ -78,7 +78,7 @@ internal sealed partial class BackupReader(BackupClient client)
     {
         await foreach (var chunk in ReadChunksAsync(point, containsLogEntries: true, ObjectBodyBuffer.ReadEntries, cancellationToken).ConfigureAwait(false))
             yield return chunk.ConvertAll(static item => item.Entry);
-        var (next, term) = ((point.Snapshot?.Name.IndexRootPrefix ?? 0) + 1, point.Snapshot?.Manifest.Term);
+        var (next, term) = ((point.Snapshot?.Name.Index ?? 0) + 1, point.Snapshot?.Manifest.Term);
         var objects = point.Logs.Select(log => (log, log.Format(point.Epoch.Name)));
         await foreach (var (log, exists, body) in ReadAheadAsync(objects, cancellationToken).ConfigureAwait(false))
         {
@@ -163,17 +163,17 @@ internal sealed partial class BackupReader(BackupClient client)
         {
             var logs = await ListLogsAsync(laterEpoch.Name, 0, cancellationToken).ConfigureAwait(false);
             // A linked log object was written when all earlier entries were restorable, so a snapshot must precede it.
-            if (logs.Exists(log => log.IsLinked && log.FirstTime <= maxTime && !index.Snapshots.Any(s => s.Epoch == laterEpoch.Name && s.IndexRootPrefix < log.FirstIndex)))
+            if (logs.Exists(log => log.IsLinked && log.FirstTime <= maxTime && !index.Snapshots.Any(s => s.Epoch == laterEpoch.Name && s.Index < log.FirstIndex)))
                 throw BackupException.Damaged($"a snapshot below {laterEpoch.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(laterEpoch.Record.CreatedAt));
         }
 
-        var storedItems = await ListLogsAsync(snapshot.Epoch, snapshot.IndexRootPrefix, cancellationToken).ConfigureAwait(false);
+        var storedItems = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
         var (point, end, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedItems, cancellationToken).ConfigureAwait(false);
         await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
         if (missingLogError is not null && maxTime > point.Time)
             throw missingLogError;
         LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => log.FirstTime <= maxTime)];
-        var isInGap = maxTime > point.Time && end < (index.FindNextInEpoch(snapshot)?.IndexRootPrefix ?? storedItems.LastOrDefault()?.LastIndex);
+        var isInGap = maxTime > point.Time && end < (index.FindNextInEpoch(snapshot)?.Index ?? storedItems.LastOrDefault()?.LastIndex);
         var time = Math.Min(maxTime, requiredLogs.Select(static log => log.LastTime).Append(snapshot.Time).Max());
         return point with { Time = time, Logs = requiredLogs, PrecedesGap = isInGap, LastWriteTime = lastWriteTime };
     }
@@ -201,7 +201,7 @@ internal sealed partial class BackupReader(BackupClient client)
             ?? throw BackupException.Damaged($"the backup object {BackupNames.GetEpochRecordName(index.GroupDirectory, snapshot.Epoch.Number)} is missing or damaged", null);
         var next = index.FindNextInEpoch(snapshot);
         var chain = new LogChain(snapshot, logs, next);
-        var hasMissingLog = chain.HasMissingObject || (chain.EndIndex < next?.IndexRootPrefix
+        var hasMissingLog = chain.HasMissingObject || (chain.EndIndex < next?.Index
             && (await client.ReadAsync(next.ManifestName, cancellationToken).ConfigureAwait(false)).Body is { } nextManifestBody
             && chain.EndIndex < SnapshotManifest.Decode(nextManifestBody.Bytes.Span)?.PreviousEndIndex);
         var missingLogError = hasMissingLog ? BackupException.Damaged($"the backup object after entry {new LogIndex(chain.EndIndex)} below {snapshot.Epoch.LogPrefix} is missing", chain.EndTime) : null;

@@ -36,9 +36,9 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
     public async Task ApplyRetentionAsync(BackupIndex index, CancellationToken stopToken)
     {
         var oldestRequiredSnapshot = index.FindBaseSnapshot(group.NodeBackup.UnixTimeMs - (long)group.NodeBackup.Settings.Retention.TotalMilliseconds);
-        if (oldestRequiredSnapshot is not null && (oldestRequiredSnapshot.Epoch, oldestRequiredSnapshot.IndexRootPrefix) != (index.Snapshots[0].Epoch, index.Snapshots[0].IndexRootPrefix))
+        if (oldestRequiredSnapshot is not null && (oldestRequiredSnapshot.Epoch, oldestRequiredSnapshot.Index) != (index.Snapshots[0].Epoch, index.Snapshots[0].Index))
         {
-            await _client.WriteAsync(oldestRequiredSnapshot.FloorMarkerName, default, stopToken).ConfigureAwait(false);
+            await _client.WriteAsync(oldestRequiredSnapshot.OldestRestorePointMarkerName, default, stopToken).ConfigureAwait(false);
             index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         }
 

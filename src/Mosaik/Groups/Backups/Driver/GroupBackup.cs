@@ -17,7 +17,7 @@ internal sealed class GroupBackup : IAsyncDisposable
     private readonly BackupAudit? _audit;
     private volatile Uploader? _uploader, _previousUploader;
     private long _lastUploadTime;
-    private bool _isLeaving;
+    private bool _hasFinalFlushStarted;
 
     public GroupBackup(NodeBackup nodeBackup, GroupContext context, RaftCoreComponents components)
     {
@@ -60,7 +60,7 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>When the last upload succeeded, in Unix milliseconds, or 0. Thread-safe.</summary>
     public long LastUploadTime { get => Volatile.Read(ref _lastUploadTime); set => Volatile.Write(ref _lastUploadTime, value); }
 
-    public string GroupDirectory => BackupNames.GetGroupDirectory(Context.Definition.BaseId);
+    public string GroupDirectory => BackupNames.GetGroupDirectory(Context.Definition.IdWithoutSafety);
 
     public string NamePrefix => BackupNames.GetNamePrefix(Context.HostedId ?? Context.Definition.Family);
 
@@ -111,7 +111,7 @@ internal sealed class GroupBackup : IAsyncDisposable
         var isLeader = raft.Role == RaftRole.Leader;
         if (_uploader is { IsClosed: false } currentUploader && !(isLeader && currentUploader.Term == raft.Term && currentUploader.History.SupersededIds == history?.SupersededIds))
             currentUploader.Close();
-        if (history is null || !isLeader || _uploader is { IsClosed: false } || !raft.IsOnline || raft.Committed.Term != raft.Term || _isLeaving)
+        if (history is null || !isLeader || _uploader is { IsClosed: false } || !raft.IsOnline || raft.Committed.Term != raft.Term || _hasFinalFlushStarted)
             return;
         _previousUploader?.Cancel();
         var newUploader = new Uploader(this, destination.Client, raft, gate, history);
@@ -137,7 +137,7 @@ internal sealed class GroupBackup : IAsyncDisposable
                 Lag = Context.Now - uploader.BehindSince ?? TimeSpan.Zero,
                 LastUploadAt = LastUploadTime is > 0 and var time ? DateTimeOffset.FromUnixTimeMilliseconds(time) : null,
                 Error = error?.Message,
-                CheckError = uploader.CheckError?.Message,
+                CheckError = uploader.RepeatedMaintenanceError?.Message,
                 SnapshotError = uploader.SnapshotError?.Message,
                 IsConflict = error?.Problem == BackupProblem.Conflict,
             };
@@ -156,7 +156,7 @@ internal sealed class GroupBackup : IAsyncDisposable
         {
             uploaders = [.. new[] { _previousUploader, _uploader }.OfType<Uploader>()];
             _uploader?.Close();
-            return _isLeaving = true;
+            return _hasFinalFlushStarted = true;
         }).ConfigureAwait(false);
         using var deadline = new Deadline(Context.TimeProvider, Context.NodeContext.VoteHandoverTimeout, "Completing a backup", null, null, Context.NodeContext.Termination);
         await Task.WhenAll(uploaders.Select(static uploader => uploader.Completion)).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

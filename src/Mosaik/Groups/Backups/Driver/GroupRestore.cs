@@ -72,7 +72,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
         Suspension = LoadingSuspension;
         context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout);
         // A rollback (point-in-time restore of a running group) is abandoned on failure if the other voters are still serving.
-        var retriesIndefinitely = !group.Rollback.CanAbandon;
+        var retriesIndefinitely = !group.Rollback.AbandonsOnDownloadFailure;
         group.StartBackgroundTask(() => LoadAsync(new BackupReader(reader.Client with { ShouldRetry = retriesIndefinitely ? LogAndRetry : null }), point, state));
     }
 
@@ -83,7 +83,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
     /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
     public void CompleteIfLoaded(HistoryGate gate, RaftEffects effects)
     {
-        if (_failure is not null && group.Rollback.CanAbandon)
+        if (_failure is not null && group.Rollback.AbandonsOnDownloadFailure)
         {
             group.Rollback.Abandon(_failure.SourceException);
             (_failure, Suspension) = (null, null);

@@ -32,7 +32,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     /// <summary>
     /// Whether a failed download aborts the rollback. If the other voters keep serving, a retry could discard their writes hours later.
     /// </summary>
-    public bool CanAbandon => _request is { OthersHaveQuorum: true };
+    public bool AbandonsOnDownloadFailure => _request is { OthersHaveQuorum: true };
 
     /// <summary>Finds the point that restores the group to a time. Changes nothing.</summary>
     /// <exception cref="BackupException">The group cannot be restored to that time.</exception>

@@ -16,7 +16,7 @@ internal sealed class RestorePlanner(GroupBackup group)
         var owner = destination is null ? null : await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         if (owner is not null && owner.Network != (UniqueId)group.Context.NetworkId)
             throw CreateMismatchException("Mosaik:Backup holds the backup of a network with another name; give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
-        if (group.NodeBackup is not { Source: { } source, Settings.RestoreFrom: { } setting })
+        if (group.NodeBackup is not { Source: { } source, Settings.RestoreFrom: { } restoreFrom })
         {
             if (IsDestinationOccupied(owner, index))
             {
@@ -29,12 +29,12 @@ internal sealed class RestorePlanner(GroupBackup group)
         }
 
         // Applying RestoreFrom a second time would roll back everything that the cluster has written since the first time.
-        if (destination is not null && owner is not null && index?.HasAppliedRestore(setting) == true)
+        if (destination is not null && owner is not null && index?.HasAppliedRestore(restoreFrom) == true)
         {
             AdoptCluster(owner);
-            var isLatest = setting.Digest == group.NodeBackup.Settings.Backup?.Digest;
+            var requestsLatestState = restoreFrom.Digest == group.NodeBackup.Settings.Backup?.Digest;
             var latestPlan = await CreatePlanAsync(destination, null, stopToken).ConfigureAwait(false);
-            return isLatest ? latestPlan : latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
+            return requestsLatestState ? latestPlan : latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
         }
 
         var sourceOwner = await source.ReadOwnerAsync(stopToken).ConfigureAwait(false)
@@ -43,10 +43,10 @@ internal sealed class RestorePlanner(GroupBackup group)
             AdoptCluster(owner);
         else if (IsDestinationOccupied(owner, index))
             throw CreateMismatchException("Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
-        var plan = await CreatePlanAsync(source, setting.Time, stopToken).ConfigureAwait(false);
+        var plan = await CreatePlanAsync(source, restoreFrom.Time, stopToken).ConfigureAwait(false);
 
         // A mistyped year must not restore every group to the empty state before its first write.
-        return plan.Source?.Point.Snapshot is null && setting.Time?.ToUnixTimeMilliseconds() < sourceOwner.CreatedAt
+        return plan.Source?.Point.Snapshot is null && restoreFrom.Time?.ToUnixTimeMilliseconds() < sourceOwner.CreatedAt
             ? throw CreateMismatchException($"the time in Mosaik:RestoreFrom precedes the start of the backup at {BackupLocation.FormatTime(sourceOwner.CreatedAt)}; choose a later time")
             : plan;
     }

@@ -13,7 +13,7 @@ namespace Mosaik.Groups.Backups.Driver;
 /// <param name="isCurrent">Whether the member still has the Raft log that the snapshot was taken from. Called on the loop.</param>
 internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, SnapshotManifest manifest, Func<bool> isCurrent)
 {
-    private readonly ObjectBodyBuffer _chunk = new();
+    private readonly ObjectBodyBuffer _uploadChunk = new();
     private ISnapshotReader? _snapshotReader = group.Components.Sync?.SnapshotStore?.Save();
     private LogIndex _nextEntryIndex = LogIndex.One;
     private bool _isFullyRead;
@@ -37,9 +37,9 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
         {
             while (!_isFullyRead && await group.Context.Loop.InvokeAsync(TryFillChunk).ConfigureAwait(false))
             {
-                await client.WriteAsync(name.GetChunkName(chunkCount++), _chunk.WrittenMemory, stopToken).ConfigureAwait(false);
-                totalBytes += _chunk.Length;
-                _chunk.Clear();
+                await client.WriteAsync(name.GetChunkName(chunkCount++), _uploadChunk.WrittenMemory, stopToken).ConfigureAwait(false);
+                totalBytes += _uploadChunk.Length;
+                _uploadChunk.Clear();
             }
 
             if (!_isFullyRead)
@@ -63,7 +63,7 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
     private bool TryFillChunk()
     {
         var result = _isAbandoned || !isCurrent() ? SnapshotReadResult.Failed : SnapshotReadResult.Chunk;
-        while (result == SnapshotReadResult.Chunk && _chunk.Length < group.NodeBackup.Settings.Limits.TargetChunkBytes)
+        while (result == SnapshotReadResult.Chunk && _uploadChunk.Length < group.NodeBackup.Settings.Limits.TargetChunkBytes)
             result = _snapshotReader is null ? AddNextEntry() : AddNextStateChunk(_snapshotReader);
         _isFullyRead = result == SnapshotReadResult.End;
         return result != SnapshotReadResult.Failed;
@@ -73,17 +73,17 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
     {
         var result = reader.ReadNext(out var stateChunk);
         if (result == SnapshotReadResult.Chunk)
-            _chunk.AddItem(stateChunk.Span);
+            _uploadChunk.AddItem(stateChunk.Span);
         return result;
     }
 
     private SnapshotReadResult AddNextEntry()
     {
-        if (_nextEntryIndex.Value > name.IndexRootPrefix)
+        if (_nextEntryIndex.Value > name.Index)
             return SnapshotReadResult.End;
         if (!group.Components.Log.TryGet(_nextEntryIndex, out var entry))
             return SnapshotReadResult.Failed;
-        _chunk.AddEntry(entry.Term, entry.Bytes.Span, name.Time);
+        _uploadChunk.AddEntry(entry.Term, entry.Bytes.Span, name.Time);
         _nextEntryIndex = _nextEntryIndex.Next;
         return SnapshotReadResult.Chunk;
     }

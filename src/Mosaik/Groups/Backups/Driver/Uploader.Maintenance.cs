@@ -10,64 +10,64 @@ internal sealed partial class Uploader
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMinutes(1), RetentionInterval = TimeSpan.FromHours(1);
 
-    private volatile BackupException? _maintenanceError;
+    private volatile BackupException? _lastMaintenanceError;
     private bool _hasDiverged;
 
     /// <summary>The reason why the periodic check or the retention has failed at least twice in a row, or null.</summary>
-    public BackupException? CheckError { get; private set; }
+    public BackupException? RepeatedMaintenanceError { get; private set; }
 
     private async Task MaintainAsync(EpochName epoch, CancellationToken stopToken)
     {
-        var retentionInterval = TimeMath.Min(RetentionInterval, _group.NodeBackup.Settings.Retention / 4);
+        var retentionInterval = TimeMath.Min(RetentionInterval, _groupBackup.NodeBackup.Settings.Retention / 4);
         var reader = new BackupReader(_reader.Client with { ShouldRetry = null });
         var (checkedIndex, nextRetentionAt) = (0UL, TimeSpan.Zero);
         while (true)
         {
             await reader.Client.DelayAsync(TimeMath.Min(CheckInterval, retentionInterval), stopToken).ConfigureAwait(false);
             var (restorableIndex, isRetentionDue) = (WithLockedCore(static core => core.RestorableIndex), Now >= nextRetentionAt);
-            if (_isClosed || (restorableIndex == checkedIndex && !isRetentionDue && _maintenanceError is null))
+            if (_isClosed || (restorableIndex == checkedIndex && !isRetentionDue && _lastMaintenanceError is null))
                 continue;
             try
             {
                 await CheckDestinationAsync(reader, epoch, restorableIndex, isRetentionDue, stopToken).ConfigureAwait(false);
                 (checkedIndex, nextRetentionAt) = (restorableIndex, isRetentionDue ? Now + retentionInterval : nextRetentionAt);
-                CheckError = _maintenanceError = null;
+                RepeatedMaintenanceError = _lastMaintenanceError = null;
             }
             catch (BackupException error)
             {
-                CheckError = _maintenanceError is null ? null : error;
-                _group.LogFailure(_maintenanceError = error);
+                RepeatedMaintenanceError = _lastMaintenanceError is null ? null : error;
+                _groupBackup.LogFailure(_lastMaintenanceError = error);
             }
         }
     }
 
     private async Task CheckDestinationAsync(BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool appliesRetention, CancellationToken stopToken)
     {
-        var writer = new EpochWriter(_group, reader);
-        var (index, epoch) = await writer.ClaimAsync(History, stopToken).ConfigureAwait(false);
-        var end = await reader.FindEpochEndAsync(index, expectedEpoch, stopToken).ConfigureAwait(false);
+        var writer = new EpochWriter(_groupBackup, reader);
+        var (backupIndex, epoch) = await writer.ClaimAsync(History, stopToken).ConfigureAwait(false);
+        var epochEnd = await reader.FindEpochEndAsync(backupIndex, expectedEpoch, stopToken).ConfigureAwait(false);
         var isIntact = restorableIndex == 0
-            || (end is var (snapshot, chain) && chain.EndIndex >= restorableIndex && await VerifyLastEntryAsync(reader.Client, snapshot, chain, stopToken).ConfigureAwait(false));
+            || (epochEnd is var (snapshot, chain) && chain.EndIndex >= restorableIndex && await VerifyLastEntryAsync(reader.Client, snapshot, chain, stopToken).ConfigureAwait(false));
 
         // Listing the chunks can take many requests, so the chunks are checked only as often as retention runs.
-        if (isIntact && appliesRetention && end?.Snapshot is { } latestSnapshot && !await reader.HasAllChunksAsync(latestSnapshot, stopToken).ConfigureAwait(false))
-            (_group.DamagedSnapshot, isIntact) = (latestSnapshot, false);
+        if (isIntact && appliesRetention && epochEnd?.Snapshot is { } latestSnapshot && !await reader.HasAllChunksAsync(latestSnapshot, stopToken).ConfigureAwait(false))
+            (_groupBackup.DamagedSnapshot, isIntact) = (latestSnapshot, false);
         if (epoch.Name != expectedEpoch || !isIntact)
         {
             Cancel(); // the next uploader starts from what the store really has
             throw new BackupException(BackupProblem.Damaged, "objects in the destination are missing or damaged, so their data is uploaded again");
         }
 
-        if (index.Epochs[^1] is var latestEpoch && latestEpoch != epoch)
+        if (backupIndex.Epochs[^1] is var latestEpoch && latestEpoch != epoch)
         {
             throw new BackupException(
                 BackupProblem.Conflict,
                 $"a restored copy of this cluster writes to the same destination; give the copy another Mosaik:Backup, and delete the objects below {latestEpoch.Name.IndexPrefix}");
         }
 
-        await reader.CheckForSecondWriterAsync(index, epoch, stopToken).ConfigureAwait(false);
+        await reader.CheckForSecondWriterAsync(backupIndex, epoch, stopToken).ConfigureAwait(false);
         if (appliesRetention)
-            await writer.ApplyRetentionAsync(index, stopToken).ConfigureAwait(false);
+            await writer.ApplyRetentionAsync(backupIndex, stopToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -87,7 +87,7 @@ internal sealed partial class Uploader
 
         // The result is kept, because compaction will remove the local entry that proves the difference.
         await RunOnLoopAsync(() => _hasDiverged |= chain.EndIndex > _raft.Committed.Index.Value
-            || (_group.Components.Log.TryGet(new LogIndex(chain.EndIndex), out var localEntry)
+            || (_groupBackup.Components.Log.TryGet(new LogIndex(chain.EndIndex), out var localEntry)
                 && (localEntry.Term != storedEntry.Term || !(storedEntry.Bytes.IsEmpty || localEntry.Bytes.Span.SequenceEqual(storedEntry.Bytes.Span))))).ConfigureAwait(false);
         if (!_hasDiverged)
             return true;

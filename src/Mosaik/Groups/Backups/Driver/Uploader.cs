@@ -18,9 +18,9 @@ internal sealed partial class Uploader
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(5), FirstRetryDelay = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan SnapshotGracePeriod = TimeSpan.FromSeconds(30);
 
-    private readonly GroupBackup _group;
+    private readonly GroupBackup _groupBackup;
     private readonly RaftCore _raft;
-    private readonly HistoryGate _gate;
+    private readonly HistoryGate _historyGate;
     private readonly BackupReader _reader;
     private readonly Signal _wakeSignal;
 
@@ -36,9 +36,9 @@ internal sealed partial class Uploader
     private (long Time, string? Layout) _lastSnapshot;
 
     /// <summary>Starts the uploader. Called on the loop of a leader.</summary>
-    public Uploader(GroupBackup group, BackupClient client, RaftCore raft, HistoryGate gate, GroupHistory history)
+    public Uploader(GroupBackup group, BackupClient client, RaftCore raft, HistoryGate historyGate, GroupHistory history)
     {
-        (_group, _raft, _gate, History, Term) = (group, raft, gate, history, raft.Term);
+        (_groupBackup, _raft, _historyGate, History, Term) = (group, raft, historyGate, history, raft.Term);
         _reader = new BackupReader(client with { ShouldRetry = HandleFailure });
         _wakeSignal = new Signal(client.Scheduler, client.Time);
         _core = new UploadCore(group.NodeBackup.Settings.Limits, group.Components.Machine, raft.Committed.Index.Value, Now, group.NodeBackup.UnixTimeMs);
@@ -55,7 +55,7 @@ internal sealed partial class Uploader
     public bool IsClosed => _isClosed;
 
     /// <summary>The reason why uploads currently fail, or the problem that the periodic check has found in the destination.</summary>
-    public BackupException? Error => _error ?? (_maintenanceError is { IsTransient: false } problem ? problem : null);
+    public BackupException? Error => _error ?? (_lastMaintenanceError is { IsTransient: false } problem ? problem : null);
 
     /// <summary>The reason why snapshots keep failing, or null. Unlike <see cref="Error"/>, the value is not cleared by an upload of the log.</summary>
     public BackupException? SnapshotError => _snapshotFailure is { } failure && Now - failure.FirstFailedAt > SnapshotGracePeriod ? failure.Cause : null;
@@ -63,10 +63,10 @@ internal sealed partial class Uploader
     /// <inheritdoc cref="UploadCore.BehindSince"/>
     public TimeSpan? BehindSince => WithLockedCore(static core => core.BehindSince);
 
-    private TimeSpan Now => _group.Context.Now;
+    private TimeSpan Now => _groupBackup.Context.Now;
 
     /// <summary>Whether the member's state still belongs to the uploaded history. Read only on the loop.</summary>
-    private bool IsHistoryCurrent => _group.Raft == _raft && _gate.Claim.Id == History.Id && _raft is { State: RaftState.Running, IsUnloaded: false };
+    private bool IsHistoryCurrent => _groupBackup.Raft == _raft && _historyGate.Claim.Id == History.Id && _raft is { State: RaftState.Running, IsUnloaded: false };
 
     /// <summary>Copies entries that are being committed. Called on the loop.</summary>
     public void Capture(ulong firstIndex, ulong lastIndex)
@@ -78,13 +78,13 @@ internal sealed partial class Uploader
             if (_isClosed)
                 return;
             var previousState = (_core.NextDeadline, _core.IsLinked);
-            _core.Capture(_group.Components.Log, firstIndex, lastIndex, Now, _group.NodeBackup.UnixTimeMs);
+            _core.Capture(_groupBackup.Components.Log, firstIndex, lastIndex, Now, _groupBackup.NodeBackup.UnixTimeMs);
             EnforceBudget();
             (mustWake, changedBytes) = (previousState != (_core.NextDeadline, _core.IsLinked), _core.BytesSinceSnapshot);
         }
 
         // An open snapshot retains the values that later writes replace. Abandon it before a slow store doubles the memory use.
-        if (_snapshot is { } snapshot && Math.Min(changedBytes, _group.Components.Machine.LargeState?.StateBytes ?? changedBytes) > _group.Context.NodeContext.Memory.MaxRetainedLogBytes)
+        if (_snapshot is { } snapshot && Math.Min(changedBytes, _groupBackup.Components.Machine.LargeState?.StateBytes ?? changedBytes) > _groupBackup.Context.NodeContext.Memory.MaxRetainedLogBytes)
             snapshot.Release();
         if (mustWake)
             _wakeSignal.Set();
@@ -106,12 +106,12 @@ internal sealed partial class Uploader
 
     private async Task RunAsync()
     {
-        using var stopToken = CancellationTokenSource.CreateLinkedTokenSource(_group.StopToken);
-        var backgroundTasks = new TaskSet(_group.Context.Scheduler);
+        using var stopToken = CancellationTokenSource.CreateLinkedTokenSource(_groupBackup.StopToken);
+        var backgroundTasks = new TaskSet(_groupBackup.Context.Scheduler);
         try
         {
             var epoch = await OpenAsync(stopToken.Token).ConfigureAwait(false);
-            backgroundTasks.Start(() => _group.RunUntilStoppedAsync(() => MaintainAsync(epoch, stopToken.Token)));
+            backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => MaintainAsync(epoch, stopToken.Token)));
             await UploadAsync(epoch, backgroundTasks, stopToken.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException || (error is BackupException && _isClosed))
@@ -130,11 +130,11 @@ internal sealed partial class Uploader
         await backgroundTasks.WhenEmptyAsync().ConfigureAwait(false);
         lock (_lock)
         {
-            _group.NodeBackup.AddBufferedBytes(-_budgetedBytes);
+            _groupBackup.NodeBackup.AddBufferedBytes(-_budgetedBytes);
             _budgetedBytes = 0;
         }
 
-        await _group.Context.Loop.PostAsync(() => _group.OnUploaderExited(this)).ConfigureAwait(false);
+        await _groupBackup.Context.Loop.PostAsync(() => _groupBackup.OnUploaderExited(this)).ConfigureAwait(false);
     }
 
     private async Task<EpochName> OpenAsync(CancellationToken stopToken)
@@ -143,7 +143,7 @@ internal sealed partial class Uploader
         {
             try
             {
-                var (index, epoch) = await new EpochWriter(_group, _reader).ClaimAsync(History, stopToken).ConfigureAwait(false);
+                var (index, epoch) = await new EpochWriter(_groupBackup, _reader).ClaimAsync(History, stopToken).ConfigureAwait(false);
                 await ResumeAsync(index, epoch.Name, stopToken).ConfigureAwait(false);
                 _error = null;
                 return epoch.Name;
@@ -172,8 +172,8 @@ internal sealed partial class Uploader
             return;
 
         // A null layout (data schema) forces a snapshot, so the latest restore point will need neither the previous key nor a lost chunk.
-        _lastSnapshot = (snapshot.Time, body.UsesCurrentKey && snapshot != _group.DamagedSnapshot ? manifest.Layout : null);
-        await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, chain, _group.Components.Log, Now))).ConfigureAwait(false);
+        _lastSnapshot = (snapshot.Time, body.UsesCurrentKey && snapshot != _groupBackup.DamagedSnapshot ? manifest.Layout : null);
+        await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, chain, _groupBackup.Components.Log, Now))).ConfigureAwait(false);
     }
 
     private async Task UploadAsync(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
@@ -199,15 +199,15 @@ internal sealed partial class Uploader
 
     // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
     private bool IsSnapshotDue(UploadCore core) => core.IsLogCostlierThanSnapshot || _lastSnapshot.Layout is null || _snapshotFailure is not null
-        || (core.HasLogAfterSnapshot && (_lastSnapshot.Layout != _group.Layout || _group.NodeBackup.UnixTimeMs - _lastSnapshot.Time > _group.NodeBackup.Settings.Retention.TotalMilliseconds / 4));
+        || (core.HasLogAfterSnapshot && (_lastSnapshot.Layout != _groupBackup.Layout || _groupBackup.NodeBackup.UnixTimeMs - _lastSnapshot.Time > _groupBackup.NodeBackup.Settings.Retention.TotalMilliseconds / 4));
 
     private void BeginSnapshot(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
     {
         var (commitPosition, config) = (_raft.Committed, _raft.CommittedConfigEntry?.Entry);
-        var (previousEnd, time) = WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, _group.NodeBackup.UnixTimeMs)));
-        var manifest = new SnapshotManifest(commitPosition.Term, config?.Level ?? 1, config?.IsSealed == true, _group.Components.Sync?.SnapshotStore is null, _group.Layout, previousEnd);
-        var upload = _snapshot = new SnapshotUpload(_group, new SnapshotName(epoch, commitPosition.Index.Value, time, _group.Context.Random.NextUInt64()), manifest, () => IsHistoryCurrent);
-        backgroundTasks.Start(() => _group.RunUntilStoppedAsync(() => UploadSnapshotAsync(upload, stopToken)));
+        var (previousEnd, time) = WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, _groupBackup.NodeBackup.UnixTimeMs)));
+        var manifest = new SnapshotManifest(commitPosition.Term, config?.Level ?? 1, config?.IsSealed == true, _groupBackup.Components.Sync?.SnapshotStore is null, _groupBackup.Layout, previousEnd);
+        var upload = _snapshot = new SnapshotUpload(_groupBackup, new SnapshotName(epoch, commitPosition.Index.Value, time, _groupBackup.Context.Random.NextUInt64()), manifest, () => IsHistoryCurrent);
+        backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => UploadSnapshotAsync(upload, stopToken)));
     }
 
     private async Task UploadSnapshotAsync(SnapshotUpload upload, CancellationToken stopToken)
@@ -217,7 +217,7 @@ internal sealed partial class Uploader
             var manifest = await upload.RunAsync(_reader.Client with { ShouldRetry = HandleSnapshotFailure }, stopToken).ConfigureAwait(false);
             _snapshotFailure = null;
             _lastSnapshot = (upload.Name.Time, manifest.Layout);
-            OnUploaded(core => core.CompleteSnapshot(upload.Name.IndexRootPrefix, manifest.TotalBytes));
+            OnUploaded(core => core.CompleteSnapshot(upload.Name.Index, manifest.TotalBytes));
         }
         catch (BackupException error)
         {
@@ -238,14 +238,14 @@ internal sealed partial class Uploader
         WithLockedCore(updateCore);
         if (WithLockedCore(static core => core.IsLinked))
             _error = null;
-        _group.LastUploadTime = _group.NodeBackup.UnixTimeMs;
+        _groupBackup.LastUploadTime = _groupBackup.NodeBackup.UnixTimeMs;
     }
 
     /// <summary>Logs a failure, and returns whether to retry. A former leader stops retrying if a successor can upload its writes.</summary>
     private bool HandleFailure(BackupException error)
     {
-        _group.LogFailure(_error = error);
-        return !_isCanceled && (!_isClosed || !_group.HasLeader || (_group.IsStopping && error.IsTransient));
+        _groupBackup.LogFailure(_error = error);
+        return !_isCanceled && (!_isClosed || !_groupBackup.HasLeader || (_groupBackup.IsStopping && error.IsTransient));
     }
 
     private bool HandleSnapshotFailure(BackupException error)
@@ -256,7 +256,7 @@ internal sealed partial class Uploader
 
     private async Task RunOnLoopAsync(Action action)
     {
-        var hasRun = await _group.Context.Loop.InvokeAsync(() =>
+        var hasRun = await _groupBackup.Context.Loop.InvokeAsync(() =>
         {
             if (IsHistoryCurrent)
                 action();
@@ -286,7 +286,7 @@ internal sealed partial class Uploader
         while (_core.BufferedBytes - _budgetedBytes is var growth and not 0)
         {
             _budgetedBytes += growth;
-            if (_group.NodeBackup.AddBufferedBytes(growth) > _group.NodeBackup.MaxBufferedBytes && growth > 0 && _core.BufferedBytes > _group.NodeBackup.Settings.Limits.ReservedBytesPerGroup)
+            if (_groupBackup.NodeBackup.AddBufferedBytes(growth) > _groupBackup.NodeBackup.MaxBufferedBytes && growth > 0 && _core.BufferedBytes > _groupBackup.NodeBackup.Settings.Limits.ReservedBytesPerGroup)
                 _core.DropBufferedEntries(Now);
         }
     }

@@ -20,13 +20,13 @@ internal sealed class BackupIndex
         {
             if (name.Split('/', '-') is not [_, _, var number, var kind, .. var fields] || BackupNames.ParseNumber(number) is not { } epoch)
                 continue;
-            var index = (fields is [var indexText, ..] ? BackupNames.ParseNumber(indexText) : null) ?? ulong.MaxValue;
-            if (kind == "floor" && index != ulong.MaxValue)
-                (retentionFloor, HasRetentionFloor) = ((epoch, index), true);
+            var logIndex = (fields is [var indexText, ..] ? BackupNames.ParseNumber(indexText) : null) ?? ulong.MaxValue;
+            if (kind == "floor" && logIndex != ulong.MaxValue)
+                (retentionFloor, HasRetentionFloor) = ((epoch, logIndex), true);
             var snapshot = kind == "state" && fields is [_, var timeText, var history, var nonceText] && (BackupNames.ParseTime(timeText), BackupNames.ParseNumber(nonceText)) is ({ } time, { } nonce)
-                ? new SnapshotName(new EpochName(directory, epoch, history), index, time, nonce)
+                ? new SnapshotName(new EpochName(directory, epoch, history), logIndex, time, nonce)
                 : null;
-            objects.Add((name, (epoch, index), snapshot));
+            objects.Add((name, (epoch, logIndex), snapshot));
         }
 
         foreach (var (name, position, snapshot) in objects)

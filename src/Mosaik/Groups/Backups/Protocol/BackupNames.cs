@@ -37,8 +37,8 @@ internal static class BackupNames
         if (name.Split('/', '-') is not [_, _, var epoch, _, var kind, var index, ..])
             return false;
         return ParseNumber(epoch) != oldestSnapshot.Epoch.Number ? ParseNumber(epoch) < oldestSnapshot.Epoch.Number
-            : kind == "state" ? ParseNumber(index) < oldestSnapshot.IndexRootPrefix
-            : LogObjectName.Parse(name, 0)?.LastIndex <= oldestSnapshot.IndexRootPrefix;
+            : kind == "state" ? ParseNumber(index) < oldestSnapshot.Index
+            : LogObjectName.Parse(name, 0)?.LastIndex <= oldestSnapshot.Index;
     }
 }
 
@@ -58,14 +58,14 @@ internal sealed record EpochName(string GroupDirectory, ulong Number, string Sho
 }
 
 /// <summary>Names a snapshot. The random nonce separates the chunks of two members that save a snapshot at the same log index.</summary>
-internal sealed record SnapshotName(EpochName Epoch, ulong IndexRootPrefix, long Time, ulong Nonce)
+internal sealed record SnapshotName(EpochName Epoch, ulong Index, long Time, ulong Nonce)
 {
-    public string ManifestName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}state-{IndexRootPrefix:x16}-{Time:x12}-{Epoch.ShortHistoryId}-{Nonce:x16}");
+    public string ManifestName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}state-{Index:x16}-{Time:x12}-{Epoch.ShortHistoryId}-{Nonce:x16}");
 
     /// <summary>The marker that makes this snapshot the oldest restore point.</summary>
-    public string FloorMarkerName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}floor-{IndexRootPrefix:x16}");
+    public string OldestRestorePointMarkerName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}floor-{Index:x16}");
 
-    public string GetChunkName(int number) => string.Create(CultureInfo.InvariantCulture, $"{Epoch.ChunkPrefix}{IndexRootPrefix:x16}-{Nonce:x16}-{number:x8}");
+    public string GetChunkName(int number) => string.Create(CultureInfo.InvariantCulture, $"{Epoch.ChunkPrefix}{Index:x16}-{Nonce:x16}-{number:x8}");
 }
 
 /// <summary>Describes a log object, which holds consecutive committed entries.</summary>

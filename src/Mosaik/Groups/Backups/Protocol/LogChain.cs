@@ -11,10 +11,10 @@ internal sealed class LogChain
     /// <param name="nextSnapshot">The next snapshot of that log, at which the chain stops, or null.</param>
     public LogChain(SnapshotName snapshot, IEnumerable<LogObjectName> logs, SnapshotName? nextSnapshot = null)
     {
-        (EndIndex, EndTime) = (snapshot.IndexRootPrefix, snapshot.Time);
+        (EndIndex, EndTime) = (snapshot.Index, snapshot.Time);
         foreach (var log in logs)
         {
-            if (log.LastIndex <= EndIndex || log.FirstIndex > nextSnapshot?.IndexRootPrefix)
+            if (log.LastIndex <= EndIndex || log.FirstIndex > nextSnapshot?.Index)
                 continue;
             if (log.FirstIndex > EndIndex + 1)
             {

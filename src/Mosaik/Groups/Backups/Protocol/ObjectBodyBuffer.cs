@@ -40,13 +40,13 @@ internal sealed class ObjectBodyBuffer
     {
         var reader = new PostcardReader(body);
         List<(LogEntry, long)> entries = [];
-        var (term, time) = (Term.Zero, 0L);
+        var (term, unixTimeMs) = (Term.Zero, 0L);
         while (reader.IsValid() && !reader.IsAtEnd && reader.TryReadBytes(out var entry))
         {
             if (entry.IsEmpty)
-                (term, time) = (new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)), (long)reader.ReadUInt64(BackupNames.MaxTime));
+                (term, unixTimeMs) = (new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)), (long)reader.ReadUInt64(BackupNames.MaxTime));
             else
-                entries.Add((new LogEntry(term, entry.ToArray()), time));
+                entries.Add((new LogEntry(term, entry.ToArray()), unixTimeMs));
         }
 
         return reader.IsValid() ? entries : null;
@@ -66,21 +66,21 @@ internal sealed class ObjectBodyBuffer
         Length += writer.Position;
     }
 
-    public void AddEntry(Term term, ReadOnlySpan<byte> entry, long time)
+    public void AddEntry(Term term, ReadOnlySpan<byte> entry, long unixTimeMs)
     {
-        if (_lastMarker != (term, time))
-            AddMarker(term, time);
+        if (_lastMarker != (term, unixTimeMs))
+            AddTermAndTime(term, unixTimeMs);
         AddItem(entry);
     }
 
     /// <summary>Writes a marker. It starts with a zero length, which no entry has.</summary>
-    public void AddMarker(Term term, long time)
+    public void AddTermAndTime(Term term, long unixTimeMs)
     {
         var writer = Reserve(0);
         writer.WriteCount(0);
         term.Write(ref writer);
-        writer.WriteUInt64((ulong)time);
-        (_lastMarker, Length) = ((term, time), Length + writer.Position);
+        writer.WriteUInt64((ulong)unixTimeMs);
+        (_lastMarker, Length) = ((term, unixTimeMs), Length + writer.Position);
     }
 
     /// <summary>Empties the buffer, and returns its memory to the pool.</summary>

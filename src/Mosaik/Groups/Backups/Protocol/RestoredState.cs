@@ -9,10 +9,10 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// backup's voters no longer exist, so every voter set is replaced by the restoring member.
 /// </summary>
 /// <param name="machine">The state machine.</param>
-/// <param name="snapshots">Loads snapshots. If it is null, the group retains its whole log, which is collected in <see cref="Log"/> instead.</param>
+/// <param name="snapshotStore">Loads snapshots. If it is null, the group retains its whole log, which is collected in <see cref="Log"/> instead.</param>
 /// <param name="voters">The restoring member, and the voter count of the restored group.</param>
-/// <param name="maxLevel">The highest feature level that the state machine supports.</param>
-internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapshots, VoterSet voters, int maxLevel)
+/// <param name="maxFeatureLevel">The highest feature level that the state machine supports.</param>
+internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapshotStore, VoterSet voters, int maxFeatureLevel)
 {
     private const int MaxBatchSize = 4096;
 
@@ -32,9 +32,9 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
     /// <summary>Loads a snapshot, and releases each chunk as soon as the state machine has read it.</summary>
     public void Load(SnapshotName name, SnapshotManifest manifest, List<byte[]> chunks)
     {
-        SetLevel(manifest.FeatureLevel, manifest.IsSealed);
-        AppliedPosition = new LogCursor(manifest.Term, new LogIndex(name.IndexRootPrefix));
-        (snapshots ?? throw new BackupException(BackupProblem.Mismatch, "the backup contains a snapshot, but this state machine cannot load snapshots"))
+        SetFeatureLevelAndSeal(manifest.FeatureLevel, manifest.IsSealed);
+        AppliedPosition = new LogCursor(manifest.Term, new LogIndex(name.Index));
+        (snapshotStore ?? throw new BackupException(BackupProblem.Mismatch, "the backup contains a snapshot, but this state machine cannot load snapshots"))
             .Restore(EnumerateAndRelease(), AppliedPosition);
 
         // The first chunk is kept, because a collection reads that chunk again after the others.
@@ -59,7 +59,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
                 ApplyBatch(term);
             term = entry.Term;
             var bytes = ConfigEntry.IsConfigEntry(entry.Bytes.Span) ? ReplaceVoters(entry.Bytes.Span).Encode() : entry.Bytes;
-            if (snapshots is null)
+            if (snapshotStore is null)
                 Log.Add(new LogEntry(term, bytes));
             else if (isCommand)
                 _batch.Add(bytes[1..]);
@@ -86,11 +86,11 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
         // Activate (new feature level) and Seal (read-only) entries include their voter count, so parsing needs no original count.
         if (!ConfigEntry.TryRead(bytes, 0, out var entry) || entry is not { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal })
             return RecoveryEntry;
-        SetLevel(entry.Level, entry.IsSealed);
+        SetFeatureLevelAndSeal(entry.Level, entry.IsSealed);
         return RecoveryEntry with { Change = entry.Change };
     }
 
-    private void SetLevel(int level, bool isSealed) => RecoveryEntry = level <= maxLevel
+    private void SetFeatureLevelAndSeal(int level, bool isSealed) => RecoveryEntry = level <= maxFeatureLevel
         ? RecoveryEntry with { Level = level, IsSealed = isSealed }
         : throw new BackupException(BackupProblem.Mismatch, "the backup uses a feature level that this release does not support; run a later release");
 }

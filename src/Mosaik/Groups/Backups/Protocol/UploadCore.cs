@@ -26,7 +26,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     private LogBatch? _inFlightBatch;
     private TimeSpan _nextUploadAt;
     private ulong _chainStartIndex, _snapshotIndex, _lastCapturedIndex = commitIndex;
-    private long _lastCommitTime = startUnixTimeMs, _logCost, _snapshotBytes;
+    private long _lastCommitUnixMs = startUnixTimeMs, _logReplayCostBytes, _snapshotBytes;
 
     /// <summary>The last index that the store is known to restore, or 0.</summary>
     public ulong RestorableIndex { get; private set; }
@@ -39,10 +39,10 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     public bool IsLinked => _unlinkedSince is null;
 
     /// <summary>Whether the store has log objects after its latest snapshot.</summary>
-    public bool HasLogAfterSnapshot => _logCost > 0;
+    public bool HasLogAfterSnapshot => _logReplayCostBytes > 0;
 
     /// <summary>Whether replaying the log costs more than loading another snapshot.</summary>
-    public bool IsLogCostlierThanSnapshot => _logCost >= Math.Max(limits.SnapshotThresholdBytes, _snapshotBytes);
+    public bool IsLogCostlierThanSnapshot => _logReplayCostBytes >= Math.Max(limits.SnapshotThresholdBytes, _snapshotBytes);
 
     /// <summary>When the oldest write that the store may lack was committed, or null if the store has all writes.</summary>
     public TimeSpan? BehindSince => _unlinkedSince ?? _inFlightBatch?.FirstWriteAt ?? _batches.Find(static batch => batch.FirstWriteAt is not null)?.FirstWriteAt;
@@ -59,8 +59,8 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     public void Capture(ILogStore log, ulong firstIndex, ulong lastIndex, TimeSpan now, long unixTimeMs)
     {
-        (_lastCommitTime, _lastCapturedIndex) = (Math.Max(_lastCommitTime, unixTimeMs), lastIndex);
-        CopyEntries(log, firstIndex, lastIndex, _batches, now, _lastCommitTime);
+        (_lastCommitUnixMs, _lastCapturedIndex) = (Math.Max(_lastCommitUnixMs, unixTimeMs), lastIndex);
+        CopyEntries(log, firstIndex, lastIndex, _batches, now, _lastCommitUnixMs);
     }
 
     /// <summary>Discards the buffered entries to free memory. Buffering resumes with the next snapshot.</summary>
@@ -75,7 +75,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     /// <summary>Continues the backup that earlier leaders have written, if the local log still has the entries that the store lacks.</summary>
     public void Resume(SnapshotName snapshot, long snapshotBytes, LogChain chain, ILogStore log, TimeSpan now)
     {
-        (_chainStartIndex, RestorableIndex, _logCost, _snapshotBytes) = (snapshot.IndexRootPrefix, chain.EndIndex, chain.RestoreCost, snapshotBytes);
+        (_chainStartIndex, RestorableIndex, _logReplayCostBytes, _snapshotBytes) = (snapshot.Index, chain.EndIndex, chain.RestoreCost, snapshotBytes);
         if (_range is { } range && chain.EndIndex < range.Start && log.Available.Start.Value <= chain.EndIndex)
         {
             List<LogBatch> missingBatches = [];
@@ -96,10 +96,10 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             _range = (index, index);
         }
 
-        (BytesSinceSnapshot, _logCost, _snapshotIndex) = (0, 0, index);
+        (BytesSinceSnapshot, _logReplayCostBytes, _snapshotIndex) = (0, 0, index);
 
         // The state is only known to be current as of the last commit, because another member may have replaced an isolated leader since then.
-        return index == _lastCapturedIndex ? _lastCommitTime : Math.Max(_lastCommitTime, unixTimeMs);
+        return index == _lastCapturedIndex ? _lastCommitUnixMs : Math.Max(_lastCommitUnixMs, unixTimeMs);
     }
 
     public void CompleteSnapshot(ulong index, long bytes)
@@ -124,7 +124,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
         // A later leader may have left a gap before its snapshot, so a batch that starts before that snapshot is not marked as linked.
         var isLinked = IsLinked && batch.FirstIndex > _chainStartIndex;
-        return (new LogObjectName(batch.FirstIndex, batch.LastIndex, batch.FirstTime, batch.LastTime, isLinked, batch.Body.Length), batch.Body.WrittenMemory);
+        return (new LogObjectName(batch.FirstIndex, batch.LastIndex, batch.FirstCommitUnixMs, batch.LastCommitUnixMs, isLinked, batch.Body.Length), batch.Body.WrittenMemory);
     }
 
     public void EndUpload()
@@ -133,7 +133,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         if (_range is { } range)
             _range = range with { Uploaded = batch.LastIndex };
         if (batch.LastIndex > _snapshotIndex)
-            _logCost += batch.Body.Length + LogChain.RequestCostBytes;
+            _logReplayCostBytes += batch.Body.Length + LogChain.RequestCostBytes;
         _inFlightBatch = null;
         Release(batch);
         UpdateLink();
@@ -155,7 +155,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             if (batches is not [.., var batch] || batch.Body.Length + entry.Bytes.Length > limits.MaxLogObjectBytes)
             {
                 batches.Add(batch = new LogBatch(index, unixTimeMs));
-                batch.Body.AddMarker(log.TermAt(new LogIndex(index - 1)).GetValueOrDefault(), unixTimeMs);
+                batch.Body.AddTermAndTime(log.TermAt(new LogIndex(index - 1)).GetValueOrDefault(), unixTimeMs);
                 BufferedBytes += batch.Body.Capacity;
             }
 
@@ -163,7 +163,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             BufferedBytes -= batch.Body.Capacity;
             batch.Body.AddEntry(entry.Term, bytes, unixTimeMs);
             BufferedBytes += batch.Body.Capacity;
-            (batch.LastIndex, batch.LastTime) = (index, unixTimeMs);
+            (batch.LastIndex, batch.LastCommitUnixMs) = (index, unixTimeMs);
             if (batch.FirstWriteAt is null && IsWrite(machine, bytes))
                 batch.FirstWriteAt = now;
         }
@@ -175,17 +175,17 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         batch.Body.Clear();
     }
 
-    private sealed class LogBatch(ulong firstIndex, long firstTime)
+    private sealed class LogBatch(ulong firstIndex, long firstCommitUnixMs)
     {
         public ObjectBodyBuffer Body { get; } = new();
 
         public ulong FirstIndex => firstIndex;
 
-        public long FirstTime => firstTime;
+        public long FirstCommitUnixMs => firstCommitUnixMs;
 
         public ulong LastIndex { get; set; }
 
-        public long LastTime { get; set; }
+        public long LastCommitUnixMs { get; set; }
 
         public TimeSpan? FirstWriteAt { get; set; }
     }

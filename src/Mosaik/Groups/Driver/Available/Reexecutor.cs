@@ -34,19 +34,19 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     /// <summary>Starts the background task, which handles one rollback after another until the group stops.</summary>
     public static void Start(GroupDriver driver, StateMachineAdapter<TCommand, TQuery, TResult> machine)
     {
-        var divergences = driver.Divergences.ReadAsync(static (next, missed) => (next, missed), CancellationToken.None);
+        var divergences = driver.Divergences.ReadAsync(static (rollback, missedRollbackCount) => (rollback, missedRollbackCount), CancellationToken.None);
         new TaskSet(driver.Context.Scheduler).Start(async () =>
         {
-            await foreach (var (next, missed) in divergences.ConfigureAwait(false))
+            await foreach (var (rollback, missedRollbackCount) in divergences.ConfigureAwait(false))
             {
-                if (!next.IsRebuilt)
+                if (!rollback.IsRebuilt)
                     continue; // the state machine was not rebuilt, so this node stays offline
-                if (missed > 0 || next.From.Index.Value - next.To.Index.Value > (ulong)next.RolledBackEntries.Count)
+                if (missedRollbackCount > 0 || rollback.From.Index.Value - rollback.To.Index.Value > (ulong)rollback.RolledBackEntries.Count)
                     ReexecutionLog.CommandsNotRetained(driver.Context.Logger, driver.GroupId);
-                var reexecutor = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, next);
+                var reexecutor = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, rollback);
                 if (!await reexecutor.RunAsync(driver.Loop, driver.Context.NodeContext).ConfigureAwait(false))
                     return;
-                ReexecutionLog.Reexecuted(driver.Context.Logger, driver.GroupId, next.RolledBackEntries.Count - reexecutor._confirmedProgress.Skipped, reexecutor._confirmedProgress.Skipped);
+                ReexecutionLog.Reexecuted(driver.Context.Logger, driver.GroupId, rollback.RolledBackEntries.Count - reexecutor._confirmedProgress.Skipped, reexecutor._confirmedProgress.Skipped);
             }
         });
     }
@@ -72,13 +72,13 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         if (!driver.IsOnline)
             return NotSubmitted;
         var (rolledBackEntries, commands, bytes, skippedCount) = (divergence.RolledBackEntries, new List<ReadOnlyMemory<byte>>(), 0L, 0);
-        var index = _mayBeBehind ? FindFirstPendingIndex() : _confirmedProgress.Count;
-        var endIndex = Math.Min(rolledBackEntries.Count, index + MaxBatchCommands);
-        for (; index < endIndex && bytes < MaxBatchBytes && (commands.Count == 0 || machine.ReexecutionFilter is null); index++)
+        var offset = _mayBeBehind ? FindFirstPendingOffset() : _confirmedProgress.Count;
+        var endOffset = Math.Min(rolledBackEntries.Count, offset + MaxBatchCommands);
+        for (; offset < endOffset && bytes < MaxBatchBytes && (commands.Count == 0 || machine.ReexecutionFilter is null); offset++)
         {
-            if (!machine.TryDecode(rolledBackEntries[index].Bytes.Span, out var originalId, out var command))
+            if (!machine.TryDecode(rolledBackEntries[offset].Bytes.Span, out var originalId, out var command))
                 throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).GetDisplayName()}", 0);
-            var id = originalId ?? GetReexecutionId(index);
+            var id = originalId ?? GetReexecutionId(offset);
             if (IsApplied(id))
                 continue;
             if (ReconsiderAndEncode(command, id) is not { } encoded)
@@ -94,7 +94,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         var call = commands.Count > 0 ? new CommandCall([.. commands], bytes, SubmitMode.WaitForCommit, _context.Scheduler) : null;
         if (call is not null)
             driver.CallQueue.Add(call);
-        _submittedProgress = (index, _confirmedProgress.Skipped + skippedCount);
+        _submittedProgress = (offset, _confirmedProgress.Skipped + skippedCount);
         return WaitForOutcomeAsync(call);
     }
 
@@ -109,20 +109,20 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     /// Returns the offset in the rolled-back entries after the last command that has already been re-executed. Another member has processed
     /// all earlier commands, even if their ids have since been evicted from the deduplication table.
     /// </summary>
-    private int FindFirstPendingIndex()
+    private int FindFirstPendingOffset()
     {
-        var index = divergence.RolledBackEntries.Count;
-        while (index > _confirmedProgress.Count && !machine.Deduplication!.Contains(GetReexecutionId(index - 1))) // re-execution requires deduplication
-            index--;
-        return index;
+        var offset = divergence.RolledBackEntries.Count;
+        while (offset > _confirmedProgress.Count && !machine.Deduplication!.Contains(GetReexecutionId(offset - 1))) // re-execution requires deduplication
+            offset--;
+        return offset;
     }
 
     private bool IsApplied(UniqueId id) => machine.Deduplication!.Contains(id) || driver.ContainsOriginalEntry(id); // re-execution requires deduplication
 
-    private UniqueId GetReexecutionId(int index)
+    private UniqueId GetReexecutionId(int offset)
     {
         var (lastLogIndex, rolledBackEntries) = (divergence.From.Index.Value, divergence.RolledBackEntries);
-        var entry = new LogCursor(rolledBackEntries[index].Term, new LogIndex(lastLogIndex - (ulong)(rolledBackEntries.Count - 1 - index)));
+        var entry = new LogCursor(rolledBackEntries[offset].Term, new LogIndex(lastLogIndex - (ulong)(rolledBackEntries.Count - 1 - offset)));
         return ReexecutionId.Create(driver.GroupId, entry, divergence.Lineage);
     }
 

@@ -17,7 +17,7 @@ internal sealed partial class BondConnection
     {
         await _link.Connection.WaitClosedAsync().ConfigureAwait(false);
         _inbox.Close();
-        _queue.Close();
+        _sendQueue.Close();
         _writeSignal.Set();
     }
 
@@ -27,7 +27,7 @@ internal sealed partial class BondConnection
         {
             var payload = await _link.Receiver.ReceiveAsync(CancellationToken.None).ConfigureAwait(false);
             var hasDelivered = false;
-            _progress.Inbound.OnComplete(_context.NodeContext.ToElapsedTime(LastReadAt));
+            _progress.Inbound.OnComplete(_context.NodeContext.ToElapsedTime(LastReadTimestamp));
             do
             {
                 _context.Metrics.Bonds.RecordReceived(payload.Length);
@@ -107,7 +107,7 @@ internal sealed partial class BondConnection
         {
             while (_link.Connection.CloseInfo is null)
             {
-                _queue.DequeueBatch(batch, MaxBatchBytes);
+                _sendQueue.DequeueBatch(batch, MaxBatchBytes);
                 if (batch.Count > 0)
                 {
                     await WriteBatchAsync(batch).ConfigureAwait(false);

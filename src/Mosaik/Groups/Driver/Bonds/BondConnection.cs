@@ -36,7 +36,7 @@ internal sealed partial class BondConnection
     private readonly GroupContext _context;
     private readonly IBondOwner _owner;
     private readonly Link _link;
-    private readonly BondQueue _queue;
+    private readonly BondQueue _sendQueue;
     private readonly BondInbox _inbox;
     private readonly IBondHeartbeat _heartbeat;
     private readonly Signal _writeSignal;
@@ -55,7 +55,7 @@ internal sealed partial class BondConnection
         Number = number;
         Extension = extension;
         ClockProbe = (extension?.Capabilities & BondExtension.ReportsClock) > 0 ? new ClockProbe() : null;
-        _queue = new BondQueue(canRepairGaps: extension is not null);
+        _sendQueue = new BondQueue(canRepairGaps: extension is not null);
         Handle = new Bond(this, BondSecrets.DeriveBondId(link));
         _inbox = new BondInbox(context);
         _writeSignal = new Signal(context.Scheduler, context.TimeProvider);
@@ -83,10 +83,10 @@ internal sealed partial class BondConnection
     public Bond Handle { get; }
 
     /// <summary>The raw <see cref="TimeProvider"/> timestamp of the last read on this bond.</summary>
-    public long LastReadAt => _link.Receiver.LastReadAt;
+    public long LastReadTimestamp => _link.Receiver.LastReadAt;
 
     /// <summary>When this node last received data on this bond or a shared heartbeat (one heartbeat for all groups on a connection).</summary>
-    public TimeSpan LastReceivedAt => _context.NodeContext.ToElapsedTime(LastReadAt) is var readAt && SharedHeartbeat?.LastReceivedAt > readAt ? SharedHeartbeat.LastReceivedAt : readAt;
+    public TimeSpan LastReceivedAt => _context.NodeContext.ToElapsedTime(LastReadTimestamp) is var readAt && SharedHeartbeat?.LastReceivedAt > readAt ? SharedHeartbeat.LastReceivedAt : readAt;
 
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
     public BondExtension? Extension { get; }
@@ -125,7 +125,7 @@ internal sealed partial class BondConnection
     /// <summary>Whether reading is paused because the group's loop has not drained the inbox.</summary>
     public bool IsReadPaused => _inbox.IsAtCapacity;
 
-    public bool IsSendQueueEmpty => _queue.IsEmpty;
+    public bool IsSendQueueEmpty => _sendQueue.IsEmpty;
 
     /// <summary>Whether both ends support the .NET extensions and the last received message was a Raft message.</summary>
     public bool HasRaftTraffic { get; private set; }
@@ -159,7 +159,7 @@ internal sealed partial class BondConnection
     /// </param>
     public void Flush(bool expectsMore = false)
     {
-        var bytes = _queue.Bytes;
+        var bytes = _sendQueue.Bytes;
         if (bytes > MaxBatchBytes)
             _writeSignal.Set();
         else if (bytes > 0 && expectsMore)
@@ -177,7 +177,7 @@ internal sealed partial class BondConnection
         if (kind == FrameKind.RedundantResponse)
             return;
         _heartbeat.OnMessageQueued();
-        switch (_queue.Add(frame, kind))
+        switch (_sendQueue.Add(frame, kind))
         {
             case BondQueue.Result.Skipped:
                 _context.Metrics.Bonds.RecordSkipped();
@@ -193,7 +193,7 @@ internal sealed partial class BondConnection
     /// <summary>Sends the heartbeat of the shared connection, which does not count as activity on this bond.</summary>
     public void SendSharedHeartbeat(SharedFrame frame)
     {
-        if (_queue.Add(frame, FrameKind.Message) == BondQueue.Result.Queued)
+        if (_sendQueue.Add(frame, FrameKind.Message) == BondQueue.Result.Queued)
             Flush();
     }
 

@@ -42,7 +42,7 @@ internal sealed partial class BondManager
         if (_isStopped || _context.IsSuspended || !_context.NodeContext.Cluster.IsPeerAllowed(handshake.Initiator))
             return CloseCode.GroupNotFound;
         var hasMissedHeartbeat = _bonds.TryGet(peer, out var existing) && existing.HasMissedHeartbeat;
-        var decision = _table.CheckInbound(peer, extension?.ProcessInstanceId, hasMissedHeartbeat);
+        var decision = _dialTable.CheckInbound(peer, extension?.ProcessInstanceId, hasMissedHeartbeat);
         if (decision == InboundBondDecision.AlreadyBonded)
             return CloseCode.AlreadyBonded;
         if (!handshake.HasValidTickets || !HasRequiredExtension(extension))
@@ -68,19 +68,19 @@ internal sealed partial class BondManager
         }
 
         var bondNumber = ++_lastBondNumber;
-        var entries = CollectMemberEntries(handshake.Link);
-        _table.AcceptInbound(peer, bondNumber, extension?.ProcessInstanceId, _context.Now);
+        var peerEntries = CollectMemberEntries(handshake.Link);
+        _dialTable.AcceptInbound(peer, bondNumber, extension?.ProcessInstanceId, _context.Now);
         ApplyEffects();
         var bond = new BondConnection(_context, this, handshake.Link, bondNumber, handshake.Initiator, extension);
-        SendResponse(bond, entries);
+        SendResponse(bond, peerEntries);
         Register(bond, handshake.Body.Entries);
         return null;
     }
 
     /// <summary>Queues the handshake response as the bond's first frame, so that no other message can precede it.</summary>
-    private void SendResponse(BondConnection bond, List<SignedPeerEntry> entries)
+    private void SendResponse(BondConnection bond, List<SignedPeerEntry> peerEntries)
     {
-        var bytes = EncodeResponse(bond.Link, entries);
+        var bytes = EncodeResponse(bond.Link, peerEntries);
         var frame = SharedFrame.Rent(bytes.Length);
         bytes.CopyTo(frame.FreeSpan);
         frame.Seal(bytes.Length);
@@ -88,8 +88,8 @@ internal sealed partial class BondManager
         frame.Release();
     }
 
-    private byte[] EncodeResponse(Link link, List<SignedPeerEntry> entries) =>
-        BondHandshake.EncodeResponse(BondProof.Compute(_context.Key, BondSecrets.Export(link, _context.GroupId), _context.LocalId), entries, CreateLocalExtension());
+    private byte[] EncodeResponse(Link link, List<SignedPeerEntry> peerEntries) =>
+        BondHandshake.EncodeResponse(BondProof.Compute(_context.Key, BondSecrets.Export(link, _context.GroupId), _context.LocalId), peerEntries, CreateLocalExtension());
 
     private sealed record InboundHandshake(Link Link, BondHandshake.Response Body, SignedPeerEntry Initiator, bool HasValidTickets, bool HasValidProof)
     {

@@ -17,9 +17,9 @@ internal sealed partial class BondManager
 
     private void StartDial(PeerId peer, long number)
     {
-        if (!_evidence.TryGetValue(peer, out var evidence) || evidence.Entry is not { } entry)
+        if (!_membershipEvidence.TryGetValue(peer, out var evidence) || evidence.Entry is not { } entry)
         {
-            _table.OnDialFailed(peer, number, isPersistentRejection: false, _context.Now);
+            _dialTable.OnDialFailed(peer, number, isPersistentRejection: false, _context.Now);
             return;
         }
 
@@ -67,7 +67,7 @@ internal sealed partial class BondManager
             }
             catch (LinkException error) when (error.RemoteCode == CloseCode.UnknownPeer && retries < MaxUnknownPeerRetries)
             {
-                if (!await _context.Loop.InvokeAsync(() => _table.TrySetRequestSent(dial.Peer, dial.Number, isSent: false)).ConfigureAwait(false))
+                if (!await _context.Loop.InvokeAsync(() => _dialTable.TrySetRequestSent(dial.Peer, dial.Number, isSent: false)).ConfigureAwait(false))
                     throw new OperationCanceledException(dial.Token);
                 await _context.NodeContext.CatalogExchanges.ExchangeAsync(_context.NodeContext, entry.Entry.Address, dial.Token).ConfigureAwait(false);
             }
@@ -90,7 +90,7 @@ internal sealed partial class BondManager
         if (!await _context.Loop.InvokeAsync(() =>
             {
                 (entries, extension) = (CollectMemberEntries(link), CreateLocalExtension());
-                return _table.TrySetRequestSent(dial.Peer, dial.Number);
+                return _dialTable.TrySetRequestSent(dial.Peer, dial.Number);
             }).ConfigureAwait(false))
             throw new OperationCanceledException(dial.Token);
         using var deadline = new Deadline(
@@ -136,7 +136,7 @@ internal sealed partial class BondManager
         {
             OnDialSucceeded(dial, link, outcome.Response);
         }
-        else if (_table.IsCurrentDial(dial.Peer, dial.Number))
+        else if (_dialTable.IsCurrentDial(dial.Peer, dial.Number))
         {
             var isRefused = outcome.Code == CloseCode.InvalidProof || outcome.Code == CloseCode.GroupNotAllowed;
             GroupsLog.DialFailed(
@@ -145,10 +145,10 @@ internal sealed partial class BondManager
                 _context.GroupId,
                 dial.Peer,
                 outcome.FailureReason ?? "");
-            if (_table.RecordCapacity(dial.Peer, hasCapacity: !IsCapacityRejection(dial, outcome.Code)))
+            if (_dialTable.RecordCapacity(dial.Peer, hasCapacity: !IsCapacityRejection(dial, outcome.Code)))
                 GroupsLog.ConnectionLimitReached(_context.Logger, _context.GroupId, dial.Peer);
-            _table.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
-            if (outcome.Code == CloseCode.GroupNotFound && _evidence.TryGetValue(dial.Peer, out var evidence))
+            _dialTable.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
+            if (outcome.Code == CloseCode.GroupNotFound && _membershipEvidence.TryGetValue(dial.Peer, out var evidence))
             {
                 // The peer has left the group, so another member's hint that the peer belongs to the group was stale. If the peer rejoins,
                 // its peer entry will list the group.
@@ -163,7 +163,7 @@ internal sealed partial class BondManager
     // A node that has reached its connection limit closes new connections with Cancelled (102). All other causes of that code during a
     // handshake are transient. Rust nodes have no connection limit.
     private bool IsCapacityRejection(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
-        || (code == CloseCode.Cancelled && !dial.IsShared && _evidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsRustPeer == false);
+        || (code == CloseCode.Cancelled && !dial.IsShared && _membershipEvidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsRustPeer == false);
 
     /// <summary>
     /// Notifies the observer when this node becomes, or stops being, excluded from the group. A node is excluded if it is suspended, or if
@@ -172,7 +172,7 @@ internal sealed partial class BondManager
     /// </summary>
     private void CheckExclusion()
     {
-        var isExcluded = _context.IsSuspended || (All.Length == 0 && !_context.RequiresQuorum && _table.IsRejectedForCapacity);
+        var isExcluded = _context.IsSuspended || (All.Length == 0 && !_context.RequiresQuorum && _dialTable.IsRejectedForCapacity);
         if (isExcluded != _isExcluded)
             _observer.OnExclusionChanged(_isExcluded = isExcluded);
     }
@@ -180,13 +180,13 @@ internal sealed partial class BondManager
     private void OnDialSucceeded(DialAttempt dial, Link link, BondHandshake.Response response)
     {
         var number = ++_lastBondNumber;
-        var entry = _context.Discovery.Catalog.GetSigned(dial.Peer) ?? _evidence.GetValueOrDefault(dial.Peer)?.Entry;
-        var isIncompatible = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number)
+        var entry = _context.Discovery.Catalog.GetSigned(dial.Peer) ?? _membershipEvidence.GetValueOrDefault(dial.Peer)?.Entry;
+        var isIncompatible = entry is not null && _dialTable.IsCurrentDial(dial.Peer, dial.Number)
             && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(entry, response.Extension));
         if (isIncompatible)
-            _table.OnDialFailed(dial.Peer, dial.Number, isPersistentRejection: true, _context.Now);
+            _dialTable.OnDialFailed(dial.Peer, dial.Number, isPersistentRejection: true, _context.Now);
         var isAccepted = !_isStopped && entry is not null
-            && _table.OnDialSucceeded(dial.Peer, dial.Number, number, response.Extension?.ProcessInstanceId, _context.Now);
+            && _dialTable.OnDialSucceeded(dial.Peer, dial.Number, number, response.Extension?.ProcessInstanceId, _context.Now);
         if (!isAccepted)
         {
             link.Abort(isIncompatible ? CloseCode.GroupNotAllowed : _isStopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded);

@@ -20,7 +20,7 @@ internal sealed partial class BondManager
         _context.IsSuspended = isSuspended;
         foreach (var bond in All)
             bond.Close(CloseCode.Cancelled);
-        foreach (var (peer, evidence) in _evidence.ToArray())
+        foreach (var (peer, evidence) in _membershipEvidence.ToArray())
             UpdateDialTarget(peer, evidence, entryChanged: true);
         ApplyEffects();
         CheckExclusion(); // a suspended node must not start a separate log on its own
@@ -51,7 +51,7 @@ internal sealed partial class BondManager
             _localTickets.StartValidation();
         }
 
-        foreach (var (peer, evidence) in _evidence.ToArray())
+        foreach (var (peer, evidence) in _membershipEvidence.ToArray())
             UpdateDialTarget(peer, evidence, entryChanged: true);
     }
 

@@ -58,7 +58,7 @@ internal sealed partial class BondManager
     /// <summary>
     /// Closes existing bonds to peers that do not support the active feature level. Such bonds predate the activation of the level.
     /// </summary>
-    private void CloseBondsBelowActiveLevel()
+    private void CloseBondsBelowActiveFeatureLevel()
     {
         foreach (var bond in _observer.Profile.ActiveLevel > 1 ? All : [])
         {

@@ -39,7 +39,7 @@ internal sealed partial class BondManager
     {
         // Read the catalog directly, because its change notifications reach the groups with a delay.
         var catalog = _context.Discovery.Driver.State;
-        var knownMembers = _evidence.Where(static e => e.Value.IsMember).Select(static e => e.Key)
+        var knownMembers = _membershipEvidence.Where(static e => e.Value.IsMember).Select(static e => e.Key)
             .Concat(catalog.MembersByGroup.TryGetValue(_context.GroupId, out var listedPeers) ? listedPeers : []);
         return !_isStopped && knownMembers.All(peer => _bonds.TryGet(peer, out _)) && _memberDiscovery.IsComplete(catalog);
     }
@@ -53,7 +53,7 @@ internal sealed partial class BondManager
         _localEntryVersion = localEntry.Version;
         if (_localAddress is not null && !_localAddress.Equals(localEntry.Entry.Address))
         {
-            _table.OnAddressChanged(_context.Now);
+            _dialTable.OnAddressChanged(_context.Now);
             ApplyEffects();
         }
 
@@ -142,11 +142,11 @@ internal sealed partial class BondManager
         var catalog = _context.Discovery.Catalog;
         foreach (var peer in peers)
         {
-            if (!_evidence.TryGetValue(peer, out var evidence))
+            if (!_membershipEvidence.TryGetValue(peer, out var evidence))
             {
-                if (_evidence.Count >= MaxHintedPeers || catalog.GetSigned(peer) is not { } entry)
+                if (_membershipEvidence.Count >= MaxHintedPeers || catalog.GetSigned(peer) is not { } entry)
                     continue;
-                _evidence[peer] = evidence = new PeerEvidence { Entry = entry };
+                _membershipEvidence[peer] = evidence = new PeerEvidence { Entry = entry };
             }
 
             if (evidence.IsHinted)
@@ -160,8 +160,8 @@ internal sealed partial class BondManager
 
     private PeerEvidence GetOrAddEvidence(PeerId peer)
     {
-        if (!_evidence.TryGetValue(peer, out var evidence))
-            _evidence[peer] = evidence = new PeerEvidence();
+        if (!_membershipEvidence.TryGetValue(peer, out var evidence))
+            _membershipEvidence[peer] = evidence = new PeerEvidence();
         return evidence;
     }
 
@@ -171,7 +171,7 @@ internal sealed partial class BondManager
         if (entry is null)
         {
             // An existing bond stays open and keeps the last known peer entry.
-            if (_evidence.TryGetValue(peer, out var staleEvidence))
+            if (_membershipEvidence.TryGetValue(peer, out var staleEvidence))
             {
                 staleEvidence.IsListed = staleEvidence.IsHinted = false;
                 UpdateDialTarget(peer, staleEvidence, entryChanged: false);
@@ -181,7 +181,7 @@ internal sealed partial class BondManager
         }
 
         var isListed = entry.Entry.Groups.Contains(_context.GroupId);
-        if (!isListed && !isBonded && !_evidence.ContainsKey(peer))
+        if (!isListed && !isBonded && !_membershipEvidence.ContainsKey(peer))
             return;
         var evidence = GetOrAddEvidence(peer);
         var contentChanged = evidence.Entry is null || !evidence.Entry.Entry.ContentEquals(entry.Entry);
@@ -212,7 +212,7 @@ internal sealed partial class BondManager
 
     private void OnTicketsValidated(PeerId peer, SignedPeerEntry entry, bool isValid, Expiration expiration)
     {
-        if (!_evidence.TryGetValue(peer, out var evidence) || evidence.Entry is null || !evidence.Entry.Entry.ContentEquals(entry.Entry))
+        if (!_membershipEvidence.TryGetValue(peer, out var evidence) || evidence.Entry is null || !evidence.Entry.Entry.ContentEquals(entry.Entry))
             return; // a newer peer entry is being validated
         evidence.HasValidTickets = isValid;
         evidence.TicketsExpireAt = isValid ? expiration : Expiration.Never;
@@ -224,7 +224,7 @@ internal sealed partial class BondManager
     {
         var isTarget = !_isStopped && !_isDuplicateIdentity && !_context.IsSuspended && evidence.IsMember && evidence.HasValidTickets == true && !_context.NodeContext.ExceedsMaxRtt(peer, null)
             && _context.NodeContext.Cluster.IsPeerAllowed(evidence.Entry);
-        _table.SetTarget(peer, isTarget, entryChanged, _context.Now);
+        _dialTable.SetTarget(peer, isTarget, entryChanged, _context.Now);
         if (_bonds.TryGet(peer, out var bond))
         {
             if (evidence.HasValidTickets == false)
@@ -232,7 +232,7 @@ internal sealed partial class BondManager
         }
         else if (!evidence.IsMember)
         {
-            _evidence.Remove(peer);
+            _membershipEvidence.Remove(peer);
         }
     }
 
@@ -242,7 +242,7 @@ internal sealed partial class BondManager
         if (_context.Options.Tickets.Count == 0)
             return null;
         var earliest = _localTickets.ExpiresAt;
-        foreach (var evidence in _evidence.Values)
+        foreach (var evidence in _membershipEvidence.Values)
             earliest = evidence.TicketsExpireAt < earliest ? evidence.TicketsExpireAt : earliest;
         return earliest.Remaining(_context.TimeProvider.GetUtcNow()) is { } remaining ? _context.Now + remaining : null;
     }
@@ -254,7 +254,7 @@ internal sealed partial class BondManager
         var now = _context.TimeProvider.GetUtcNow();
         if (_localTickets.ExpiresAt.IsExpired(now))
             _localTickets.StartValidation();
-        foreach (var (peer, evidence) in _evidence.ToArray())
+        foreach (var (peer, evidence) in _membershipEvidence.ToArray())
         {
             if (!evidence.TicketsExpireAt.IsExpired(now))
                 continue;

@@ -33,12 +33,12 @@ internal sealed partial class BondManager : IBondOwner
 
     private readonly GroupContext _context;
     private readonly IBondObserver _observer;
-    private readonly BondTableCore _table;
+    private readonly BondTableCore _dialTable;
     private readonly TaskSet _tasks;
     private readonly BondList _bonds;
     private readonly LocalTicketCheck _localTickets;
     private readonly MemberDiscoveryCheck _memberDiscovery;
-    private readonly SortedDictionary<PeerId, PeerEvidence> _evidence = [];
+    private readonly SortedDictionary<PeerId, PeerEvidence> _membershipEvidence = [];
     private readonly SortedDictionary<PeerId, DialAttempt> _dials = [];
     private GroupRole? _role;
     private long _lastBondNumber;
@@ -49,7 +49,7 @@ internal sealed partial class BondManager : IBondOwner
     {
         _context = context;
         _observer = observer;
-        _table = new BondTableCore(context.LocalId, context.Random);
+        _dialTable = new BondTableCore(context.LocalId, context.Random);
         _role = context.Options.AnnouncedRole;
         _tasks = new TaskSet(context.Scheduler);
         _bonds = new BondList(context);
@@ -82,7 +82,7 @@ internal sealed partial class BondManager : IBondOwner
     {
         get
         {
-            var next = _table.NextDeadline;
+            var next = _dialTable.NextDeadline;
             if (_memberDiscovery.NextDeadline is { } discoveryDeadline && !(next <= discoveryDeadline))
                 next = discoveryDeadline;
             return GetNextTicketExpiration() is { } expiration && !(next <= expiration) ? expiration : next;
@@ -95,7 +95,7 @@ internal sealed partial class BondManager : IBondOwner
     /// </summary>
     public void Start()
     {
-        foreach (var evidence in _evidence.Values)
+        foreach (var evidence in _membershipEvidence.Values)
             evidence.IsListed = evidence.IsHinted = false;
         if (_isExcluded) // suspended, or without bonds because the other members are at their connection limits
             _observer.OnExclusionChanged(isExcluded: true);
@@ -111,8 +111,8 @@ internal sealed partial class BondManager : IBondOwner
     {
         CheckDuplicateIdentity();
         CheckExpirations();
-        CloseBondsBelowActiveLevel();
-        _table.Advance(_context.Now);
+        CloseBondsBelowActiveFeatureLevel();
+        _dialTable.Advance(_context.Now);
         ApplyEffects();
         CheckExclusion();
         _memberDiscovery.ClearDeadline();
@@ -169,7 +169,7 @@ internal sealed partial class BondManager : IBondOwner
         foreach (var dial in _dials.Values)
         {
             dial.Abort(CloseCode.Cancelled);
-            _table.OnDialFailed(dial.Peer, dial.Number, isPersistentRejection: false, _context.Now);
+            _dialTable.OnDialFailed(dial.Peer, dial.Number, isPersistentRejection: false, _context.Now);
         }
 
         foreach (var bond in All)
@@ -208,13 +208,13 @@ internal sealed partial class BondManager : IBondOwner
     private void BeginStop()
     {
         _isStopped = true;
-        _table.Stop();
+        _dialTable.Stop();
         ApplyEffects();
     }
 
     private void ApplyEffects()
     {
-        foreach (var effect in _table.TakeEffects())
+        foreach (var effect in _dialTable.TakeEffects())
         {
             switch (effect)
             {
@@ -256,8 +256,8 @@ internal sealed partial class BondManager : IBondOwner
         if (!_bonds.Remove(bond))
             return; // a newer bond has replaced this bond
         _observer.OnBondDown(bond);
-        _table.OnBondLost(bond.PeerId, bond.Number, _context.Now);
-        if (_evidence.TryGetValue(bond.PeerId, out var evidence))
+        _dialTable.OnBondLost(bond.PeerId, bond.Number, _context.Now);
+        if (_membershipEvidence.TryGetValue(bond.PeerId, out var evidence))
         {
             if (bond.HasDeparted)
                 evidence.IsHinted = false;

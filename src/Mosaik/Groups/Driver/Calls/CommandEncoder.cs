@@ -24,7 +24,7 @@ internal static class CommandEncoder
 
     /// <returns>The encoded commands, and their total size.</returns>
     public static (ReadOnlyMemory<byte>[] Commands, long Bytes) Encode<T>(
-        IDatumCodec<T> codec, ReadOnlySpan<T> commands, GroupOptions options, UniqueId? id)
+        IDatumCodec<T> codec, ReadOnlySpan<T> commands, GroupOptions options, UniqueId? deduplicationId)
     {
         var writer = Scratch ?? new ArrayBufferWriter<byte>();
         Scratch = null; // if a codec throws, the partly filled buffer is dropped
@@ -37,7 +37,7 @@ internal static class CommandEncoder
             if (options.AgreesOnTime)
                 writer.Write(TimestampPlaceholder);
             if (options.RepeatableCalls)
-                CallEnvelope.Write(id, writer);
+                CallEnvelope.Write(deduplicationId, writer);
             var command = writer.WrittenCount; // the offset of the command's payload
             Encode(codec, commands[i], writer);
             ThrowIfTooLarge(writer.WrittenCount - command, options.MaxCommandBytes);

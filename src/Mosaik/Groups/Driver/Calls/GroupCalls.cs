@@ -32,7 +32,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     // number of commands in this list.
     private readonly List<GroupCall> _redirectedCalls = [];
     private Completion? _drainCompletion;
-    private bool _areCommandsPaused;
+    private bool _isWaitingForPauseToEnd;
 
     public CallQueue Queue { get; } = new(context.Options.CommandQueueCapacity, context.Loop.Wake);
 
@@ -46,7 +46,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     {
         var next = TimeMath.Min(_deferredQueries.NextDeadline, _retrier.NextDeadline);
         var resumeAt = promotion.ReconnectDeadline ?? _pacer.NextBatchAt;
-        return _areCommandsPaused && !_core.ShouldPauseCalls && resumeAt < next ? resumeAt : next;
+        return _isWaitingForPauseToEnd && !_core.ShouldPauseCalls && resumeAt < next ? resumeAt : next;
     }
 
     /// <summary>Resubmits the calls that can continue, and starts a bounded number of queued calls.</summary>
@@ -77,8 +77,8 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     {
         // A leader with at most one caller rarely receives a command while a batch is in flight. It therefore sets no pacing timer, and
         // lets a new command wake the loop.
-        _areCommandsPaused = areCommandsPaused && (_core.Role != RaftRole.Leader || _pendingCalls.Count > 1 || Queue.HasPendingCommand);
-        return Queue.HasWork(_areCommandsPaused) || _retrier.HasWork || CanResubmit;
+        _isWaitingForPauseToEnd = areCommandsPaused && (_core.Role != RaftRole.Leader || _pendingCalls.Count > 1 || Queue.HasPendingCommand);
+        return Queue.HasWork(_isWaitingForPauseToEnd) || _retrier.HasWork || CanResubmit;
     }
 
     /// <summary>

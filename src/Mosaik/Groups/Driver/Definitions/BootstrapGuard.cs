@@ -19,7 +19,7 @@ internal sealed class BootstrapGuard(GroupContext context)
 
     // Before a restore, a peer is ignored if it has not renewed its peer entry for this long; a running node renews it twice in that time.
     // After a disaster, the surviving nodes of other services still gossip the entries of the destroyed replicas for minutes.
-    private static readonly TimeSpan SilenceTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan PeerEntryRenewalTimeout = TimeSpan.FromSeconds(30);
 
     private readonly TimeSpan _startedAt = context.Now;
 
@@ -28,7 +28,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     // exchange is running, and null once it has succeeded.
     private readonly Dictionary<PeerId, TimeSpan?> _syncRetryTimes = [];
     private TimeSpan? _waitingSince;
-    private bool _hasWarnedOfSilence;
+    private bool _hasWarnedOfUnresponsivePeers;
 
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
@@ -56,13 +56,13 @@ internal sealed class BootstrapGuard(GroupContext context)
             ConnectedVoters = bondedVoters,
             Backup = backup,
             ConnectedVoterWithData = backup is null ? null
-                : Array.Find(bonds.All.ToArray(), static b => b.Extension is { Role: GroupRole.Voter, History.IsEstablished: true })?.PeerId,
+                : Array.Find(bonds.All.ToArray(), static b => b.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId,
             IsClusterConfigured = context.NodeContext.ClusterId is not null,
             IsOutsideCluster = !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: true),
             AwaitedPeers = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || elapsed < context.Options.RejoinTimeout ? formerMembers : [],
         };
-        if (backup is not null && elapsed >= SilenceTimeout)
-            check = check with { PeerGroups = [.. check.PeerGroups.Where(s => s.Peer is not { } peer || bondedVoters.Contains(peer) || !IsSilentSinceStart(peer))] };
+        if (backup is not null && elapsed >= PeerEntryRenewalTimeout)
+            check = check with { PeerGroups = [.. check.PeerGroups.Where(s => s.Peer is not { } peer || bondedVoters.Contains(peer) || !IsPeerEntryOlderThanProcess(peer))] };
         var decision = check.Evaluate();
         if (decision.ShouldRestore && FindReasonToWait(peerGroups, bonds) is { } silenceDescription)
             decision = decision with { ShouldRestore = false, Reason = silenceDescription };
@@ -76,7 +76,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         return decision;
     }
 
-    private bool IsSilentSinceStart(PeerId peer) =>
+    private bool IsPeerEntryOlderThanProcess(PeerId peer) =>
         context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry) && entry.Version.Update < context.Discovery.Driver.Local.ProcessStartMs;
 
     // A killed node remains in the catalog for minutes. Ignore a node's announcement if the node did not persist the group and was last
@@ -106,9 +106,9 @@ internal sealed class BootstrapGuard(GroupContext context)
         }
         else if (!readiness.IsAwaitingFirstSync)
         {
-            if (!_hasWarnedOfSilence)
+            if (!_hasWarnedOfUnresponsivePeers)
                 DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, silenceDescription);
-            _hasWarnedOfSilence = true;
+            _hasWarnedOfUnresponsivePeers = true;
             return null;
         }
 

@@ -53,7 +53,7 @@ internal sealed class ClosedGroupAnnouncer(GroupsContext context, NodeDataDirect
 
     private IEnumerable<(UniqueId Family, DiscoveredGroup Group)> EnumerateStoredGroups()
     {
-        foreach (var (id, file) in dataDirectory.Index.Find(static _ => true))
+        foreach (var (id, file) in dataDirectory.GroupFiles.Find(static _ => true))
         {
             if (file.DefinitionFingerprint is not { } text || Safety.TryParse(file.Safety) is not Safety.MajorityProfile safety)
                 continue;

@@ -52,17 +52,17 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// </summary>
     public bool IsPeerAllowed(SignedPeerEntry? peer)
     {
-        if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitionsClass).FirstOrDefault() is not { } ticket)
+        if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitionsClass).FirstOrDefault() is not { } announcement)
             return true;
-        var ids = DefinitionCodec.DecodeClusterIds(ticket.Data.Span, includesUnconfirmed: true);
+        var ids = DefinitionCodec.DecodeClusterIds(announcement.Data.Span, includesUnconfirmed: true);
         lock (_lock)
         {
             if (!_core.IsForeign(ids))
                 return true;
         }
 
-        if (context.LogLimiter.ShouldLog(nameof(DefinitionsLog.OtherCluster), out _))
-            DefinitionsLog.OtherCluster(context.Logger, peer.Id, ids[0]);
+        if (context.LogLimiter.ShouldLog(nameof(DefinitionsLog.PeerInOtherCluster), out _))
+            DefinitionsLog.PeerInOtherCluster(context.Logger, peer.Id, ids[0]);
         return false;
     }
 

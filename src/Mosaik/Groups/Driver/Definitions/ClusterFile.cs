@@ -32,7 +32,7 @@ internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataD
         try
         {
             var storedText = TextFile.ReadText(dataDirectory.Root, Name);
-            var restoredGroups = dataDirectory.Index.Find(static file => file.Cluster is not null);
+            var restoredGroups = dataDirectory.GroupFiles.Find(static file => file.Cluster is not null);
             _isStarted = true;
             context.Scheduler.Post(() => WriteChangesAsync(storedText));
             return [.. Parse(storedText), .. restoredGroups.SelectMany(static restoredGroup => Parse(restoredGroup.File.Cluster))];

@@ -57,7 +57,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             return;
         context.ChangeGroupId(Resolution.Id, Resolution.Safety);
         if (Resolution.Id != registration.Definition.Id)
-            DefinitionsLog.Adopted(context.Logger, context.GroupId, context.Options.Safety.SettingValue, context.Safety.SettingValue);
+            DefinitionsLog.AdoptedExistingSettings(context.Logger, context.GroupId, context.Options.Safety.SettingValue, context.Safety.SettingValue);
     }
 
     /// <summary>

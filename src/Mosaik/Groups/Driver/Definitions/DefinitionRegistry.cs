@@ -27,8 +27,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMilliseconds(0.5);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<GroupId, OpenGroupRegistration> _byId = []; // differs from the configured id after TryChangeId
-    private readonly Dictionary<GroupId, OpenGroupRegistration> _byDefinition = [];
+    private readonly Dictionary<GroupId, OpenGroupRegistration> _byCurrentId = []; // differs from the configured id after TryChangeId
+    private readonly Dictionary<GroupId, OpenGroupRegistration> _byConfiguredId = [];
     private readonly Dictionary<UniqueId, List<OpenGroupRegistration>> _byFamily = [];
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _announcements = [];
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _closedGroups = [];
@@ -61,14 +61,14 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         get
         {
             lock (_lock)
-                return _byDefinition.Count;
+                return _byConfiguredId.Count;
         }
     }
 
     public GroupDriver? Find(GroupId id)
     {
         lock (_lock)
-            return _byId.GetValueOrDefault(id)?.Driver;
+            return _byCurrentId.GetValueOrDefault(id)?.Driver;
     }
 
     public bool IsOpen(UniqueId family)
@@ -107,7 +107,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     {
         lock (_lock)
         {
-            if (_byId.TryGetValue(definition.Id, out var other))
+            if (_byCurrentId.TryGetValue(definition.Id, out var other))
             {
                 throw new MosaikConfigurationException(
                     nameof(GroupOptions.Safety), $"must be {other.Definition.Safety.SettingValue}, because this node has already opened the group with it");
@@ -117,7 +117,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             foreach (var id in _closedGroups.Where(closed => closed.Value.Family == definition.Family).Select(static closed => closed.Key).ToList())
                 _closedGroups.Remove(id);
             UpdateAnnouncement(registration, definition.Id, initialAnnouncement);
-            _byId[definition.Id] = _byDefinition[definition.Id] = registration;
+            _byCurrentId[definition.Id] = _byConfiguredId[definition.Id] = registration;
             if (!_byFamily.TryGetValue(definition.Family, out var family))
                 _byFamily[definition.Family] = family = [];
             family.ForEach(static sibling => sibling.OnSiblingOpened());
@@ -136,8 +136,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             if (_announcements.GetValueOrDefault(registration.Definition.Id) is (var key, { Safety: Safety.MajorityProfile } lastAnnouncement) && lastAnnouncement.HasFlags(GroupStateFlags.Stored))
                 TryAddClosed(key, lastAnnouncement with { Flags = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended | GroupStateFlags.Closed });
             UpdateAnnouncement(registration, null, null);
-            _byId.Remove(registration.Id);
-            _byDefinition.Remove(registration.Definition.Id);
+            _byCurrentId.Remove(registration.Id);
+            _byConfiguredId.Remove(registration.Definition.Id);
             _anchorCandidates.Remove(registration.Id);
             if (_byFamily[registration.Definition.Family] is var family && family.Remove(registration) && family.Count == 0)
                 _byFamily.Remove(registration.Definition.Family);
@@ -165,9 +165,9 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         {
             if (!IsRegistered(registration) || IsOpenByOther(registration, id))
                 return false;
-            _byId.Remove(registration.Id);
+            _byCurrentId.Remove(registration.Id);
             _anchorCandidates.Remove(registration.Id);
-            _byId[registration.Id = id] = registration;
+            _byCurrentId[registration.Id = id] = registration;
             return true;
         }
     }
@@ -191,7 +191,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     internal bool IsOpenByOther(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
-            return (_byId.GetValueOrDefault(id) ?? registration) != registration || (_byDefinition.GetValueOrDefault(id) ?? registration) != registration;
+            return (_byCurrentId.GetValueOrDefault(id) ?? registration) != registration || (_byConfiguredId.GetValueOrDefault(id) ?? registration) != registration;
     }
 
     /// <inheritdoc cref="ILocalGroups.WasOpen"/>
@@ -201,7 +201,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             return _formerIds.Contains(id) || IsOpenByOther(registration, id);
     }
 
-    private bool IsRegistered(OpenGroupRegistration registration) => _byDefinition.GetValueOrDefault(registration.Definition.Id) == registration;
+    private bool IsRegistered(OpenGroupRegistration registration) => _byConfiguredId.GetValueOrDefault(registration.Definition.Id) == registration;
 
     private bool TryAddClosed(UniqueId family, DiscoveredGroup group)
     {

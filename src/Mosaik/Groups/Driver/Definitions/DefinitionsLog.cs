@@ -8,11 +8,11 @@ internal static partial class DefinitionsLog
 {
     [LoggerMessage(4200, LogLevel.Information,
         "Group {Group:N}: this node is configured with {Configured} and joins the existing group, which was "
-        + "bootstrapped with {Existing}.")]
-    public static partial void Adopted(ILogger logger, GroupId group, string configured, string existing);
+        + "bootstrapped with {Existing}.", EventName = "Adopted")]
+    public static partial void AdoptedExistingSettings(ILogger logger, GroupId group, string configured, string existing);
 
-    [LoggerMessage(4201, LogLevel.Error, "Group {Group:N} is suspended on this node and accepts no calls: {Reason}.")]
-    public static partial void Conflict(ILogger logger, GroupId group, string reason);
+    [LoggerMessage(4201, LogLevel.Error, "Group {Group:N} is suspended on this node and accepts no calls: {Reason}.", EventName = "Conflict")]
+    public static partial void SuspendedByConflict(ILogger logger, GroupId group, string reason);
 
     [LoggerMessage(4202, LogLevel.Warning, "Group {Group:N} is suspended on this node: {Reason}.")]
     public static partial void Rejoining(ILogger logger, GroupId group, string reason);
@@ -25,8 +25,8 @@ internal static partial class DefinitionsLog
 
     [LoggerMessage(4205, LogLevel.Information,
         "Group {Group:N}: this node has the latest data from the time without a quorum (up to {Last}) and bootstraps the group with it. " +
-        "The old directory '{Folder}' is kept, and you can delete it on all replicas once they are ready.")]
-    public static partial void Converted(ILogger logger, GroupId group, LogCursor last, string folder);
+        "The old directory '{Folder}' is kept, and you can delete it on all replicas once they are ready.", EventName = "Converted")]
+    public static partial void BootstrappedFromConvertedData(ILogger logger, GroupId group, LogCursor last, string folder);
 
     [LoggerMessage(4207, LogLevel.Warning,
         "The groups in '{Folder}' cannot be listed, so other nodes do not learn which closed groups this node stores. Check the disk and its permissions.")]
@@ -46,6 +46,6 @@ internal static partial class DefinitionsLog
 
     [LoggerMessage(4353, LogLevel.Warning,
         "Peer {Peer:N} belongs to cluster {ClusterId}, which is not the one in Mosaik:ClusterId, so this node shares no group with it. " +
-        "Correct Mosaik:Peers, and give each cluster its own network key.")]
-    public static partial void OtherCluster(ILogger logger, PeerId peer, Guid clusterId);
+        "Correct Mosaik:Peers, and give each cluster its own network key.", EventName = "OtherCluster")]
+    public static partial void PeerInOtherCluster(ILogger logger, PeerId peer, Guid clusterId);
 }

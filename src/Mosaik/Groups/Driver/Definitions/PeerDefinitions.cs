@@ -102,7 +102,7 @@ internal sealed class PeerDefinitions
     [
         .. Enumerable.Range(0, MaxInferredVoters + 1).Select(static voters => Safety.FromCounts(voters, 0)).Append(definition.Safety).Distinct()
             .Select(safety => new DiscoveredGroup(
-                GroupIdentity.WithSafety(definition.BaseId, safety), safety, GroupStateFlags.Inferred | GroupStateFlags.Bootstrapped | GroupStateFlags.Voter)),
+                GroupIdentity.WithSafety(definition.IdWithoutSafety, safety), safety, GroupStateFlags.Inferred | GroupStateFlags.Bootstrapped | GroupStateFlags.Voter)),
     ];
 
     private sealed class PeerAnnouncement

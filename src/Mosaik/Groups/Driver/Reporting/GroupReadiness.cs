@@ -57,8 +57,8 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             _wasReady |= result.State == ComponentState.Ready;
             _previousResult = result;
             _bootstrappingSince = result.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
-            var isBlocked = AffectsReadiness && inputs.Status is { IsSealed: true, CanVote: true } && !group.Driver.SealHolders.HasHolders;
-            return isBlocked && result.State == ComponentState.Ready ? SealedResult : result;
+            var isSealedWithoutLocalMigration = AffectsReadiness && inputs.Status is { IsSealed: true, CanVote: true } && !group.Driver.SealHolders.HasHolders;
+            return isSealedWithoutLocalMigration && result.State == ComponentState.Ready ? SealedResult : result;
         }
     }
 

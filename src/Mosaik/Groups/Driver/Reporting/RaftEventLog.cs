@@ -35,17 +35,17 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.RivalLeader(logger, group, e.Rival, e.Term);
                 break;
             case RaftEvent.RefusedLeader e:
-                GroupsLog.RefusedLeader(logger, group, e.Leader, e.Term, e.End, e.Committed);
+                GroupsLog.RefusedLeader(logger, group, e.Leader, e.Term, e.LeaderLastEntry, e.Committed);
                 break;
             case RaftEvent.CatchUpStarted e:
                 context.Metrics.RecordCatchUp();
-                GroupsLog.CatchUpStarted(logger, group, e.Leader, e.Last, e.Target);
+                GroupsLog.CatchUpStarted(logger, group, e.Leader, e.LocalLastEntry, e.TargetEntry);
                 break;
             case RaftEvent.Unloaded:
                 GroupsLog.StateUnloaded(logger, group);
                 break;
             case RaftEvent.CatchUpCompleted e:
-                GroupsLog.CatchUpCompleted(logger, group, e.Leader, e.Last);
+                GroupsLog.CatchUpCompleted(logger, group, e.Leader, e.LocalLastEntry);
                 break;
             case RaftEvent.TooManyVoters e:
                 GroupsLog.TooManyVoters(logger, group, e.Count, e.Limit);

@@ -24,7 +24,7 @@ internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingG
     {
         var (definition, metadata) = (context.Definition, context.Metadata);
         // The fingerprints identify the group's key, its name (definition), and its name plus state machine (registration with the host).
-        var related = dataDirectory.Index.Find(file => HasDifferentSecret(context, file)
+        var related = dataDirectory.GroupFiles.Find(file => HasDifferentSecret(context, file)
             || file.KeyFingerprint == metadata.KeyFingerprint || file.DefinitionFingerprint == metadata.DefinitionFingerprint || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint));
         related.RemoveAll(r => localGroups.IsOpen(r.Id));
         var relatedIds = related.Where(r => r.Id != definition.Id).Select(static r => r.Id).ToList();
@@ -34,10 +34,10 @@ internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingG
         var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File));
 
         // BaseId is the id that this group has in Available mode, and a variant is a group that differs only in its safety mode.
-        var seedIndex = groups.FindIndex(g => g.Id == definition.BaseId && g.HasFlags(GroupStateFlags.Stored));
-        if (definition.Safety is not Safety.MajorityProfile || seedIndex < 0 || groups.Exists(g => g.Id != definition.BaseId && g.HasFlags(GroupStateFlags.Stored) && definition.IsVariant(g)))
+        var seedIndex = groups.FindIndex(g => g.Id == definition.IdWithoutSafety && g.HasFlags(GroupStateFlags.Stored));
+        if (definition.Safety is not Safety.MajorityProfile || seedIndex < 0 || groups.Exists(g => g.Id != definition.IdWithoutSafety && g.HasFlags(GroupStateFlags.Stored) && definition.MatchesIgnoringSafety(g)))
             return new DirectoryScan(groups, [], relatedIds);
-        var (log, restored) = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{definition.BaseId}"), definition.BaseId, context.Random);
+        var (log, restored) = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{definition.IdWithoutSafety}"), definition.IdWithoutSafety, context.Random);
         groups[seedIndex] = groups[seedIndex] with { SeedPosition = log.Last };
         return new DirectoryScan(groups, restored.HardState.KnownPeers, relatedIds);
     }
@@ -48,13 +48,13 @@ internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingG
     /// tenant.
     /// </summary>
     private static bool HasDifferentSecret(GroupContext context, GroupFile file) =>
-        (context.Definition.FamilyWithoutSecret is { } family && file.DefinitionFingerprint == $"{family}")
+        (context.Definition.FamilyWithoutSecret is { } fingerprintWithoutSecret && file.DefinitionFingerprint == $"{fingerprintWithoutSecret}")
         || (context.NodeContext.Policy.IsStrict && context.Options.Collection is { Name: var name } && file.Name == name && file.Label == context.Label);
 
     private static bool HasConflict(GroupContext context, GroupId id, GroupFile file)
     {
         var metadata = context.Metadata;
-        if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.BaseId, safety) == id)
+        if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.IdWithoutSafety, safety) == id)
             return true;
 
         // Files from earlier releases have no definition fingerprint and were matched by group key alone. For a collection that proves a

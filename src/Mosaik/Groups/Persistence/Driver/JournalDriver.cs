@@ -139,7 +139,7 @@ internal sealed class JournalDriver
             StorageLog.Quarantined(_context.Logger, _groupId, Path, damage);
         else if (!opened.IsNew)
             StorageLog.Restored(_context.Logger, _groupId, opened.Log.Last, opened.HardState.CommitIndex, opened.HardState.Term);
-        foreach (var name in opened.Files.SkippedSnapshots)
+        foreach (var name in opened.Files.CorruptedSnapshots)
             StorageLog.SnapshotSkipped(_context.Logger, _groupId, name, Path);
         settings.AllowBootstrap &= !opened.IsReplacement;
 
@@ -281,7 +281,7 @@ internal sealed class JournalDriver
         {
             var journal = SeedConversion.Read(_dataDirectory.GroupsDirectory.OpenDirectory($"{source}"), source, _context.Random);
             SeedConversion.Write(journal, disk, _groupId, _context.LocalId, _context.Random, _dataDirectory.Limits.Segments);
-            DefinitionsLog.Converted(_context.Logger, _groupId, journal.Log.Last, _dataDirectory.GetGroupPath(source));
+            DefinitionsLog.BootstrappedFromConvertedData(_context.Logger, _groupId, journal.Log.Last, _dataDirectory.GetGroupPath(source));
         }
         else if (seedGroup is not null && GroupFile.Read(disk) is null)
         {

@@ -19,7 +19,7 @@ internal sealed class NodeDataDirectory : IDisposable
 
     private const string OptionName = "NetworkOptions.DataDirectory";
     private const string KeyFileName = "key";
-    private const string NodeFileName = RedoFence.NodeName;
+    private const string NodeFileName = RedoFence.NodeFileName;
 
     private readonly Lock _lock = new();
     private readonly IDisposable _directoryLock;
@@ -29,10 +29,10 @@ internal sealed class NodeDataDirectory : IDisposable
     private readonly Dictionary<GroupId, Completion> _reservations = [];
     private bool _isDisposed;
 
-    private NodeDataDirectory(IDisk groups, IDisposable directoryLock, SecretKey key, DiskOverrides overrides, TaskScheduler scheduler)
+    private NodeDataDirectory(IDisk groupsDirectory, IDisposable directoryLock, SecretKey key, DiskOverrides overrides, TaskScheduler scheduler)
     {
-        (GroupsDirectory, _directoryLock, Key, Limits, _scheduler) = (groups, directoryLock, key, overrides.Limits, scheduler);
-        Index = new GroupFileIndex(groups);
+        (GroupsDirectory, _directoryLock, Key, Limits, _scheduler) = (groupsDirectory, directoryLock, key, overrides.Limits, scheduler);
+        GroupFiles = new GroupFileIndex(groupsDirectory);
     }
 
     /// <summary>The node's identity key.</summary>
@@ -42,7 +42,7 @@ internal sealed class NodeDataDirectory : IDisposable
 
     public IDisk GroupsDirectory { get; }
 
-    public GroupFileIndex Index { get; }
+    public GroupFileIndex GroupFiles { get; }
 
     public required DiskWorkers Workers { get; init; }
 
@@ -75,12 +75,12 @@ internal sealed class NodeDataDirectory : IDisposable
             directoryLock = disk.TryLock() ?? throw CreateConfigurationError(disk, "is in use by another node; give each node its own "
                 + "data directory");
             key = LoadOrCreateIdentity(disk, network, key, random);
-            var groups = disk.OpenDirectory(GroupsDirectoryName);
-            RedoReplay.Recover(disk, groups); // also fsyncs the directory, which a killed process may have changed without an fsync
+            var groupsDirectory = disk.OpenDirectory(GroupsDirectoryName);
+            RedoReplay.Recover(disk, groupsDirectory); // also fsyncs the directory, which a killed process may have changed without an fsync
             var workers = new DiskWorkers(scheduler, overrides.Latency);
             var logger = new GuardedLogger(loggers?.CreateLogger("Mosaik.Groups") ?? NullLogger.Instance);
             var flusher = new SharedFlusher(disk, overrides.Limits, workers.Start, time ?? TimeProvider.System, random, logger);
-            var directory = new NodeDataDirectory(groups, directoryLock, key, overrides, scheduler) { Root = disk, Workers = workers, Flusher = flusher };
+            var directory = new NodeDataDirectory(groupsDirectory, directoryLock, key, overrides, scheduler) { Root = disk, Workers = workers, Flusher = flusher };
             directoryLock = null;
             return directory;
         }

@@ -17,7 +17,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// has failed (Direct), each group fsyncs its own segment. Batches therefore do not queue behind work on the redo log.
 /// </remarks>
 internal sealed class SharedFlusher(
-    IDisk root, JournalLimits limits, Action<DiskJob, Action<DiskJob>> run, TimeProvider time, RandomSource random, ILogger logger)
+    IDisk root, JournalLimits limits, Action<DiskJob, Action<DiskJob>> startDiskJob, TimeProvider time, RandomSource random, ILogger logger)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30);
 
@@ -35,7 +35,7 @@ internal sealed class SharedFlusher(
     private RedoLog? _log;
     private ITimer? _idleTimer;
     private Mode _mode;
-    private bool _isDraining;
+    private bool _isWritingQueuedBatches;
 
     private enum Mode
     {
@@ -61,7 +61,7 @@ internal sealed class SharedFlusher(
     {
         if (request.Batch is not JournalJob.Append || request.MaxBytes > Math.Min(request.Writer.AppendableBytes, limits.MaxSharedBatchBytes))
         {
-            run(request.Job, request.Done);
+            startDiskJob(request.Job, request.Done);
             return;
         }
 
@@ -74,10 +74,10 @@ internal sealed class SharedFlusher(
             isQueued = _mode == Mode.Shared;
             if (isQueued)
                 _queue.Enqueue(request);
-            if (isQueued && !_isDraining)
-                (_isDraining, work) = (true, Drain);
+            if (isQueued && !_isWritingQueuedBatches)
+                (_isWritingQueuedBatches, work) = (true, WriteQueuedBatches);
             else if (_mode == Mode.Direct && _policy.ShouldShare(now))
-                (_mode, work) = (Mode.Preparing, Prepare);
+                (_mode, work) = (Mode.Preparing, PrepareLog);
         }
 
         if (!isQueued)
@@ -142,14 +142,14 @@ internal sealed class SharedFlusher(
             if (_log is not { } log)
                 return;
             log.Dispose();
-            Empty(log);
+            ApplyAndClearLog(log);
             root.Delete(RedoLog.FileName);
             lock (_lock)
                 _log = null;
         }
     }
 
-    private void StartDirect(BatchRequest request) => run(request.Job, _ => Complete(request));
+    private void StartDirect(BatchRequest request) => startDiskJob(request.Job, _ => Complete(request));
 
     private void Complete(BatchRequest request)
     {
@@ -158,7 +158,7 @@ internal sealed class SharedFlusher(
         request.Done(request.Job);
     }
 
-    private void RunInBackground(Action work) => run(new DiskJob(work), job =>
+    private void RunInBackground(Action work) => startDiskJob(new DiskJob(work), job =>
     {
         if (job.Error is { } error)
             OnFailed(error);
@@ -184,7 +184,7 @@ internal sealed class SharedFlusher(
         Array.ForEach(waiting, StartDirect);
     }
 
-    private void Prepare()
+    private void PrepareLog()
     {
         lock (_logLock)
         {
@@ -198,7 +198,7 @@ internal sealed class SharedFlusher(
 
             try
             {
-                Empty(log);
+                ApplyAndClearLog(log);
                 log.Begin(random.NextUInt64());
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -237,7 +237,7 @@ internal sealed class SharedFlusher(
         });
     }
 
-    private void Empty(RedoLog log)
+    private void ApplyAndClearLog(RedoLog log)
     {
         foreach (var (directory, records) in RedoReplay.GroupByDirectory(root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName), log.Records))
         {
@@ -250,7 +250,7 @@ internal sealed class SharedFlusher(
             _dependents.Clear();
     }
 
-    private void Drain()
+    private void WriteQueuedBatches()
     {
         while (true)
         {
@@ -261,7 +261,7 @@ internal sealed class SharedFlusher(
                 Array.ForEach(overflow, StartDirect);
                 WriteRound(log);
                 if (overflow.Length > 0)
-                    RunInBackground(Prepare);
+                    RunInBackground(PrepareLog);
             }
         }
     }
@@ -273,8 +273,8 @@ internal sealed class SharedFlusher(
         _round.Clear();
         lock (_lock)
         {
-            _isDraining = _queue.Count > 0;
-            if (!_isDraining || _log is not { } log)
+            _isWritingQueuedBatches = _queue.Count > 0;
+            if (!_isWritingQueuedBatches || _log is not { } log)
                 return null;
             for (long free = log.FreeSpace.Length; _queue.TryPeek(out var next) && next.MaxBytes <= free; free -= next.MaxBytes + RedoRecord.HeaderLength)
             {

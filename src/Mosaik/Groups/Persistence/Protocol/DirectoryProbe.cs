@@ -35,7 +35,7 @@ internal sealed class DirectoryProbe : IJournalReplayTarget
         return probe;
     }
 
-    void IJournalReplayTarget.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position) => HasEntries = true;
+    void IJournalReplayTarget.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> lengthPrefixedBytes, int position) => HasEntries = true;
 
     void IJournalReplayTarget.StartAfterSnapshot(LogCursor cursor) => HasEntries = true;
 

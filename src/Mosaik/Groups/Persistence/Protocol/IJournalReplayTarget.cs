@@ -7,10 +7,10 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal interface IJournalReplayTarget
 {
     /// <summary>
-    /// Reports an appended entry. <paramref name="bytes"/> is the payload, <paramref name="encoded"/> is the payload with its length
+    /// Reports an appended entry. <paramref name="bytes"/> is the payload, <paramref name="lengthPrefixedBytes"/> is the payload with its length
     /// prefix, and <paramref name="position"/> is the offset of that prefix in the batch's body.
     /// </summary>
-    void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position);
+    void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> lengthPrefixedBytes, int position);
 
     /// <summary>Reports that the entry at <paramref name="fromIndex"/> and all later entries were removed.</summary>
     void Truncate(LogIndex fromIndex);

@@ -7,7 +7,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 // job that publishes a saved snapshot and starts a new segment with the suffix: the log entries that follow the snapshot.
 internal sealed partial class JournalCore
 {
-    private SnapshotSaver? _saver;
+    private SnapshotSaver? _snapshotSaver;
     private SnapshotPoint _appliedPosition;
     private LogCursor _lastSnapshot;
     private (LogCursor At, int Checkpoints) _requestedCompaction;
@@ -17,11 +17,11 @@ internal sealed partial class JournalCore
     // The size of all entries that were read or appended.
     private long _entryBytes;
 
-    public bool IsSavingSnapshot => _saver is not null;
+    public bool IsSavingSnapshot => _snapshotSaver is not null;
 
     // A received snapshot must be saved before the log can be written again. Saving waits while the old log has writes that still await
     // a merge after a partition, or while the state machine has unloaded its data to free memory.
-    private bool MustSnapshot => _pendingLog.NeedsSnapshot && _snapshotStore?.NeedsOldLog != true && !_appliedPosition.IsUnloaded;
+    private bool IsRequiredSnapshotDue => _pendingLog.DependsOnUnsavedSnapshot && _snapshotStore?.NeedsOldLog != true && !_appliedPosition.IsUnloaded;
 
     /// <summary>The size of the log at which a snapshot is due.</summary>
     /// <remarks>
@@ -41,34 +41,34 @@ internal sealed partial class JournalCore
     /// <summary>Releases the state machine's snapshot, if one is being saved. No job may be running.</summary>
     public void AbandonSnapshot()
     {
-        _saver?.Abandon();
-        _saver = null;
+        _snapshotSaver?.Abandon();
+        _snapshotSaver = null;
     }
 
     /// <summary>Compacts early to free disk space. This takes two checkpoints, because each retains the files of the one before.</summary>
     public void RequestCompaction()
     {
         if (_appliedPosition.Cursor != _requestedCompaction.At && (_usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.MinBytes))
-            _requestedCompaction = (_appliedPosition.Cursor, _saver is null ? 2 : 3); // one more if a snapshot is in progress, because it may contain removed data
+            _requestedCompaction = (_appliedPosition.Cursor, _snapshotSaver is null ? 2 : 3); // one more if a snapshot is in progress, because it may contain removed data
     }
 
     private void PlanSnapshot(TimeSpan now)
     {
-        if (_saver is { IsDiscarded: true } discardedSaver)
+        if (_snapshotSaver is { IsAbandonedAndDeleted: true } abandonedSaver)
         {
-            if (discardedSaver.Error is { } error && _pendingLog.NeedsSnapshot && !discardedSaver.IsObsolete)
+            if (abandonedSaver.Error is { } error && _pendingLog.DependsOnUnsavedSnapshot && !abandonedSaver.CoversRemovedEntries)
                 ExceptionDispatchInfo.Throw(error);
-            if (discardedSaver.Error is not null)
-                (_snapshotError, _snapshotRetryAt) = (discardedSaver.Error, now + _limits.SnapshotRetryDelay);
-            _saver = null;
+            if (abandonedSaver.Error is not null)
+                (_snapshotError, _snapshotRetryAt) = (abandonedSaver.Error, now + _limits.SnapshotRetryDelay);
+            _snapshotSaver = null;
         }
 
         // Do not start a snapshot during a write. The write may be a checkpoint, which still needs the temporary snapshot file.
-        if (_saver is null && !_isWriting && !_isDeleting && (_pendingLog.NeedsSnapshot ? MustSnapshot : IsCompactionDue(now)))
-            _saver = BeginSnapshot();
-        if (_isClosing && !_pendingLog.NeedsSnapshot)
-            _saver?.Abandon();
-        if (_saver?.TakeNextJob() is { } job)
+        if (_snapshotSaver is null && !_isWriting && !_isDeleting && (_pendingLog.DependsOnUnsavedSnapshot ? IsRequiredSnapshotDue : IsCompactionDue(now)))
+            _snapshotSaver = BeginSnapshot();
+        if (_isClosing && !_pendingLog.DependsOnUnsavedSnapshot)
+            _snapshotSaver?.Abandon();
+        if (_snapshotSaver?.TakeNextJob() is { } job)
             Jobs.Enqueue(job);
     }
 
@@ -83,7 +83,7 @@ internal sealed partial class JournalCore
 
         // The log was replaced, so record a full truncation. Otherwise replay could combine the older snapshot with the new log if the old
         // log happens to contain an entry with this index and term.
-        if (_pendingLog.NeedsSnapshot)
+        if (_pendingLog.DependsOnUnsavedSnapshot)
             suffix.Truncate(LogIndex.One);
         suffix.StartAfterSnapshot(cursor);
         suffix.AddFeatureLevelMarker(_appliedPosition.Configuration?.Entry.Level ?? 1);
@@ -95,15 +95,15 @@ internal sealed partial class JournalCore
 
     private JournalJob.Checkpoint CreateCheckpointJob(SnapshotSaver saver)
     {
-        saver.Suffix.AddMetadata(_requestedState, previous: HardState.Empty);
+        saver.Suffix.AddMetadata(_latestHardState, previous: HardState.Empty);
         var changes = _pendingLog.BeginBatch(isCheckpoint: true);
         if (!changes.IsEmpty)
-            changes.AddMetadata(_requestedState, previous: _startedState);
-        _saver = null;
+            changes.AddMetadata(_latestHardState, previous: _startedHardState);
+        _snapshotSaver = null;
         _lastSnapshot = saver.Point.Cursor;
         if (_requestedCompaction.Checkpoints > 0)
             _requestedCompaction.Checkpoints--;
         _isLastBatchEmpty = false;
-        return new JournalJob.Checkpoint(changes, _requestedState, saver.Point, saver.Suffix, ContainsLogEntries: _snapshotStore is null);
+        return new JournalJob.Checkpoint(changes, _latestHardState, saver.Point, saver.Suffix, ContainsLogEntries: _snapshotStore is null);
     }
 }

@@ -26,7 +26,7 @@ internal sealed partial class JournalCore
     private readonly PendingLog _pendingLog;
 
     // Raft's hard state (term, vote and metadata) as of the last write request, the last started batch and the last fsynced batch.
-    private HardState _requestedState, _startedState, _durableState;
+    private HardState _latestHardState, _startedHardState, _durableHardState;
     private JournalUsage _usage;
     private TimeSpan _lastBatchAt;
     private ulong _segmentAtLastPreallocation;
@@ -47,7 +47,7 @@ internal sealed partial class JournalCore
     {
         (_log, _snapshotStore, _isSynchronous, _limits) = (log, snapshotStore, isSynchronous, limits);
         _pendingLog = new PendingLog(journal.Log.Last.Index, hasEntryKinds: isSynchronous);
-        _requestedState = journal.HardState;
+        _latestHardState = journal.HardState;
         Load(journal);
     }
 
@@ -63,13 +63,13 @@ internal sealed partial class JournalCore
     /// Whether the owner must stop passing input to Raft (backpressure), because too many entries are waiting for the next batch or for a
     /// snapshot to finish. The limit for the latter is up to eight times as high.
     /// </summary>
-    public bool IsBacklogged => _pendingLog.Batch.EntryBytes > _limits.MaxBacklogBytes || _saver?.Suffix.EntryBytes > Math.Min(8 * _limits.MaxBacklogBytes, _limits.MaxLogBytesDuringSnapshot);
+    public bool IsBacklogged => _pendingLog.Batch.EntryBytes > _limits.MaxBacklogBytes || _snapshotSaver?.Suffix.EntryBytes > Math.Min(8 * _limits.MaxBacklogBytes, _limits.MaxLogBytesDuringSnapshot);
 
     /// <summary>Whether Raft's outputs must be delayed because the current term or vote is not durable yet.</summary>
-    public bool MustSync => _isSynchronous && !_requestedState.HasSameVote(_durableState);
+    public bool MustSync => _isSynchronous && !_latestHardState.HasSameTermAndVote(_durableHardState);
 
     /// <summary>Whether everything is on the disk and no job is running.</summary>
-    public bool IsIdle => !_isWriting && !_isDeleting && !_isPreallocating && _saver is null && !MustSnapshot && NextDeadline == TimeSpan.MaxValue;
+    public bool IsIdle => !_isWriting && !_isDeleting && !_isPreallocating && _snapshotSaver is null && !IsRequiredSnapshotDue && NextDeadline == TimeSpan.MaxValue;
 
     /// <summary>
     /// When <see cref="Plan"/> will start a batch, unless a job completes first; <see cref="TimeSpan.MaxValue"/> if none is due.
@@ -77,15 +77,15 @@ internal sealed partial class JournalCore
     public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsNewSegment) ? TimeSpan.MaxValue : BatchDueAt;
 
     /// <summary>Whether the next batch might not fit into the current segment, and so must wait for a running preallocation.</summary>
-    private bool NeedsNewSegment => !_usage.HasSpaceFor(_pendingLog.Batch.MaxBodyBytes + JournalBatch.GetMaxMetadataBytes(_requestedState));
+    private bool NeedsNewSegment => !_usage.HasSpaceFor(_pendingLog.Batch.MaxBodyBytes + JournalBatch.GetMaxMetadataBytes(_latestHardState));
 
     private TimeSpan BatchDueAt
     {
         get
         {
-            if (!_pendingLog.Batch.IsEmpty || !_requestedState.HasSameVote(_startedState))
+            if (!_pendingLog.Batch.IsEmpty || !_latestHardState.HasSameTermAndVote(_startedHardState))
                 return _isSynchronous || _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.BackgroundFlushInterval;
-            if (_isLastBatchEmpty && (_pendingLog.NeedsSnapshot || _requestedState == _startedState))
+            if (_isLastBatchEmpty && (_pendingLog.DependsOnUnsavedSnapshot || _latestHardState == _startedHardState))
                 return TimeSpan.MaxValue;
             return _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.IdleBatchDelay;
         }
@@ -94,11 +94,11 @@ internal sealed partial class JournalCore
     /// <summary>Adds the write request of one Raft step to the next batch.</summary>
     public void Accept(WriteRequest request)
     {
-        Invariant.Always(request.HardState.Term >= _requestedState.Term, "the term never decreases");
-        Invariant.Holds(!_isSynchronous || _requestedState.Vote is null || request.HardState.Term > _requestedState.Term || request.HardState.HasSameVote(_requestedState));
+        Invariant.Always(request.HardState.Term >= _latestHardState.Term, "the term never decreases");
+        Invariant.Holds(!_isSynchronous || _latestHardState.Vote is null || request.HardState.Term > _latestHardState.Term || request.HardState.HasSameTermAndVote(_latestHardState));
         _pendingLog.Add(request);
-        _saver?.Add(request);
-        _requestedState = request.HardState;
+        _snapshotSaver?.Add(request);
+        _latestHardState = request.HardState;
         _appliedPosition = request.AppliedPosition;
         for (var i = 0; i < request.Entries.Count; i++)
             _entryBytes += request.Entries[i].Bytes.Length;
@@ -111,7 +111,7 @@ internal sealed partial class JournalCore
         PlanSnapshot(now);
         if (_isWriting)
             return;
-        if (_saver is { IsComplete: true } saver && !_isPreallocating)
+        if (_snapshotSaver is { IsComplete: true } saver && !_isPreallocating)
         {
             StartBatch(CreateCheckpointJob(saver), now);
             return;
@@ -134,16 +134,16 @@ internal sealed partial class JournalCore
         // Ignore preallocation errors. The batch that needs the segment tries to create it again, and reports any error.
         _isPreallocating &= job is not JournalJob.Preallocate;
         if (job is JournalJob.Snapshot)
-            _saver?.OnCompleted(error);
+            _snapshotSaver?.OnCompleted(error);
         if (job is JournalJob.DeleteObsolete)
             (_isDeleting, _snapshotError) = (false, error); // files that were not deleted are retried after the next checkpoint
         if (job is not JournalJob.Batch batch)
             return null;
         if (error is not null)
             ExceptionDispatchInfo.Throw(error);
-        Invariant.Always(_isWriting && batch.HardState == _startedState, "batches complete in the order in which they began");
+        Invariant.Always(_isWriting && batch.HardState == _startedHardState, "batches complete in the order in which they began");
         _isWriting = false;
-        _durableState = batch.HardState;
+        _durableHardState = batch.HardState;
         _usage = usage;
         _pendingLog.EndBatch();
         if (job is JournalJob.Checkpoint)
@@ -178,7 +178,7 @@ internal sealed partial class JournalCore
     [MemberNotNull(nameof(_usage))]
     private void Load(OpenedJournal journal)
     {
-        _startedState = _durableState = journal.HardState;
+        _startedHardState = _durableHardState = journal.HardState;
         _usage = journal.Usage;
         _entryBytes = journal.Restored.EntryBytes;
         _lastSnapshot = journal.Restored.Snapshot?.Header.Cursor ?? default;
@@ -188,17 +188,17 @@ internal sealed partial class JournalCore
     {
         // While a required snapshot is unsaved, the disk still holds the old log. Update only the term and vote then, because the other
         // hard state fields describe the new log.
-        var state = _pendingLog.NeedsSnapshot ? _startedState with { Term = _requestedState.Term, Vote = _requestedState.Vote } : _requestedState;
+        var state = _pendingLog.DependsOnUnsavedSnapshot ? _startedHardState with { Term = _latestHardState.Term, Vote = _latestHardState.Vote } : _latestHardState;
         var batch = _pendingLog.BeginBatch(isCheckpoint: false);
-        batch.AddMetadata(state, previous: _startedState);
-        _isLastBatchEmpty = batch.IsEmpty && state.HasSameVote(_startedState);
+        batch.AddMetadata(state, previous: _startedHardState);
+        _isLastBatchEmpty = batch.IsEmpty && state.HasSameTermAndVote(_startedHardState);
         return new JournalJob.Append(batch, state);
     }
 
     private void StartBatch(JournalJob.Batch job, TimeSpan now)
     {
         _isWriting = true;
-        _startedState = job.HardState;
+        _startedHardState = job.HardState;
         _lastBatchAt = now;
         Jobs.Enqueue(job);
     }

@@ -8,7 +8,7 @@ internal sealed partial class JournalFiles
 {
     public const string MarkerExtension = ".newest";
 
-    private ulong _markedSegment;
+    private ulong _segmentInNewestMarker;
 
     /// <summary>
     /// Checks that the segment named by the marker, or a later segment, exists. Call this method before modifying the directory.
@@ -27,15 +27,15 @@ internal sealed partial class JournalFiles
     /// </summary>
     public void UpdateNewestMarker()
     {
-        if (_markedSegment == _segment.Number)
+        if (_segmentInNewestMarker == _segment.Number)
             return;
-        var name = FormatFileName(_markedSegment = _segment.Number, MarkerExtension);
+        var name = FormatFileName(_segmentInNewestMarker = _segment.Number, MarkerExtension);
         _disk.CreateFile(name).Dispose();
         _disk.FlushDirectory();
-        DeleteMarkers(_disk, except: name);
+        DeleteNewestSegmentMarkers(_disk, except: name);
     }
 
-    private static void DeleteMarkers(IDisk disk, string? except = null)
+    private static void DeleteNewestSegmentMarkers(IDisk disk, string? except = null)
     {
         foreach (var name in disk.ListFiles().Where(name => name != except && ParseFileNumber(name, MarkerExtension) is not null))
             disk.Delete(name);

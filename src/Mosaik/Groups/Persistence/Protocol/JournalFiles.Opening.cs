@@ -74,7 +74,7 @@ internal sealed partial class JournalFiles
             }
 
             if (hasFollowingBatch)
-                SkippedSnapshots.Add(name);
+                CorruptedSnapshots.Add(name);
             unusableSnapshots.Add(name);
         }
 

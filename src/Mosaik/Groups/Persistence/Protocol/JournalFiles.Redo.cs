@@ -9,7 +9,7 @@ internal sealed partial class JournalFiles
     private (ulong Segment, ulong Value) _headerChecksum; // lets a replay verify that a redo record belongs to the segment file
 
     /// <summary>The size of the largest batch that fits the current segment; 0 until the ".newest" marker file names that segment.</summary>
-    public long AppendableBytes => _markedSegment == _segment.Number ? FreeBytes : 0;
+    public long AppendableBytes => _segmentInNewestMarker == _segment.Number ? FreeBytes : 0;
 
     public static string GetSegmentName(ulong number) => FormatFileName(number, SegmentExtension);
 

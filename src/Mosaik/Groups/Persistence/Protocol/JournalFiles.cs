@@ -57,7 +57,7 @@ internal sealed partial class JournalFiles : IDisposable
     public long LogBytesToReplay { get; private set; }
 
     /// <summary>The corrupted snapshots that replay has skipped in favor of older files.</summary>
-    public List<string> SkippedSnapshots { get; } = [];
+    public List<string> CorruptedSnapshots { get; } = [];
 
     /// <summary>The name of the current segment, and the index of its first unused block.</summary>
     public (string Name, int Block) EndPosition => (FormatFileName(_segment.Number, SegmentExtension), (int)(_position / JournalBlock.Size));
@@ -80,7 +80,7 @@ internal sealed partial class JournalFiles : IDisposable
             disk.Rename(name, newName);
         }
 
-        DeleteMarkers(disk);
+        DeleteNewestSegmentMarkers(disk);
         disk.FlushDirectory();
     }
 

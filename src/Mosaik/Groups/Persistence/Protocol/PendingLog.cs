@@ -22,7 +22,7 @@ internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
     public LogIndex DurableIndex { get; private set; } = lastIndex;
 
     /// <summary>Whether the log continues from an unsaved snapshot. No log change can be written until that snapshot is saved.</summary>
-    public bool NeedsSnapshot { get; private set; }
+    public bool DependsOnUnsavedSnapshot { get; private set; }
 
     public void Add(WriteRequest request)
     {
@@ -37,17 +37,17 @@ internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
             DurableIndex = DurableIndex < lastRetainedIndex ? DurableIndex : lastRetainedIndex;
         }
 
-        if (!NeedsSnapshot)
+        if (!DependsOnUnsavedSnapshot)
             Batch.Add(request);
     }
 
-    /// <summary>Takes the buffered changes for writing. The result is empty while <see cref="NeedsSnapshot"/> is true.</summary>
+    /// <summary>Takes the buffered changes for writing. The result is empty while <see cref="DependsOnUnsavedSnapshot"/> is true.</summary>
     /// <param name="isCheckpoint">Whether this write also publishes a snapshot, together with all entries after the snapshot.</param>
     public JournalBatch BeginBatch(bool isCheckpoint)
     {
         (Batch, _inFlightBatch) = (_inFlightBatch, Batch);
-        NeedsSnapshot &= !isCheckpoint;
-        if (!NeedsSnapshot)
+        DependsOnUnsavedSnapshot &= !isCheckpoint;
+        if (!DependsOnUnsavedSnapshot)
             _inFlightIndex = _lastIndex;
         return _inFlightBatch;
     }
@@ -68,7 +68,7 @@ internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
     public void Resume(LogRange storedRange, ILogStore log)
     {
         _inFlightBatch.Clear();
-        if (NeedsSnapshot || DurableIndex < storedRange.Start || DurableIndex < log.Available.Start)
+        if (DependsOnUnsavedSnapshot || DurableIndex < storedRange.Start || DurableIndex < log.Available.Start)
         {
             ResetAndRequireSnapshot();
             return;
@@ -83,6 +83,6 @@ internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
     {
         Batch.Clear();
         _inFlightIndex = DurableIndex = LogIndex.Zero;
-        NeedsSnapshot = true;
+        DependsOnUnsavedSnapshot = true;
     }
 }

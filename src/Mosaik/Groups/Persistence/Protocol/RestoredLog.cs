@@ -45,12 +45,12 @@ internal sealed class RestoredLog : IJournalReplayTarget
         return JournalBatch.TryReplay(body, this);
     }
 
-    public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position)
+    public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> lengthPrefixedBytes, int position)
     {
         if (index != _log.Last.Index.Next)
             throw new JournalDamagedException($"entry {index} follows entry {_log.Last.Index}");
         if (_log is StoredLog storedLog)
-            storedLog.Add(term, encoded, _bodyLocation.File, _bodyLocation.Offset + position);
+            storedLog.Add(term, lengthPrefixedBytes, _bodyLocation.File, _bodyLocation.Offset + position);
         else
             _log.Append(term, bytes.ToArray());
         if (ConfigEntry.IsConfigEntry(bytes))

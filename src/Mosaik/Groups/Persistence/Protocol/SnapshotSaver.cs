@@ -13,7 +13,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     private const int BytesPerJob = 1 << 20;
     private const int MaxChunksPerJob = 1024;
 
-    private readonly Stack<byte[]> _rented = new();
+    private readonly Stack<byte[]> _rentedBuffers = new();
     private ISnapshotReader? _reader = reader;
     private JournalJob.Snapshot? _lastJob;
     private bool _isJobRunning;
@@ -28,19 +28,19 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     public Exception? Error { get; private set; }
 
     /// <summary>Whether entries that the snapshot covers have been removed from the log.</summary>
-    public bool IsObsolete { get; private set; }
+    public bool CoversRemovedEntries { get; private set; }
 
     /// <summary>Whether all chunks are on the disk, so that a checkpoint can publish the snapshot.</summary>
     public bool IsComplete => !_isAbandoned && !_isJobRunning && _lastJob is JournalJob.WriteChunks { IsLast: true };
 
     /// <summary>Whether the snapshot was abandoned and its file has been deleted.</summary>
-    public bool IsDiscarded => !_isJobRunning && _lastJob is JournalJob.Discard;
+    public bool IsAbandonedAndDeleted => !_isJobRunning && _lastJob is JournalJob.Discard;
 
     /// <summary>Adds a write request to the suffix, or abandons the snapshot if the request removes entries that the snapshot covers.</summary>
     public void Add(WriteRequest request)
     {
-        IsObsolete |= request.TruncateFrom <= point.Cursor.Index || request.ReplacesLog;
-        if (IsObsolete)
+        CoversRemovedEntries |= request.TruncateFrom <= point.Cursor.Index || request.ReplacesLog;
+        if (CoversRemovedEntries)
             Abandon();
         if (!_isAbandoned)
             suffix.Add(request);
@@ -57,7 +57,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     /// <summary>Returns the next job, or null if a job is still running or no work remains.</summary>
     public JournalJob? TakeNextJob()
     {
-        if (_isJobRunning || IsComplete || IsDiscarded)
+        if (_isJobRunning || IsComplete || IsAbandonedAndDeleted)
             return null;
         _lastJob = (_isAbandoned ? null : CreateWriteJob()) ?? (JournalJob.Snapshot)new JournalJob.Discard();
         _isJobRunning = true;
@@ -68,7 +68,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     public void OnCompleted(Exception? error)
     {
         _isJobRunning = false;
-        while (_rented.TryPop(out var buffer))
+        while (_rentedBuffers.TryPop(out var buffer))
             ArrayPool<byte>.Shared.Return(buffer);
         if (error is not null && !_isAbandoned)
             Fail(error);
@@ -97,7 +97,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
         if (chunk.Length > BytesPerJob)
             return chunk.ToArray(); // the pool would keep a huge buffer alive
         var buffer = ArrayPool<byte>.Shared.Rent(chunk.Length);
-        _rented.Push(buffer);
+        _rentedBuffers.Push(buffer);
         chunk.CopyTo(buffer);
         return new(buffer, 0, chunk.Length);
     }

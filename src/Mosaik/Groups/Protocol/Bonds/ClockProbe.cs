@@ -17,21 +17,21 @@ internal sealed class ClockProbe
 
     public ClockSample? Sample { get; private set; } // bounds on the peer's clock offset: it read its clock between request and response
 
-    public static byte[] EncodeResponse(long wallTime)
+    public static byte[] EncodeResponse(long unixTimeMs)
     {
         var response = new byte[1 + sizeof(long)];
         response[0] = ResponseTag;
-        BinaryPrimitives.WriteInt64LittleEndian(response.AsSpan(1), wallTime);
+        BinaryPrimitives.WriteInt64LittleEndian(response.AsSpan(1), unixTimeMs);
         return response;
     }
 
     /// <summary>
     /// Returns true if a request is due, and marks it as in flight. Requests are more frequent while the last sample disagrees with
-    /// <paramref name="localOffset"/>, the local clock's offset (Unix time minus monotonic time).
+    /// <paramref name="localOffsetMs"/>, the local clock's offset (Unix time minus monotonic time).
     /// </summary>
-    public bool TryStartRequest(long localOffset, TimeSpan now)
+    public bool TryStartRequest(long localOffsetMs, TimeSpan now)
     {
-        if (_isInFlight || now - _sentAt < (Sample?.AgreesWith(localOffset) == true ? InSyncInterval : SkewedInterval))
+        if (_isInFlight || now - _sentAt < (Sample?.AgreesWith(localOffsetMs) == true ? InSyncInterval : SkewedInterval))
             return false;
         (_sentAt, _isInFlight) = (now, true);
         return true;
@@ -42,10 +42,10 @@ internal sealed class ClockProbe
     /// </summary>
     public bool TryAcceptResponse(ReadOnlySpan<byte> response, TimeSpan now)
     {
-        if (!_isInFlight || _sentAt is not { } sentAt || response is not [ResponseTag, .. var time] || !BinaryPrimitives.TryReadInt64LittleEndian(time, out var wallTime))
+        if (!_isInFlight || _sentAt is not { } sentAt || response is not [ResponseTag, .. var time] || !BinaryPrimitives.TryReadInt64LittleEndian(time, out var unixTimeMs))
             return false;
-        wallTime = Math.Clamp(wallTime, 0, AgreedClock.MaxTimestamp);
-        (Sample, _isInFlight) = (new(QuorumClock.ToOffset(wallTime, now), QuorumClock.ToOffset(wallTime, sentAt)), false);
+        unixTimeMs = Math.Clamp(unixTimeMs, 0, AgreedClock.MaxTimestamp);
+        (Sample, _isInFlight) = (new(QuorumClock.ToOffset(unixTimeMs, now), QuorumClock.ToOffset(unixTimeMs, sentAt)), false);
         return true;
     }
 }

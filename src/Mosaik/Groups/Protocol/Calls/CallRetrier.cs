@@ -19,13 +19,13 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// </remarks>
 /// <param name="core">The Raft core.</param>
 /// <param name="isCommitFinal">Whether a committed entry can never be rolled back, as in Majority mode.</param>
-/// <param name="limit">The maximum number of commands and bytes to resubmit at a time.</param>
-internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Commands, long Bytes) limit)
+/// <param name="resubmitLimit">The maximum number of commands and bytes to resubmit at a time.</param>
+internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Commands, long Bytes) resubmitLimit)
 {
     // The minimum interval limits the cost of scanning all waiting calls. The maximum limits how long an abandoned call stays in the queue.
     private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(50), MaxCheckInterval = TimeSpan.FromSeconds(1);
 
-    private readonly List<RetriedCall> _commands = [], _queries = [];
+    private readonly List<RetriedCall> _waitingWrites = [], _waitingQueries = [];
     private RaftCore _core = core;
     private long _lastSequenceNumber;
 
@@ -47,17 +47,17 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     public TimeSpan TimeoutsStartAt { get; set; }
 
     /// <summary>Whether waiting calls can be submitted again.</summary>
-    public bool HasWork => CanResumeCommands || (_queries.Count > 0 && HasLeader);
+    public bool HasWork => CanResumeCommands || (_waitingQueries.Count > 0 && CanSendToLeader);
 
     /// <summary>
     /// Whether a call without a timeout is waiting for a leader. Such a call may never free its queue slot, so later calls must not block
     /// on that slot.
     /// </summary>
-    public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.IsBelowMajority || _core.IsSealed);
+    public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.HasTooFewVotersForWrites || _core.IsSealed);
 
-    private bool HasLeader => _core.IsOnline && !_core.ShouldPauseCalls;
+    private bool CanSendToLeader => _core.IsOnline && !_core.ShouldPauseCalls;
 
-    private bool CanResumeCommands => !_core.IsSealed && _commands.Count > 0 && _inFlightCount == 0 && HasLeader && HasAppliedEarlierTerms
+    private bool CanResumeCommands => !_core.IsSealed && _waitingWrites.Count > 0 && _inFlightCount == 0 && CanSendToLeader && HasAppliedEarlierTerms
         && (_inDoubtCount == 0 || IsSameLeaderAlive || _core.FindSurvivingEntries(_submissionTerm) is not null);
 
     // Retries wait until all entries from earlier terms are applied, which reveals whether a deduplicated call survived the leader change.
@@ -71,9 +71,9 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     public void Attach(RaftCore next, RaftEffects effects)
     {
         // Fail the in-doubt calls. The new core may have an unrelated log, so their outcome can no longer be determined.
-        foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.InDoubt))
+        foreach (var call in _waitingWrites.Where(static call => call.Phase == RetryPhase.InDoubt))
             Complete(call, call.Failure, effects);
-        _commands.RemoveAll(static call => call.Phase == RetryPhase.Completed);
+        _waitingWrites.RemoveAll(static call => call.Phase == RetryPhase.Completed);
         (_core, _inDoubtCount) = (next, 0);
     }
 
@@ -83,8 +83,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         call.SequenceNumber = ++_lastSequenceNumber;
         if (_core.IsSealed)
             call.Failure = call.Failure with { Reason = OfflineReason.MigrationPending }; // sealed: read-only for a migration
-        if (_commands.Count > 0 || (_inFlightCount > 0 && _core.Term != _submissionTerm))
-            EnqueueForRetry(_commands, call, _stalledSince ??= now, now);
+        if (_waitingWrites.Count > 0 || (_inFlightCount > 0 && _core.Term != _submissionTerm))
+            EnqueueForRetry(_waitingWrites, call, _stalledSince ??= now, now);
         else
             Send(call, now, effects);
     }
@@ -110,7 +110,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         call.Phase = RetryPhase.Waiting;
         if (failure.Outcome == OfflineOutcome.Unknown && call.Policy == RetryPolicy.IfNotExecuted)
             (call.Phase, _inDoubtCount, _inDoubtSince) = (RetryPhase.InDoubt, _inDoubtCount + 1, now);
-        EnqueueForRetry(_commands, call, _stalledSince ??= now, now);
+        EnqueueForRetry(_waitingWrites, call, _stalledSince ??= now, now);
         if (CannotRetry(call))
             NextDeadline = now;
         return false;
@@ -121,7 +121,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         if (now >= query.Deadline || query.IsAbandoned)
             return false;
-        EnqueueForRetry(_queries, query, TimeSpan.Zero, now);
+        EnqueueForRetry(_waitingQueries, query, TimeSpan.Zero, now);
         return true;
     }
 
@@ -134,17 +134,17 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             ResumeCommands(now, effects);
         if (NextDeadline <= now)
             FailExpiredCalls(now, effects);
-        if (HasLeader || _core.State == RaftState.Diverged)
+        if (CanSendToLeader || _core.State == RaftState.Diverged)
         {
-            foreach (var query in _queries)
+            foreach (var query in _waitingQueries)
                 _core.Query(query.Token, query.Payload[0], isStrong: true, now, effects);
-            _queries.Clear();
+            _waitingQueries.Clear();
         }
 
-        _hasCallWithoutTimeout &= _commands.Count > 0;
-        if (_commands.Count + _queries.Count == 0)
+        _hasCallWithoutTimeout &= _waitingWrites.Count > 0;
+        if (_waitingWrites.Count + _waitingQueries.Count == 0)
             NextDeadline = TimeSpan.MaxValue;
-        Invariant.Holds(_inFlightCount >= 0 && _inDoubtCount >= 0 && _inDoubtCount <= _commands.Count);
+        Invariant.Holds(_inFlightCount >= 0 && _inDoubtCount >= 0 && _inDoubtCount <= _waitingWrites.Count);
     }
 
     // An in-doubt call is kept even if its caller has abandoned it. Completing it with an unknown outcome would prevent retries of earlier
@@ -170,29 +170,29 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         call.StartWaiting(stalledSince);
         queue.Add(call);
-        _hasCallWithoutTimeout |= queue == _commands && call.Deadline == TimeSpan.MaxValue;
+        _hasCallWithoutTimeout |= queue == _waitingWrites && call.Deadline == TimeSpan.MaxValue;
         NextDeadline = Min(NextDeadline, Min(call.Deadline, now + MaxCheckInterval));
     }
 
     private void ResumeCommands(TimeSpan now, RaftEffects effects)
     {
-        _commands.Sort(static (left, right) => left.SequenceNumber.CompareTo(right.SequenceNumber));
+        _waitingWrites.Sort(static (left, right) => left.SequenceNumber.CompareTo(right.SequenceNumber));
         var survivingEntries = _core.FindSurvivingEntries(_submissionTerm);
         var lastExecuted = _lastExecutedNumber;
-        foreach (var call in _commands)
+        foreach (var call in _waitingWrites)
         {
             if (call.Phase == RetryPhase.InDoubt && !TryRequeueInDoubtCall(call, survivingEntries, effects))
                 lastExecuted = Math.Max(lastExecuted, call.SequenceNumber);
         }
 
         var (commands, bytes) = (0L, 0L);
-        foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.Waiting))
+        foreach (var call in _waitingWrites.Where(static call => call.Phase == RetryPhase.Waiting))
         {
-            call.Rebuild(); // must run first, because rebuilding can refill an abandoned call with a new batch
+            call.RebuildPayload(); // must run first, because rebuilding can refill an abandoned call with a new batch
             commands += call.Payload.Length;
             foreach (var command in call.Payload)
                 bytes += command.Length;
-            if (_inFlightCount > 0 && (commands > limit.Commands || bytes > limit.Bytes))
+            if (_inFlightCount > 0 && (commands > resubmitLimit.Commands || bytes > resubmitLimit.Bytes))
                 break;
             if (call.GetRetryBlocker?.Invoke() is { } reason)
                 Complete(call, call.Failure with { Reason = reason }, effects);
@@ -202,7 +202,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
                 Send(call, now, effects);
         }
 
-        _commands.RemoveAll(static call => call.Phase != RetryPhase.Waiting);
+        _waitingWrites.RemoveAll(static call => call.Phase != RetryPhase.Waiting);
         _inDoubtCount = 0;
     }
 
@@ -241,25 +241,25 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     private void FailExpiredCalls(TimeSpan now, RaftEffects effects)
     {
-        foreach (var call in _commands.Concat(_queries))
+        foreach (var call in _waitingWrites.Concat(_waitingQueries))
             call.ExtendDeadline(TimeoutsStartAt);
         var next = now + MaxCheckInterval;
         var isDiverged = _core.State == RaftState.Diverged;
-        foreach (var call in _commands.Where(call => isDiverged || MustFail(call)))
+        foreach (var call in _waitingWrites.Where(call => isDiverged || MustFail(call)))
         {
             _inDoubtCount -= call.Phase == RetryPhase.InDoubt ? 1 : 0;
             Complete(call, isDiverged ? call.Failure with { Reason = OfflineReason.Diverged } : call.Failure, effects);
         }
 
-        foreach (var query in _queries.Where(MustFail))
+        foreach (var query in _waitingQueries.Where(MustFail))
         {
             query.Phase = RetryPhase.Completed;
             effects.QueryCompletions.Add(new QueryCompletion(query.Token, QueryOutcome.Offline, default, default, null));
         }
 
-        _commands.RemoveAll(static call => call.Phase == RetryPhase.Completed);
-        _queries.RemoveAll(static call => call.Phase == RetryPhase.Completed);
-        foreach (var call in _commands.Concat(_queries))
+        _waitingWrites.RemoveAll(static call => call.Phase == RetryPhase.Completed);
+        _waitingQueries.RemoveAll(static call => call.Phase == RetryPhase.Completed);
+        foreach (var call in _waitingWrites.Concat(_waitingQueries))
             next = Min(next, call.Deadline);
         NextDeadline = next > now + MinCheckInterval ? next : now + MinCheckInterval;
 

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol.Calls;
 internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload, TimeSpan calledAt, RetrySettings settings)
 {
     private readonly TimeSpan _timeout = settings.Timeout;
-    private readonly Func<ReadOnlyMemory<byte>[]>? _rebuild = settings.Rebuild;
+    private readonly Func<ReadOnlyMemory<byte>[]>? _rebuildPayload = settings.Rebuild;
     private ReadOnlyMemory<byte>[] _payload = payload;
     private bool _hasStartedWaiting;
 
@@ -58,7 +58,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
 
     public void ReleasePayload() => _payload = [];
 
-    public void Rebuild() => _payload = _rebuild?.Invoke() ?? _payload;
+    public void RebuildPayload() => _payload = _rebuildPayload?.Invoke() ?? _payload;
 
     /// <summary>Called before each attempt.</summary>
     public virtual void OnSubmitting()

@@ -111,7 +111,7 @@ internal sealed record BootstrapCheck
     /// </summary>
     private DiscoveredGroup? FindSmallerVariant() => PeerGroups
         .Where(s => s.HasFlags(GroupStateFlags.Voter) && s.Safety is { VoterCount: > 0 and var size } && size < Group.Safety.VoterCount
-            && Definition.IsVariant(s) && !s.HasFlags(GroupStateFlags.Bootstrapped))
+            && Definition.MatchesIgnoringSafety(s) && !s.HasFlags(GroupStateFlags.Bootstrapped))
         .GroupBy(static s => s.Id)
         .FirstOrDefault(static g => g.Count() >= g.First().Safety?.VoterCount)?.First();
 

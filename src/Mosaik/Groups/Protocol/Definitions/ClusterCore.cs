@@ -58,21 +58,21 @@ internal sealed class ClusterCore(Guid? configuredId)
     }
 
     /// <summary>Merges the ids that the peers in the catalog announce.</summary>
-    public void MergePeerIds(IReadOnlyList<IReadOnlyList<Guid>> peers)
+    public void MergePeerIds(IReadOnlyList<IReadOnlyList<Guid>> idsPerPeer)
     {
-        _oldestOnPeers = peers.SelectMany(static ids => ids).Min(static id => (Guid?)id);
+        _oldestOnPeers = idsPerPeer.SelectMany(static ids => ids).Min(static id => (Guid?)id);
 
         // Adopt the configured id only from a peer that is not foreign. A node whose data belongs to another cluster must not join the
         // configured cluster just by connecting to it.
-        if (configuredId is { } expectedId && peers.Any(ids => ids.Contains(expectedId) && !IsForeign(ids)))
+        if (configuredId is { } expectedId && idsPerPeer.Any(ids => ids.Contains(expectedId) && !IsForeign(ids)))
             Add([expectedId]);
 
         // A peer without a ClusterId setting announces the ids of every cluster that it sees, and could therefore bridge two configured
         // clusters. If a peer announces any foreign id, ignore all of its ids. Even an id that the peer created would become common to both
         // clusters.
-        HashSet<Guid> foreignIds = [.. peers.Where(IsForeign).SelectMany(static ids => ids)];
+        HashSet<Guid> foreignIds = [.. idsPerPeer.Where(IsForeign).SelectMany(static ids => ids)];
         if (IsConfirmed && (HasData || Ids.Count > 0))
-            Add(peers.Where(ids => !foreignIds.Overlaps(ids)).SelectMany(static ids => ids));
+            Add(idsPerPeer.Where(ids => !foreignIds.Overlaps(ids)).SelectMany(static ids => ids));
     }
 
     /// <summary>

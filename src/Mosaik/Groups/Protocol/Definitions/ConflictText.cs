@@ -17,9 +17,9 @@ internal static class ConflictText
     public static GroupSuspension CreateSuspension(GroupDefinition local, DiscoveredGroup existing, string? fix = null)
     {
         var location = existing.Peer is { } peer ? $"on {peer:N}" : "in the data directory";
-        if (local.IsVariant(existing) && local.Safety.VoterCount == 0)
+        if (local.MatchesIgnoringSafety(existing) && local.Safety.VoterCount == 0)
             return CreateConflict($"with a quorum ({existing.Safety?.SettingValue}), but Replicas is not set on this node", $"set {ReplicasSetting} as on the other replicas");
-        if (existing.Id == local.BaseId && local.Safety is Safety.MajorityProfile)
+        if (existing.Id == local.IdWithoutSafety && local.Safety is Safety.MajorityProfile)
         {
             return CreateConflict(
                 $"without a quorum (Available), but this node opens it with {local.Safety.SettingValue}",
@@ -43,7 +43,7 @@ internal static class ConflictText
     {
         if (HasOtherTypes(local, existing))
             return $"as \"{WireNames.FormatForDisplay(existing.Description)}\", but this node opens it as \"{WireNames.FormatForDisplay(local.Description)}\"";
-        if (local.IsVariant(existing) || existing.Safety is null || local.Safety is Safety.StrictProfile)
+        if (local.MatchesIgnoringSafety(existing) || existing.Safety is null || local.Safety is Safety.StrictProfile)
             return $"with another safety mode or other voters ({existing.Safety?.SettingValue ?? "Strict"})";
         return existing.Description.Length > 0
             ? "with another key or other options that are part of its id (Secret, tickets, heartbeats, snapshots)"

@@ -21,7 +21,7 @@ internal static class DefinitionCodec
     private const int FamilyBytes = 6;
     private const int IdPrefixBytes = 4;
     private const int ClusterIdBytes = 16;
-    private const byte ConfirmedCluster = 0, UnconfirmedCluster = 1;
+    private const byte ConfirmedClusterFamilyKey = 0, UnconfirmedClusterFamilyKey = 1;
     private const int AnnouncedFlagsMask = 63 | (int)GroupStateFlags.Closed;
     private const int HasSeedFlag = 64; // a seed is a log from Available mode that can become the group's initial state
     private const int IsStrictFlag = 128;
@@ -39,7 +39,7 @@ internal static class DefinitionCodec
     public static byte[] Encode(IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? clusterIds = null, bool isConfirmed = true)
     {
         clusterIds ??= [];
-        var marker = isConfirmed ? ConfirmedCluster : UnconfirmedCluster;
+        var reservedFamilyKey = isConfirmed ? ConfirmedClusterFamilyKey : UnconfirmedClusterFamilyKey;
         var writer = new PostcardWriter(default);
         var record = new PostcardWriter(default);
         try
@@ -47,7 +47,7 @@ internal static class DefinitionCodec
             // The cluster ids are sent in a record with a reserved family. Earlier releases either skip it or parse it as a group that
             // matches nothing.
             if (clusterIds.Count > 0)
-                writer.WriteBytes([marker, .. new byte[FamilyBytes - 1], .. clusterIds.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
+                writer.WriteBytes([reservedFamilyKey, .. new byte[FamilyBytes - 1], .. clusterIds.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
             var textBytes = 0;
             foreach (var (family, group) in records.Take(MaxRecords - Math.Sign(clusterIds.Count)))
             {
@@ -80,7 +80,7 @@ internal static class DefinitionCodec
         var reader = new PostcardReader(bytes);
         for (var i = 0; i < MaxRecords && !reader.IsAtEnd && reader.TryReadBytes(out var record); i++)
         {
-            if (record.Length > FamilyBytes && GetFamilyKey(record) > UnconfirmedCluster && Read(record[FamilyBytes..], listedGroups) is { } group)
+            if (record.Length > FamilyBytes && GetFamilyKey(record) > UnconfirmedClusterFamilyKey && Read(record[FamilyBytes..], listedGroups) is { } group)
                 records.Add((GetFamilyKey(record), group with { Peer = entry.Id }));
         }
 
@@ -96,7 +96,7 @@ internal static class DefinitionCodec
         List<Guid> ids = [];
         var reader = new PostcardReader(bytes);
         if (!reader.TryReadBytes(out var record) || record.Length < FamilyBytes
-            || GetFamilyKey(record) > (includesUnconfirmed ? UnconfirmedCluster : ConfirmedCluster))
+            || GetFamilyKey(record) > (includesUnconfirmed ? UnconfirmedClusterFamilyKey : ConfirmedClusterFamilyKey))
             return ids;
         for (record = record[FamilyBytes..]; record.Length >= ClusterIdBytes && ids.Count < ClusterCore.MaxIds; record = record[ClusterIdBytes..])
             ids.Add(new Guid(record[..ClusterIdBytes], bigEndian: true));

@@ -3,17 +3,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>The identifying settings with which a node opens a group or collection (docs/protocol/definitions.md).</summary>
-/// <param name="BaseId">
+/// <param name="IdWithoutSafety">
 /// The id that the group would have with <see cref="Safety.Available"/>. It is derived from all identifying settings except the safety
 /// mode.
 /// </param>
 /// <param name="Family">An id that all definitions of the same name share.</param>
 /// <param name="Safety">The configured safety mode.</param>
 /// <param name="Description">The kind of group or collection and its data types, for log and error messages.</param>
-internal sealed record GroupDefinition(GroupId BaseId, UniqueId Family, Safety Safety, string Description)
+internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family, Safety Safety, string Description)
 {
     /// <summary>The id that the group gets if this node bootstraps it.</summary>
-    public GroupId Id { get; } = GroupIdentity.WithSafety(BaseId, Safety);
+    public GroupId Id { get; } = GroupIdentity.WithSafety(IdWithoutSafety, Safety);
 
     /// <summary>Whether the group may start empty even if a group with the same name but different settings exists.</summary>
     public bool AllowsEmptyStart { get; init; }
@@ -27,5 +27,5 @@ internal sealed record GroupDefinition(GroupId BaseId, UniqueId Family, Safety S
     public static UniqueId GetCollectionFamily(GroupKey key) => key.Secret.Hashed().Derive("collection");
 
     /// <summary>Whether another group matches this definition in everything except, possibly, its safety mode.</summary>
-    public bool IsVariant(DiscoveredGroup other) => other.Safety is { } safety && GroupIdentity.WithSafety(BaseId, safety) == other.Id;
+    public bool MatchesIgnoringSafety(DiscoveredGroup other) => other.Safety is { } safety && GroupIdentity.WithSafety(IdWithoutSafety, safety) == other.Id;
 }

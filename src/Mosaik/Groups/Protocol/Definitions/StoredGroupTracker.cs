@@ -28,7 +28,7 @@ internal sealed class StoredGroupTracker(GroupDefinition definition)
         foreach (var group in _rememberedGroups.Values.Where(h => peerGroups.Exists(s => s.Peer == h.Peer && !s.HasFlags(GroupStateFlags.Opening))).ToList())
             _rememberedGroups.Remove(group.Id);
         List<DiscoveredGroup> allGroups = [.. peerGroups, .. _rememberedGroups.Values];
-        foreach (var discoveredGroup in peerGroups.Where(s => s.HasFlags(GroupStateFlags.Stored) && s.Safety is Safety.MajorityProfile && definition.IsVariant(s)))
+        foreach (var discoveredGroup in peerGroups.Where(s => s.HasFlags(GroupStateFlags.Stored) && s.Safety is Safety.MajorityProfile && definition.MatchesIgnoringSafety(s)))
             _rememberedGroups[discoveredGroup.Id] = discoveredGroup with { Flags = StoppedPeerFlags };
         return allGroups;
     }

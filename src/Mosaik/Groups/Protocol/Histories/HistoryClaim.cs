@@ -32,7 +32,7 @@ internal sealed record HistoryClaim(
     public long ServingSince { get; init; }
 
     /// <summary>Whether the member belongs to a history, which may still lack an id.</summary>
-    public bool IsEstablished => History is not null || Voters.Count > 0;
+    public bool BelongsToHistory => History is not null || Voters.Count > 0;
 
     public UniqueId Id => History?.Id ?? GroupHistory.NoId;
 

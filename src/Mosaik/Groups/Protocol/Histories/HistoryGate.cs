@@ -23,9 +23,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private readonly WriteDetector _writeDetector = new(log, machine);
 
     private GroupHistory? _history = storedHistory;
-    private UniqueId? _provisionalId;
+    private UniqueId? _bootstrapEntryHash;
     private bool _hasWrites, _hasUnsentClaims;
-    private long _servingSince;
+    private long _servingSinceUnixMs;
     private (Term Term, GroupMember Leader)? _followedLeader;
 
     // A leader that sends no claims, but whose Raft messages prove that it has a different history. Without history ids, neither side can
@@ -51,10 +51,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// a second one.
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
-        && (_provisionalId is not null || (core.Committed.Term == core.Term && core.Voters.All(HasClaim)));
+        && (_bootstrapEntryHash is not null || (core.Committed.Term == core.Term && core.Voters.All(SupportsHistoryIds)));
 
     /// <summary>Whether the driver must call <see cref="RecordWallTime"/>. This avoids reading the wall clock in every step.</summary>
-    public bool NeedsWallTime => (_hasWrites && _history is { AwaitsFirstWrite: true }) || (_servingSince == 0 && IsServing);
+    public bool NeedsWallTime => (_hasWrites && _history is { AwaitsFirstWrite: true }) || (_servingSinceUnixMs == 0 && IsServing);
 
     private bool IsServing => core.Voters.Count > 0 && core.CanReachQuorum;
 
@@ -120,10 +120,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         RefreshClaim(now, effects);
         var leader = FindLeader();
         if (!IsServing)
-            _servingSince = 0;
+            _servingSinceUnixMs = 0;
         else if (leader?.Claim is { ServingSince: > 0 and var since })
-            _servingSince = since;
-        if (_servingSince != Claim.ServingSince)
+            _servingSinceUnixMs = since;
+        if (_servingSinceUnixMs != Claim.ServingSince)
             RefreshClaim(now, effects);
         if (!core.IsVoter && leader is not null)
             CheckLeader(leader.Member, now, effects);
@@ -134,14 +134,14 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         if (_hasWrites)
             _history = _history?.WithFirstWrite(wallTime);
-        if (_servingSince == 0 && IsServing)
-            _servingSince = GroupHistory.ToTimestamp(wallTime);
+        if (_servingSinceUnixMs == 0 && IsServing)
+            _servingSinceUnixMs = GroupHistory.ToTimestamp(wallTime);
         RefreshClaim(now, effects);
     }
 
     public void AssignId(RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
-        _history = _provisionalId is { } id ? GroupHistory.CreateBootstrapped(id, wallTime) : GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime);
+        _history = _bootstrapEntryHash is { } id ? GroupHistory.CreateBootstrapped(id, wallTime) : GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime);
         Reevaluate(now, effects);
     }
 
@@ -205,7 +205,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// </summary>
     public string? KeepLocalHistory(IReadOnlyCollection<UniqueId> discardedIds, RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
-        if (!Claim.IsEstablished || PendingDiscard is not null || core.IsUnloaded)
+        if (!Claim.BelongsToHistory || PendingDiscard is not null || core.IsUnloaded)
             return "this node has no copy of the data";
 
         // Also supersede every history that the discarded histories had superseded, in case a node returns with such an old data directory.
@@ -261,7 +261,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private HistoryDiscard CreateDiscard(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasWrites, AwaitsData: winner.Claim?.HasWrites != false);
 
     /// <summary>Whether a voter is this member, or is connected and supports history ids.</summary>
-    public bool HasClaim(GroupMember voter) =>
+    public bool SupportsHistoryIds(GroupMember voter) =>
         voter == self || (_peers.TryGetValue(voter.PeerId, out var peer) && peer.Member == voter && peer is { Claim: not null, IsHidden: false });
 
     private bool TryUpdateClaim()
@@ -276,26 +276,26 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
             // Only a member without committed entries adopts the leader's history here. Other members need a shared voter as proof (see
             // ApplyClaim).
-            _history ??= Claim.IsEstablished ? null : leader;
+            _history ??= Claim.BelongsToHistory ? null : leader;
             _hasWrites = _hasWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leader is not null);
         }
 
         var isBootstrapping = _history is null && core.Voters.Count == 0;
-        if (_history is null && !Claim.IsEstablished)
-            _provisionalId = isBootstrapping || core.Role == RaftRole.Leader ? HashBootstrapEntry() : null;
-        var provisionalId = isBootstrapping ? _provisionalId : null;
+        if (_history is null && !Claim.BelongsToHistory)
+            _bootstrapEntryHash = isBootstrapping || core.Role == RaftRole.Leader ? HashBootstrapEntry() : null;
+        var provisionalId = isBootstrapping ? _bootstrapEntryHash : null;
         var isEmptyWithQuorum = !_hasWrites && IsServing;
-        if (ReferenceEquals(_history, Claim.History) && ReferenceEquals(core.Voters, Claim.Voters) && _servingSince == Claim.ServingSince
+        if (ReferenceEquals(_history, Claim.History) && ReferenceEquals(core.Voters, Claim.Voters) && _servingSinceUnixMs == Claim.ServingSince
             && (provisionalId, _hasWrites, isEmptyWithQuorum, log.Last.Term) == (Claim.ProvisionalId, Claim.HasWrites, Claim.IsEmptyWithQuorum, Claim.LastTerm))
             return false;
-        Claim = new HistoryClaim(_history, provisionalId, _hasWrites, isEmptyWithQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSince };
+        Claim = new HistoryClaim(_history, provisionalId, _hasWrites, isEmptyWithQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSinceUnixMs };
         return _hasUnsentClaims = true;
     }
 
     // Hashing the bootstrap entry gives every leader the same id. The id is unique, because the entry contains the voters' random
     // incarnation ids. The entry can be committed and compacted within one step. In that case, reuse the hash computed in the previous
     // step.
-    private UniqueId? HashBootstrapEntry() => !log.Available.Start.IsZero ? _provisionalId
+    private UniqueId? HashBootstrapEntry() => !log.Available.Start.IsZero ? _bootstrapEntryHash
         : log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
 
     private static bool IsConnectable(HistoryRelation relation) => relation is HistoryRelation.Compatible or HistoryRelation.Same;

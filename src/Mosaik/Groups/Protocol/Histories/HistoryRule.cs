@@ -10,9 +10,9 @@ internal static class HistoryRule
 {
     public static HistoryRelation Compare(HistoryClaim local, GroupMember self, HistoryClaim other, GroupMember peer)
     {
-        if (!local.IsEstablished)
+        if (!local.BelongsToHistory)
             return CanJoin(local, self, other) ? HistoryRelation.Compatible : HistoryRelation.LocalLoses;
-        if (!other.IsEstablished)
+        if (!other.BelongsToHistory)
             return CanJoin(other, peer, local) ? HistoryRelation.Compatible : HistoryRelation.LocalWins;
         if (local.Id == other.Id)
             return local.History is null ? HistoryRelation.Compatible : HistoryRelation.Same;
@@ -21,9 +21,9 @@ internal static class HistoryRule
         // are related.
         var sharesVoter = local.Voters.Intersect(other.Voters).Any();
         var isOlder = local.History is null || (other.History is { } otherHistory && local.History.IsOlderThan(otherHistory));
-        var (wins, loses) = (Supersedes(local, other, sharesVoter), Supersedes(other, local, sharesVoter));
-        if (wins || loses)
-            return (wins == loses ? isOlder : wins) ? HistoryRelation.LocalWins : HistoryRelation.LocalSuperseded;
+        var (localSupersedes, otherSupersedes) = (Supersedes(local, other, sharesVoter), Supersedes(other, local, sharesVoter));
+        if (localSupersedes || otherSupersedes)
+            return (localSupersedes == otherSupersedes ? isOlder : localSupersedes) ? HistoryRelation.LocalWins : HistoryRelation.LocalSuperseded;
         if (sharesVoter && (HasMissingOrRetroactiveId(local) || HasMissingOrRetroactiveId(other)))
             return HistoryRelation.Same;
 
@@ -64,10 +64,10 @@ internal static class HistoryRule
         // The history from before a recovery cannot be recognized by id if it never had one, or lost it in a downgrade. Compare terms
         // instead: a recovery jumps to a much higher term, so the earlier history's last term is below RecoveryTerm.
         var isBeforeRecovery = (history.CreatedAt == 0 || sharesVoter) && other.LastTerm < history.RecoveryTerm;
-        var supersedesNoId = history.SupersededIds.Contains(GroupHistory.NoId);
+        var supersedesHistoryWithoutId = history.SupersededIds.Contains(GroupHistory.NoId);
         return other.History is null
-            ? isBeforeRecovery || (supersedesNoId && !sharesVoter && history.RecoveryTerm.IsZero)
-            : history.SupersededIds.Contains(other.Id) || ((supersedesNoId || sharesVoter) && isBeforeRecovery && other.History.HasRetroactiveId);
+            ? isBeforeRecovery || (supersedesHistoryWithoutId && !sharesVoter && history.RecoveryTerm.IsZero)
+            : history.SupersededIds.Contains(other.Id) || ((supersedesHistoryWithoutId || sharesVoter) && isBeforeRecovery && other.History.HasRetroactiveId);
     }
 }
 

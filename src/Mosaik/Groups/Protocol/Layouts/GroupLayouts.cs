@@ -45,15 +45,15 @@ internal sealed record GroupLayouts(Layout Data)
     /// <summary>
     /// Returns the parts of the local command type that an otherwise compatible member cannot read, or null if it can read everything.
     /// </summary>
-    public LayoutDifference? FindUnreadableParts(LayoutClaim member) => LayoutDifference.Compute(Data, Converters, member.Data, CommandRole);
+    public LayoutDifference? FindUnreadableParts(LayoutClaim memberLayouts) => LayoutDifference.Compute(Data, Converters, memberLayouts.Data, CommandRole);
 
     /// <summary>
     /// Checks that the leader can read this node's queries, and that this node can read the leader's results. Returns a description of the
     /// problem, or null.
     /// </summary>
-    public string? FindQueryConflict(LayoutClaim leader) =>
-        Result is not null && leader.Result is not null && Result.FindConflict(leader.Result) is { } results ? $"its result type is incompatible. {results}"
-        : Query is not null && leader.Query?.FindConflict(Query) is { } queries ? $"its query type is incompatible. As seen by the leader: {queries}"
+    public string? FindQueryConflict(LayoutClaim leaderLayouts) =>
+        Result is not null && leaderLayouts.Result is not null && Result.FindConflict(leaderLayouts.Result) is { } results ? $"its result type is incompatible. {results}"
+        : Query is not null && leaderLayouts.Query?.FindConflict(Query) is { } queries ? $"its query type is incompatible. As seen by the leader: {queries}"
         : null;
 
     private static Layout? GetLayout(object codec) => codec is ILayoutSource { Layout: { Encoded.Length: <= MaxBytes } layout } ? layout : null;

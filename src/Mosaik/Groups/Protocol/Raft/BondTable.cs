@@ -37,7 +37,7 @@ internal sealed class BondTable
     /// Whether the member is connected with the voter role. The role can change, because a member with a data directory may restart as a
     /// learner.
     /// </summary>
-    public bool HasVoter(GroupMember member) => Find(member) is { IsVoter: true };
+    public bool HasVoter(GroupMember member) => Find(member) is { IsVoterOrStandby: true };
 
     public void Add(BondView bond)
     {

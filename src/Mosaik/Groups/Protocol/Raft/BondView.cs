@@ -20,7 +20,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     public bool SupportsExtensions { get; } = supportsExtensions;
 
     /// <summary>In Majority mode, whether the peer announced the role Voter.</summary>
-    public bool IsVoter { get; } = isVoter;
+    public bool IsVoterOrStandby { get; } = isVoter;
 
     /// <inheritdoc cref="BondTraits.SupportsBootstrapQuorum"/>
     public bool SupportsBootstrapQuorum => (traits & BondTraits.SupportsBootstrapQuorum) != BondTraits.None;
@@ -74,7 +74,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     public bool IsDepartureUrgent { get; set; }
 
     /// <summary>Whether the peer has the role Voter and is not leaving.</summary>
-    public bool IsStayingVoter => IsVoter && Departure == DeparturePhase.None;
+    public bool IsStayingVoter => IsVoterOrStandby && Departure == DeparturePhase.None;
 
     /// <summary>
     /// On the leader, the log index in the peer's latest response. Null if the peer rejected the request, or has not responded since the

@@ -20,10 +20,10 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     // The operation is the second byte of a ConfigChange entry: 0 adds a voter, and 1 removes one. This operation marks an entry that
     // includes the target voter count. It is not a new entry kind, so that releases without resizing reject it. Those releases skip unknown
     // kinds when replaying their log, and would then use an outdated voter set.
-    private const byte SizedOperation = 2;
+    private const byte TargetSizeOperation = 2;
 
     // Marks a prefix that contains the feature level. A complete entry in the TargetSizeOperation format follows the prefix.
-    private const byte LevelOperation = 3;
+    private const byte FeatureLevelOperation = 3;
     private const int LevelPrefixBytes = 3;
 
     // This operation takes the place of FeatureLevelOperation while the group is sealed.
@@ -50,10 +50,10 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], previous?.VoterSet.TargetSize)) { Level = previous?.Level ?? 1, IsSealed = previous?.IsSealed == true };
 
     /// <summary>Whether an entry is a configuration entry of a resized group, which earlier versions cannot read.</summary>
-    public static bool HasTargetSize(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, SizedOperation, ..];
+    public static bool HasTargetSize(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, TargetSizeOperation, ..];
 
     /// <summary>The feature level that an entry carries; 1 if it carries none.</summary>
-    public static int ReadLevel(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, LevelOperation or SealedOperation, > 1 and var level, ..] ? level : 1;
+    public static int ReadLevel(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, FeatureLevelOperation or SealedOperation, > 1 and var level, ..] ? level : 1;
 
     /// <summary>
     /// Converts commands into log entries by prefixing the kind byte. The entries share buffers, because a call may have many small
@@ -113,10 +113,10 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         var buffer = new byte[LevelPrefixBytes + 3 + GroupMember.Length + 10 + (VoterSet.Count * GroupMember.Length)];
         var writer = new PostcardWriter(buffer);
         if (Level > 1)
-            writer.WriteRaw([(byte)EntryKind.ConfigChange, IsSealed ? SealedOperation : LevelOperation, (byte)Level]);
+            writer.WriteRaw([(byte)EntryKind.ConfigChange, IsSealed ? SealedOperation : FeatureLevelOperation, (byte)Level]);
         if (VoterSet.TargetSize is { } size)
         {
-            writer.WriteRaw([(byte)EntryKind.ConfigChange, SizedOperation, (byte)Change]);
+            writer.WriteRaw([(byte)EntryKind.ConfigChange, TargetSizeOperation, (byte)Change]);
             Subject.Write(ref writer);
             writer.WriteUInt32((uint)size);
         }
@@ -153,7 +153,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
             return false;
         var reader = new PostcardReader(entry, PostcardForm.Canonical);
         int? size = null;
-        if (!(HasTargetSize(entry) ? TryReadSizedHeader(ref reader, out var change, out var subject, out size) : TryReadHeader(ref reader, out change, out subject)))
+        if (!(HasTargetSize(entry) ? TryReadHeaderWithTargetSize(ref reader, out var change, out var subject, out size) : TryReadHeader(ref reader, out change, out subject)))
             return false;
         if (change is ConfigChangeKind.Activate or ConfigChangeKind.Seal && level == 1)
             return false;
@@ -209,7 +209,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         return GroupMember.TryRead(ref reader, out subject);
     }
 
-    private static bool TryReadSizedHeader(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject, out int? size)
+    private static bool TryReadHeaderWithTargetSize(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject, out int? size)
     {
         (change, subject, size) = (default, default, null);
         if (!reader.TryReadRaw(3, out var header) || !GroupMember.TryRead(ref reader, out subject) || !reader.TryReadUInt32(out var target))

@@ -24,7 +24,7 @@ internal interface IRaftMachine
     LeadershipPreference Preference { get; }
 
     /// <summary>Whether the report of a rollback (<see cref="RaftDivergence"/>) must list all lost commands, however many there are.</summary>
-    bool NeedsAllLostCommands => false;
+    bool NeedsAllRolledBackCommands => false;
 
     /// <summary>
     /// Applies committed commands of one term, in order. Command k, counted from 0, has the index <c>context.Committed.Index + 1 + k</c>. An

@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// earlier calls have completed. Forwarded calls all have the same timeout, so the oldest expires first. The timeout is extended while data
 /// queued ahead of the call on the bond (the connection to the leader) is still being transferred.
 /// </remarks>
-internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bool isCommitFinal)
+internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bool areCommitsIrreversible)
 {
     // Ordered by index. The items before the head have completed.
     private readonly List<AppendedCall> _appendedCalls = [];
@@ -20,8 +20,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private readonly Dictionary<ulong, ForwardedRequest> _forwardedRequests = [];
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _commandDeadlines = new();
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _queryDeadlines = new();
-    private readonly DeadlineExtension _commandExtension = new();
-    private readonly DeadlineExtension _queryExtension = new();
+    private readonly DeadlineExtension _commandDeadlineExtension = new();
+    private readonly DeadlineExtension _queryDeadlineExtension = new();
     private long _lastSequence;
 
     public int Count => _appendedCalls.Count - _head + _forwardedRequests.Count;
@@ -31,8 +31,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     {
         get
         {
-            var commands = _commandExtension.Apply(PeekDeadline(_commandDeadlines));
-            var queries = _queryExtension.Apply(PeekDeadline(_queryDeadlines));
+            var commands = _commandDeadlineExtension.Apply(PeekDeadline(_commandDeadlines));
+            var queries = _queryDeadlineExtension.Apply(PeekDeadline(_queryDeadlines));
             return commands < queries ? commands : queries;
         }
     }
@@ -67,10 +67,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// The sequence number of the request that was just answered, or 0 for other progress. Only commands sent after it are extended.
     /// </param>
     /// <param name="until">The earliest time at which the commands may time out.</param>
-    public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_commandDeadlines, _commandExtension, bond, sequence, until);
+    public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_commandDeadlines, _commandDeadlineExtension, bond, sequence, until);
 
     /// <summary>Like <see cref="ExtendCommandDeadlines"/>, for queries.</summary>
-    public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_queryDeadlines, _queryExtension, bond, sequence, until);
+    public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_queryDeadlines, _queryDeadlineExtension, bond, sequence, until);
 
     /// <summary>Handles the leader's acknowledgement of a forwarded call. Returns false if the range does not match the call.</summary>
     public bool TryAcknowledge(ulong id, LogRange assignedRange, Term term, RaftEffects effects)
@@ -123,7 +123,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
             // The call is known to be lost only if its first entry was replaced too. A new leader may have kept part of the batch, which
             // must not be retried.
             var isAbsent = term is not null && log.TermAt(call.AssignedRange.Start) is { } first && first != call.Term;
-            var outcome = isCommitFinal && isAbsent ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
+            var outcome = areCommitsIrreversible && isAbsent ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
             CommandFailure? failure = term == call.Term ? null : new(outcome, OfflineReason.Overwritten);
             effects.CommandCompletions.Add(new CommandCompletion(call.Token, failure, call.AssignedRange));
         }
@@ -167,7 +167,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
 
     public void FailExpired(TimeSpan now, RaftEffects effects)
     {
-        while (_commandDeadlines.TryPeek(out var oldest) && _commandExtension.Apply(oldest.Deadline) <= now)
+        while (_commandDeadlines.TryPeek(out var oldest) && _commandDeadlineExtension.Apply(oldest.Deadline) <= now)
         {
             _commandDeadlines.Dequeue();
             if (_forwardedRequests.Remove(oldest.Id, out var call))
@@ -175,7 +175,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
                     call.Token, new(OfflineOutcome.Unknown, OfflineReason.ForwardTimeout), null));
         }
 
-        while (_queryDeadlines.TryPeek(out var oldest) && _queryExtension.Apply(oldest.Deadline) <= now)
+        while (_queryDeadlines.TryPeek(out var oldest) && _queryDeadlineExtension.Apply(oldest.Deadline) <= now)
         {
             _queryDeadlines.Dequeue();
             if (_forwardedRequests.Remove(oldest.Id, out var call))

@@ -20,7 +20,7 @@ internal sealed partial class RaftCore
     /// </summary>
     public EntrySearch? FindSurvivingEntries(Term term)
     {
-        if (_settings.IsMajority)
+        if (_settings.IsMajorityMode)
             return Committed.Term > term ? new EntrySearch(_log.Store, Committed.Index, hasKindPrefix: true) : null;
         if (!IsOnline || _term <= term)
             return null;
@@ -58,11 +58,11 @@ internal sealed partial class RaftCore
             effects.CommandCompletions.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
         else if (_election is not null)
             _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
-        else if (!_log.AreSupportedByLevel(commands, _log.ActiveLevel))
+        else if (!_log.AreSupportedByFeatureLevel(commands, _log.ActiveLevel))
             _step.FailCall(token, OfflineOutcome.NotSubmitted, IsOnline ? OfflineReason.UpgradePending : OfflineReason.NoLeader);
         else if (IsSealed)
             _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.MigrationPending);
-        else if (IsBelowMajority || !_syncProvider.TryPrepareCall(commands[0]))
+        else if (HasTooFewVotersForWrites || !_syncProvider.TryPrepareCall(commands[0]))
             _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
         else if (_leadership is { } leadership)
             leadership.Submit(token, null, null, commands, mode);
@@ -94,12 +94,12 @@ internal sealed partial class RaftCore
             _log.ExecuteQuery(token, query);
         else if (ShouldPauseCalls)
             effects.QueryCompletions.Add(QueryCompletion.Redirected(token));
-        else if (IsBelowMajority)
+        else if (HasTooFewVotersForWrites)
             effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
         else if (_leadership is { } leadership)
             leadership.Submit(new QueuedRead(token, null, 0, query, deadline));
         else if (_acceptedLeader is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
-            _step.Send(bond, RaftFrames.EncodeForwardQuery(query.Span, _pendingCalls.AddForwardedQuery(token, bond, deadline), _settings.IsMajority ? _term : null));
+            _step.Send(bond, RaftFrames.EncodeForwardQuery(query.Span, _pendingCalls.AddForwardedQuery(token, bond, deadline), _settings.IsMajorityMode ? _term : null));
         else
             effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
         EndInput();
@@ -160,7 +160,7 @@ internal sealed partial class RaftCore
 
     private bool OnForwardMessage(BondView bond, ForwardMessage message)
     {
-        if (message is ForwardMessage.CommandAck && _carriedCalls.GetAwaitedAckTerm(bond) is { } previousTerm)
+        if (message is ForwardMessage.CommandAck && _callsAcrossLeaderTransfer.GetAwaitedAckTerm(bond) is { } previousTerm)
             return OnForwardResponse(bond, message, previousTerm);
         if (_leadership is { } leadership)
             return OnForwardedRequest(leadership, bond, message);
@@ -189,7 +189,7 @@ internal sealed partial class RaftCore
 
         // Use the feature level of the last configuration entry, even if that entry is not yet known to be committed. The commands are
         // appended after that entry, so its level applies to them.
-        if (!_log.AreSupportedByLevel(CollectionsMarshal.AsSpan(call.Commands), _log.Configs.Level))
+        if (!_log.AreSupportedByFeatureLevel(CollectionsMarshal.AsSpan(call.Commands), _log.Configs.Level))
             return false;
         leadership.Submit(null, bond, call.RequestId, CollectionsMarshal.AsSpan(call.Commands), SubmitMode.WaitForAppend);
         return true;

@@ -43,14 +43,14 @@ internal sealed partial class RaftCore
         // Deconstruction makes the compiler reject a new field that is not restored here.
         var (term, vote, commitIndex, lineage, hasHadLegacyPeer, knownPeers, watermarks) = state;
         (_term, _votedFor) = (term, vote);
-        _history.Restore(lineage, hasHadLegacyPeer);
+        _bootstrapHistory.Restore(lineage, hasHadLegacyPeer);
         _staleCopyDetector.Restore(watermarks);
         _restartBarrier.Restore(knownPeers);
         _log.Restore(log, commitIndex, voterSet);
         _electionTimer.Start(knowsVoterSet: _log.Configs.Current is not null);
         if (!_term.IsZero)
             _earlyElection.OnStateRestored();
-        if (!_term.IsZero && (_settings.IsMajority || hasHadLegacyPeer || knownPeers.Count > 0))
+        if (!_term.IsZero && (_settings.IsMajorityMode || hasHadLegacyPeer || knownPeers.Count > 0))
             _earlyElection.Disable();   // other members may have state
         EndInput();
     }
@@ -59,17 +59,17 @@ internal sealed partial class RaftCore
     public void ObserveCommits(Action<ulong, ulong> observer) => _log.CommitObserver = observer;
 
     /// <summary>
-    /// Fills an empty log from a backup, and commits <paramref name="recovery"/> in <paramref name="term"/>, which makes this member the
+    /// Fills an empty log from a backup, and commits <paramref name="soleVoterEntry"/> in <paramref name="term"/>, which makes this member the
     /// only voter. The entries follow <paramref name="appliedPosition"/>: the last entry that the state machine has loaded, or zero.
     /// </summary>
-    public void StartRestored(LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry recovery, Term term, TimeSpan now, RaftEffects effects)
+    public void StartRestored(LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry soleVoterEntry, Term term, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
         Invariant.Always(_log.Last.Index.IsZero, "only an empty log is restored");
         BecomeFollower(term > _term ? term : _term);
         if (!appliedPosition.Index.IsZero)
-            _log.InstallSnapshot(_settings.LocalId, appliedPosition, null, (appliedPosition.Index, recovery), null);
-        AppendCommitted(entries.Append(new LogEntry(term, recovery.Encode())));
+            _log.InstallSnapshot(_settings.LocalId, appliedPosition, null, (appliedPosition.Index, soleVoterEntry), null);
+        AppendCommitted(entries.Append(new LogEntry(term, soleVoterEntry.Encode())));
         EndInput();
     }
 
@@ -78,13 +78,13 @@ internal sealed partial class RaftCore
     /// size (docs/protocol/groups.md#reduced-rosters). Only a removal marks a set as reduced, so a placeholder voter is added and then
     /// removed. This node then starts an election.
     /// </summary>
-    public void RequireMajority(ConfigEntry recovery, TimeSpan now, RaftEffects effects)
+    public void RequireMajority(ConfigEntry soleVoterEntry, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
         var placeholder = _settings.Member with { Incarnation = Incarnation.Random(_random) };
-        var addEntry = recovery with { Change = ConfigChangeKind.Add, Subject = placeholder, VoterSet = recovery.VoterSet.With(placeholder) };
-        var removeEntry = recovery with { Change = ConfigChangeKind.Remove, Subject = placeholder };
-        if (recovery.VoterSet.TargetSize > 1)
+        var addEntry = soleVoterEntry with { Change = ConfigChangeKind.Add, Subject = placeholder, VoterSet = soleVoterEntry.VoterSet.With(placeholder) };
+        var removeEntry = soleVoterEntry with { Change = ConfigChangeKind.Remove, Subject = placeholder };
+        if (soleVoterEntry.VoterSet.TargetSize > 1)
             AppendCommitted([new LogEntry(_term, addEntry.Encode()), new LogEntry(_term, removeEntry.Encode())]);
         _isIsolatedByConnectionLimit = false;
         BecomeCandidate();
@@ -111,7 +111,7 @@ internal sealed partial class RaftCore
     {
         if (_log.PendingWrite is not { } writes)
             return;
-        var state = new HardState(_term, _votedFor, Committed.Index, _history.Lineage, _history.HasHadLegacyPeer, _restartBarrier.KnownPeers, _staleCopyDetector.Watermarks);
+        var state = new HardState(_term, _votedFor, Committed.Index, _bootstrapHistory.Lineage, _bootstrapHistory.HasHadLegacyPeer, _restartBarrier.KnownPeers, _staleCopyDetector.Watermarks);
         _step.Effects.Write = writes.Issue(state, _log.Last.Index, new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running, IsUnloaded));
     }
 

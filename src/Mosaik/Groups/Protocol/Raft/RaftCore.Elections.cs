@@ -23,7 +23,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// In Majority mode, whether this node is connected to a quorum of voters, or is in contact with a leader that has a quorum.
     /// </summary>
-    public bool CanReachQuorum => !_quorum.QuorumStatus.LacksQuorum || (HasLeaderContact && !IsBelowMajority);
+    public bool CanReachQuorum => !_quorum.QuorumStatus.LacksQuorum || (HasLeaderContact && !HasTooFewVotersForWrites);
 
     private bool MayLead => State == RaftState.Running && _isAuthorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
 
@@ -176,7 +176,7 @@ internal sealed partial class RaftCore
         _restartBarrier.OnElected();
         _step.RaiseEvent(new RaftEvent.LeaderElected(_settings.LocalId, _term));
         if (_term == Term.One)
-            _history.StartLineage(_settings.Member);
+            _bootstrapHistory.StartLineage(_settings.Member);
         _leadership.Start();
     }
 
@@ -201,7 +201,7 @@ internal sealed partial class RaftCore
     private void BeginTerm(Term term, GroupMember? vote)
     {
         (_term, _votedFor) = (term, vote);
-        _history.InvalidateComparisons();
+        _bootstrapHistory.InvalidateComparisons();
         _earlyElection.Disable();
     }
 
@@ -214,11 +214,11 @@ internal sealed partial class RaftCore
             _step.RaiseEvent(new RaftEvent.LeaderLost(formerLeader, _term));
         _leadership?.StepDown();
         if (_log.Last.Index.IsZero)
-            _history.ClearLineage();     // a leader that wrote no entry has not bootstrapped the group
+            _bootstrapHistory.ClearLineage();     // a leader that wrote no entry has not bootstrapped the group
         _acceptedLeader?.StopFollowing();
         (_leadership, _election, _acceptedLeader) = (null, null, null);
         _preVote = null;
-        if (!_carriedCalls.TryCarry(_term))
+        if (!_callsAcrossLeaderTransfer.TryCarry(_term))
             _pendingCalls.FailAll(_step.Effects);
     }
 
@@ -230,7 +230,7 @@ internal sealed partial class RaftCore
         if (IsDisruptive(bond, request))
             return true;
         if (request.IsSuccessor && _term < request.Term)
-            _carriedCalls.OnHandoverAnnounced(_term, LeaderBond, null);
+            _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, LeaderBond, null);
         if (request.Term > _term)
             BecomeFollower(request.Term);
         var vote = request.Term < _term ? Vote.Denied : DecideVote(bond.Member, request);

@@ -18,7 +18,7 @@ internal sealed partial class RaftCore
         if (message.Entries.Count == 0)
             bond.Side = message.Tail.Side;
         if (message.Tail.Successor is not null)
-            _carriedCalls.OnLateHeartbeat(message.Term, bond, message.EndIndex); // calls kept across a leadership transfer
+            _callsAcrossLeaderTransfer.OnLateHeartbeat(message.Term, bond, message.EndIndex); // calls kept across a leadership transfer
         if (message.Term < _term)
         {
             _step.Send(bond, RaftFrames.EncodeAppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));
@@ -41,7 +41,7 @@ internal sealed partial class RaftCore
         if (!AppendOrCatchUp(leader, bond, message))
             return false;
         if (message.Tail.Successor is not null)
-            _carriedCalls.OnHandoverAnnounced(_term, bond, message.EndIndex);
+            _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, bond, message.EndIndex);
         if (message.Tail.Successor == _settings.LocalId)
             CampaignAsSuccessor();
         return true;
@@ -90,7 +90,7 @@ internal sealed partial class RaftCore
         // A follower may time out and then accept the same leader again in the same term.
         var lacksCommittedEntries = _lastAcceptedLeader is { } last && last.Term == _term && last.Member == bond.Member
             ? last.LeaderLacksCommittedEntries
-            : !_settings.IsMajority && message.EndIndex < _log.Committed.Index;
+            : !_settings.IsMajorityMode && message.EndIndex < _log.Committed.Index;
         return _acceptedLeader = _lastAcceptedLeader = new AcceptedLeader(bond.Member, _term) { LeaderLacksCommittedEntries = lacksCommittedEntries };
     }
 
@@ -100,7 +100,7 @@ internal sealed partial class RaftCore
     {
         if (_tieBreak.Compare(bond.Side, message.Tail.Lineage) is var side and not PartitionSideOrder.None)
             return side == PartitionSideOrder.Smaller && MayLead && !_quorum.NeverLeads;
-        if (_settings.IsMajority || !MayLead || message.EndIndex >= _log.Committed.Index)
+        if (_settings.IsMajorityMode || !MayLead || message.EndIndex >= _log.Committed.Index)
             return false;
         return !_quorum.NeverLeads && GetEndPosition(message) < _log.Last;
     }
@@ -122,12 +122,12 @@ internal sealed partial class RaftCore
         }
 
         leader.IsLogVerified = false;
-        if (_settings.IsMajority)
+        if (_settings.IsMajorityMode)
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Denied);
         if (leader.CatchUp is { } catchUp)
         {
             // The leader retains entries for this member as long as it receives progress reports.
-            if (!_settings.IsMajority && bond.SupportsExtensions && message.Entries.Count > 0 && catchUp.SnapshotBytes > 0)
+            if (!_settings.IsMajorityMode && bond.SupportsExtensions && message.Entries.Count > 0 && catchUp.SnapshotBytes > 0)
                 leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
             catchUp.BufferMessage(message);
             return true;
@@ -141,7 +141,7 @@ internal sealed partial class RaftCore
         // Abstain, so that the leader can commit this member's snapshot request without it. The leader may be counting this member toward
         // the quorum by mistake: two separately bootstrapped logs can end at the same position, in which case the member has granted its
         // vote.
-        if (!_settings.IsMajority && !_syncScheme.RetainsFullLog)
+        if (!_settings.IsMajorityMode && !_syncScheme.RetainsFullLog)
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
         leader.CatchUp = _syncScheme.CreateCatchUp(this, bond, message);
         leader.CatchUp.Advance(_step.Now);
@@ -159,7 +159,7 @@ internal sealed partial class RaftCore
         // The message's previous entry may already be compacted into the local snapshot. Treat that as a match in Majority mode, where the
         // leader has all committed entries, or if the logs were already found to match in this term.
         var previousIndex = message.Previous.Index.Value;
-        var isBeforeSnapshot = (_settings.IsMajority || leader.IsLogVerified) && previousIndex < _log.Store.Available.Start.Value;
+        var isBeforeSnapshot = (_settings.IsMajorityMode || leader.IsLogVerified) && previousIndex < _log.Store.Available.Start.Value;
         return previousIndex == 0 || isBeforeSnapshot || _log.IsSameEntry(message.Previous, bond, message.Tail.Lineage);
     }
 
@@ -168,7 +168,7 @@ internal sealed partial class RaftCore
     {
         var previousIndex = message.Previous.Index.Value;
         var wasEmpty = _log.Last.Index.IsZero;
-        var determinesLineage = !_settings.IsMajority && previousIndex == 0 && message.Entries.Count > 0;
+        var determinesLineage = !_settings.IsMajorityMode && previousIndex == 0 && message.Entries.Count > 0;
         var index = previousIndex;
         foreach (var entry in message.Entries)
         {
@@ -235,14 +235,14 @@ internal sealed partial class RaftCore
     /// </summary>
     private bool TryAdoptLineage(BondView leader, UniqueId? lineage, Term term, ulong verifiedIndex, bool wasEmpty)
     {
-        if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_history.HasHadLegacyPeer) || _history.AgreesWith(leader, lineage))
+        if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_bootstrapHistory.HasHadLegacyPeer) || _bootstrapHistory.AgreesWith(leader, lineage))
             return true;
 
         // First remove the unverified entries from the other bootstrap. With the new lineage, they would be mistaken for the leader's
         // entries.
         if (!wasEmpty && _log.Last.Index.Value > verifiedIndex && !TryTruncate(verifiedIndex + 1, leader.Peer))
             return false;
-        _history.AdoptLineage(leader, lineage, term);
+        _bootstrapHistory.AdoptLineage(leader, lineage, term);
         return true;
     }
 
@@ -263,7 +263,7 @@ internal sealed partial class RaftCore
         if (_acceptedLeader is not { PendingResponse: { } response } leader)
             return;
         leader.OnResponseSent();
-        var tail = new MessageTail(null, _settings.IsMajority ? leader.HighestRound : null)
+        var tail = new MessageTail(null, _settings.IsMajorityMode ? leader.HighestRound : null)
         {
             SnapshotBytes = response.Destination.SupportsExtensions ? leader.CatchUp?.SnapshotBytes : null,
         };

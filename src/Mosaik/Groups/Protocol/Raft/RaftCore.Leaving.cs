@@ -10,24 +10,24 @@ internal sealed partial class RaftCore
     public DeparturePhase Departure => _departure.Phase;
 
     /// <summary>Whether a leadership transfer is in progress. The driver delays new calls until this is false.</summary>
-    public bool ShouldPauseCalls => _carriedCalls.Term is not null || AwaitsSuccessor;
+    public bool ShouldPauseCalls => _callsAcrossLeaderTransfer.Term is not null || AwaitsSuccessor;
 
     /// <summary>Whether the voter set was ever resized, so that members of earlier releases cannot read the log.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
     /// <summary>The voter count, zone, name and feature levels that this node announces in a handshake.</summary>
     public MemberProfile Profile =>
-        _settings.IsMajority ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Levels = (_settings.MaxLevel, _log.ActiveLevel) } : default;
+        _settings.IsMajorityMode ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Levels = (_settings.MaxLevel, _log.ActiveLevel) } : default;
 
     /// <summary>
     /// Whether the voter set has shrunk below a majority of its target size. Writes are then rejected, and the application sees no leader.
     /// </summary>
-    public bool IsBelowMajority => _log.Configs.IsBelowMajority;
+    public bool HasTooFewVotersForWrites => _log.Configs.IsBelowMajority;
 
     /// <inheritdoc cref="KnownMembers.Voters"/>
     public IReadOnlyList<VoterRecord> VoterRecords => _knownMembers.Voters;
 
-    private bool AwaitsSuccessor => _carriedCalls.IsHandoverAnnounced && !IsInSync;
+    private bool AwaitsSuccessor => _callsAcrossLeaderTransfer.IsHandoverAnnounced && !IsInSync;
 
     private BondView? LeaderBond => _acceptedLeader is { } leader ? _bonds.Find(leader.Member) : null;
 
@@ -71,7 +71,7 @@ internal sealed partial class RaftCore
         _leadership?.Quiescence.End();
         var hasSuccessor = _leadership?.BeginTransfer() ?? false;
         if (hasSuccessor)
-            _carriedCalls.OnHandoverAnnounced(_term, null, null);
+            _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, null, null);
         EndInput();
         return hasSuccessor;
     }
@@ -79,16 +79,16 @@ internal sealed partial class RaftCore
     /// <summary>Cancels a <see cref="TransferLeadership"/> that found no successor, on a node that is not leaving.</summary>
     public void CancelTransfer() => _leadership?.CancelTransfer();
 
-    private void FlushHandovers()
+    private void AdvanceTransferAndDeparture()
     {
         RecordEntriesSurvivingTransfer();
-        _carriedCalls.EndStep();
+        _callsAcrossLeaderTransfer.EndStep();
         _departure.Evaluate(_leadership is not null ? _settings.Member : LeaderBond?.Member, AwaitsSuccessor);
     }
 
     private void RecordEntriesSurvivingTransfer()
     {
-        if (_carriedCalls.Term is { } term)
-            _carriedCalls.RecordSurvivingEntries(FindSurvivingEntries(term));
+        if (_callsAcrossLeaderTransfer.Term is { } term)
+            _callsAcrossLeaderTransfer.RecordSurvivingEntries(FindSurvivingEntries(term));
     }
 }

@@ -16,14 +16,14 @@ internal sealed partial class RaftCore
 
     // In Available mode, a member that cannot reach the leader must not stay offline. It therefore skips the pre-vote at its second
     // timeout.
-    private bool NeedsPreVote => CanPreVote && (_settings.IsMajority ? !_log.Last.Index.IsZero : _acceptedLeader is not null && _preVote is null);
+    private bool NeedsPreVote => CanPreVote && (_settings.IsMajorityMode ? !_log.Last.Index.IsZero : _acceptedLeader is not null && _preVote is null);
 
     // How long this node delays its own election after granting a pre-vote, to avoid a split vote.
     private TimeSpan DelayAfterGrant => _settings.HeartbeatInterval / 2;
 
     // Whether this node considers the leader alive, and therefore ignores pre-vote requests. Available mode requires contact within two
     // heartbeats, so that a member with a long election timeout does not delay a failover.
-    private bool ConsidersLeaderAlive => HasLeaderContact && (_settings.IsMajority || _step.Now < LastLeaderContactAt + (2 * _settings.HeartbeatInterval));
+    private bool ConsidersLeaderAlive => HasLeaderContact && (_settings.IsMajorityMode || _step.Now < LastLeaderContactAt + (2 * _settings.HeartbeatInterval));
 
     /// <summary>
     /// Reports an ICMP "port unreachable" error for a peer, which suggests that it has crashed. Any later message from the peer clears the
@@ -51,7 +51,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    private Election CreateElection() => new(_settings.Member, _bonds, includesFailedLeader: _settings.IsMajority);
+    private Election CreateElection() => new(_settings.Member, _bonds, includesFailedLeader: _settings.IsMajorityMode);
 
     private void StartPreVote()
     {
@@ -63,8 +63,8 @@ internal sealed partial class RaftCore
 
         // If a connection-level heartbeat extended the first timeout, shorten this round to compensate. Otherwise a failed leader would be
         // dropped late.
-        var wasDelayed = _acceptedLeader is { } leader && leader.LastContactAt == leader.ContactExtendedUntil;
-        _electionTimer.RestartFrom(wasDelayed ? _step.Now - (_settings.HeartbeatInterval / 2) : _step.Now);
+        var wasTimeoutExtended = _acceptedLeader is { } leader && leader.LastContactAt == leader.ContactExtendedUntil;
+        _electionTimer.RestartFrom(wasTimeoutExtended ? _step.Now - (_settings.HeartbeatInterval / 2) : _step.Now);
         _step.Broadcast(RaftFrames.EncodePreVote(RaftMessageKind.PreVote, new PreVote(_term, _log.Last)));
         CountPreVote(_settings.Member);
     }
@@ -92,8 +92,8 @@ internal sealed partial class RaftCore
             return;
         }
 
-        var hasAskedForVote = _election is not null && _preVote is null && request.Term < _term;
-        if (_leadership is not null || hasAskedForVote || !_quorum.IsVoter)
+        var isCandidateInLaterTerm = _election is not null && _preVote is null && request.Term < _term;
+        if (_leadership is not null || isCandidateInLaterTerm || !_quorum.IsVoter)
             return;
         if (request.Last < _log.Last && _acceptedLeader is not null && _preVote is null && NeedsPreVote && MayCampaign && _electionTimer.AllowsCandidacy)
             StartPreVote();

@@ -26,7 +26,7 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     bool ISyncHost.IsOnline => IsInSync;
 
-    bool ISyncHost.HasHadLegacyPeer => _history.HasHadLegacyPeer;
+    bool ISyncHost.HasHadLegacyPeer => _bootstrapHistory.HasHadLegacyPeer;
 
     TimeSpan ISyncHost.Now => _step.Now;
 
@@ -40,7 +40,7 @@ internal sealed partial class RaftCore : ICatchUpHost
     /// </summary>
     public long LimitRetainedEntries(long bytes)
     {
-        if (!_settings.IsMajority || _syncProvider.Tail is not { } tail)
+        if (!_settings.IsMajorityMode || _syncProvider.RetainedEntries is not { } tail)
             return 0;
         tail.MemoryLimitBytes = bytes;
         if (tail.FixedTailBytes > bytes)
@@ -60,7 +60,7 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     bool ISyncHost.IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage) => _log.IsSameEntry(cursor, sender, lineage);
 
-    bool ISyncHost.AgreesOnBootstrap(BondView sender, UniqueId? lineage) => _history.AgreesWith(sender, lineage);
+    bool ISyncHost.AgreesOnBootstrap(BondView sender, UniqueId? lineage) => _bootstrapHistory.AgreesWith(sender, lineage);
 
     LogIndex ISyncHost.GetMatchIndex(BondView bond) => new(_leadership?.ProgressTracker.GetMatchIndex(bond) ?? 0);
 
@@ -70,7 +70,7 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     bool ICatchUpHost.TryAppend(LogEntry entry) => _log.TryAppend(entry);
 
-    void ICatchUpHost.AdoptLineage(BondView leader, UniqueId? lineage) => _history.AdoptLineage(leader, lineage, _term);
+    void ICatchUpHost.AdoptLineage(BondView leader, UniqueId? lineage) => _bootstrapHistory.AdoptLineage(leader, lineage, _term);
 
     bool ISyncHost.TryPropose(ReadOnlyMemory<byte> command)
     {
@@ -88,7 +88,7 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     void ISyncHost.AdoptCommit(LogCursor committed)
     {
-        if (_settings.IsMajority && _leadership is { } leadership && committed.Term < _term && _log.Store.TermAt(committed.Index) == committed.Term)
+        if (_settings.IsMajorityMode && _leadership is { } leadership && committed.Term < _term && _log.Store.TermAt(committed.Index) == committed.Term)
             _log.CommitUpTo(committed.Index.Value, leadership.ProgressTracker);
     }
 
@@ -101,7 +101,7 @@ internal sealed partial class RaftCore : ICatchUpHost
     {
         _log.InstallSnapshot(leader.Peer, snapshotCursor, lineage, voters, lastCommonEntry);
         _syncProvider.OnCommitted(snapshotCursor);
-        _history.OnSnapshotInstalled(leader, lineage);
+        _bootstrapHistory.OnSnapshotInstalled(leader, lineage);
     }
 
     bool ICatchUpHost.TryComplete(BondView leader, LogIndex verifiedIndex, IEnumerable<AppendEntries> bufferedMessages, LogIndex leaderCommit)
@@ -137,7 +137,7 @@ internal sealed partial class RaftCore : ICatchUpHost
         if (_leadership is not { } leadership)
             return;
         leadership.OnResponse(bond, response);
-        if (_syncProvider.Tail?.OnResponse(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) == true)
+        if (_syncProvider.RetainedEntries?.OnResponse(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) == true)
             OnCommitted();
     }
 

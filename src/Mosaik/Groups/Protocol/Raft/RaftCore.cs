@@ -54,7 +54,7 @@ internal sealed partial class RaftCore
     private readonly BondTable _bonds = new();
     private readonly StepContext _step;
     private readonly PendingCalls _pendingCalls;
-    private readonly BootstrapHistory _history;
+    private readonly BootstrapHistory _bootstrapHistory;
     private readonly RaftLog _log;
     private readonly QuorumPolicy _quorum;
     private readonly ElectionTimer _electionTimer;
@@ -64,7 +64,7 @@ internal sealed partial class RaftCore
     private readonly RestartBarrier _restartBarrier;
     private readonly KnownMembers _knownMembers;
     private readonly DepartureTracker _departure;
-    private readonly CarriedCalls _carriedCalls;
+    private readonly CarriedCalls _callsAcrossLeaderTransfer;
 
     private Term _term;
     private GroupMember? _votedFor;
@@ -91,22 +91,22 @@ internal sealed partial class RaftCore
         _random = random;
         _syncScheme = sync ?? LogReplayScheme.Instance;
         _step = new StepContext(_bonds);
-        _history = new BootstrapHistory(_bonds, hasSingleBootstrap: settings.IsMajority);
-        _pendingCalls = new PendingCalls(random, machine, settings.IsMajority);
+        _bootstrapHistory = new BootstrapHistory(_bonds, hasSingleBootstrap: settings.IsMajorityMode);
+        _pendingCalls = new PendingCalls(random, machine, settings.IsMajorityMode);
         _legacyBatchLimit = new LegacyBatchLimit(settings.MaxReplayResponseBytes);
-        _log = new RaftLog(settings, log, machine, _pendingCalls, _history, _step, _syncScheme.RetainsFullLog, OnCommitted);
+        _log = new RaftLog(settings, log, machine, _pendingCalls, _bootstrapHistory, _step, _syncScheme.RetainsFullLog, OnCommitted);
         _staleCopyDetector = new StaleCopyDetector(settings, _step, _bonds, _log);
         _restartBarrier = new RestartBarrier(settings, _step, _bonds);
         _knownMembers = new KnownMembers(settings, _step, _bonds, _log.Configs, _staleCopyDetector);
         _departure = new DepartureTracker(settings, _step, _bonds, _log.Configs, _knownMembers);
-        _carriedCalls = new CarriedCalls(settings, _step, _pendingCalls);
-        _quorum = settings.IsMajority
+        _callsAcrossLeaderTransfer = new CarriedCalls(settings, _step, _pendingCalls);
+        _quorum = settings.IsMajorityMode
             ? new MajorityQuorumPolicy(settings, _step, _bonds, _log.Configs, machine, _departure)
             : new AvailableQuorumPolicy(settings, _bonds, machine, random, _restartBarrier);
         _electionTimer = new ElectionTimer(settings, _step, _bonds, machine, _quorum, random);
         _earlyElection = new EarlyElection(settings, _step, _bonds, machine, _quorum);
         _syncProvider = _syncScheme.CreateProvider(this);
-        _tieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _history, _syncProvider);
+        _tieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _bootstrapHistory, _syncProvider);
     }
 
     public RaftRole Role =>
@@ -126,7 +126,7 @@ internal sealed partial class RaftCore
     public GroupMember? FollowedLeader => _acceptedLeader?.Member;
 
     /// <summary>Whether <see cref="IsInSync"/> is true and the voter set has not shrunk below a majority of its target size.</summary>
-    public bool IsOnline => IsInSync && !IsBelowMajority;
+    public bool IsOnline => IsInSync && !HasTooFewVotersForWrites;
 
     /// <summary>Whether this node is the leader, or is a follower whose log is known to match the leader's log.</summary>
     public bool IsInSync => (_leadership is not null || _acceptedLeader is { IsLogVerified: true }) && _isAuthorized && State == RaftState.Running;
@@ -148,12 +148,12 @@ internal sealed partial class RaftCore
     {
         State = State,
         Term = _term,
-        Leader = IsBelowMajority ? null : Leader,
-        IsLeader = _leadership is not null && !IsBelowMajority,
+        Leader = HasTooFewVotersForWrites ? null : Leader,
+        IsLeader = _leadership is not null && !HasTooFewVotersForWrites,
         IsOnline = IsOnline,
         IsAuthorized = _isAuthorized,
         IsVoterSetComplete = IsVoterSetComplete,
-        IsSettled = IsOnline && _quorum.IsSettled && (!_settings.IsMajority || Committed.Term == _term),
+        IsSettled = IsOnline && _quorum.IsSettled && (!_settings.IsMajorityMode || Committed.Term == _term),
         CanVote = IsVoter,
         IsVoter = IsCommittedVoter,
         Voters = Voters,
@@ -172,7 +172,7 @@ internal sealed partial class RaftCore
     };
 
     /// <summary>The id of the bootstrap that wrote the entries of term 1; null if there are none, or the id is unknown.</summary>
-    public UniqueId? BootstrapLineage => _history.Lineage;
+    public UniqueId? BootstrapLineage => _bootstrapHistory.Lineage;
 
     public bool IsCatchingUp => CatchUp is not null;
 
@@ -216,7 +216,7 @@ internal sealed partial class RaftCore
             var next = _leadership?.NextDeadline ?? _electionTimer.Deadline;
             next = IsQuiescent ? TimeSpan.MaxValue : Min(next, _earlyElection.Deadline);
             next = Min(next, _pendingCalls.NextDeadline);
-            next = Min(next, Min(_carriedCalls.Deadline, _departure.Deadline));
+            next = Min(next, Min(_callsAcrossLeaderTransfer.Deadline, _departure.Deadline));
             next = Min(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
             next = Min(next, _staleCopyDetector.GetNextDeadline(_term));
             return Min(next, _syncProvider.NextDeadline);
@@ -319,7 +319,7 @@ internal sealed partial class RaftCore
             if (_leadership is { } leadership && !leadership.TryFlush(hasMoreCommands))
                 StepDownAsNonVoter();
             FlushResponse();
-            FlushHandovers();
+            AdvanceTransferAndDeparture();
         }
 
         CheckSafety();
@@ -404,7 +404,7 @@ internal sealed partial class RaftCore
         _leadership?.Quiescence.End();
         _bonds.Add(bond);
         if (!bond.SupportsExtensions)
-            _history.OnLegacyPeerJoined(_acceptedLeader is { IsLogVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
+            _bootstrapHistory.OnLegacyPeerJoined(_acceptedLeader is { IsLogVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
         _staleCopyDetector.OnBondUp(bond, _term);
         _departure.SendPhase(bond);
         _earlyElection.OnBondsChanged();

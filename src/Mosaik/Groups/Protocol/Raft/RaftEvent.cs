@@ -21,16 +21,16 @@ internal abstract record RaftEvent
     public sealed record RivalLeader(PeerId Rival, Term Term) : RaftEvent;
 
     /// <summary>This node rejected a leader because the leader lacks entries that this node has committed.</summary>
-    public sealed record RefusedLeader(PeerId Leader, Term Term, LogCursor End, LogCursor Committed) : RaftEvent;
+    public sealed record RefusedLeader(PeerId Leader, Term Term, LogCursor LeaderLastEntry, LogCursor Committed) : RaftEvent;
 
     /// <summary>A catch-up has started, because the local log is behind the leader's log or conflicts with it.</summary>
-    public sealed record CatchUpStarted(PeerId Leader, LogCursor Target, LogCursor Last) : RaftEvent;
+    public sealed record CatchUpStarted(PeerId Leader, LogCursor TargetEntry, LogCursor LocalLastEntry) : RaftEvent;
 
     /// <summary>The state machine has discarded its data to free memory for an incoming snapshot.</summary>
     public sealed record Unloaded : RaftEvent;
 
     /// <summary>The local log matches the leader's log again.</summary>
-    public sealed record CatchUpCompleted(PeerId Leader, LogCursor Last) : RaftEvent;
+    public sealed record CatchUpCompleted(PeerId Leader, LogCursor LocalLastEntry) : RaftEvent;
 
     /// <summary>In Majority mode, more nodes with the role Voter are running than the bootstrap rules allow.</summary>
     public sealed record TooManyVoters(int Count, int Limit) : RaftEvent;

@@ -40,12 +40,12 @@ internal sealed partial class RaftLog
             for (var (count, bytes) = (0, 0); count < _settings.ReplayBatchSize && bytes < SliceBytes && source.TryGet(Last.Index.Next, out var entry); count++)
             {
                 var index = _store.Append(entry.Term, entry.Bytes);
-                if (_settings.IsMajority && !TryTrackConfig(index.Value, entry.Bytes.Span))
+                if (_settings.IsMajorityMode && !TryTrackConfig(index.Value, entry.Bytes.Span))
                     throw new InvalidDataException($"Entry {index} on disk is a membership change that does not match the preceding voter set.");
                 bytes += entry.Bytes.Length;
             }
 
-            ApplyUpTo(Math.Min(commitIndex.Value, Last.Index.Value), isReplay: true, end: end);
+            ApplyUpTo(Math.Min(commitIndex.Value, Last.Index.Value), isReplay: true, logEnd: end);
             Configs.Commit(Committed.Index.Value);
             _onCommitted();
         }

@@ -25,7 +25,7 @@ internal sealed partial class RaftLog
     {
         // Unloading is safe only if the snapshot extends beyond the local log. This member then lacks a committed entry and cannot be
         // elected, so its state is not needed.
-        if (IsUnloaded || !_settings.IsMajority || snapshotIndex <= Last.Index || _settings.Heap.IsTooFullForSnapshot?.Invoke(bytes) != true)
+        if (IsUnloaded || !_settings.IsMajorityMode || snapshotIndex <= Last.Index || _settings.Heap.IsTooFullForSnapshot?.Invoke(bytes) != true)
             return;
         IsUnloaded = _machine.LargeState?.TryUnload() == true;
         if (IsUnloaded)
@@ -48,11 +48,11 @@ internal sealed partial class RaftLog
     /// <summary>Whether a command from another member may be appended.</summary>
     public bool IsValidCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
-    public bool AreSupportedByLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int level)
+    public bool AreSupportedByFeatureLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int featureLevel)
     {
-        foreach (var command in level < _settings.MaxLevel ? commands : [])
+        foreach (var command in featureLevel < _settings.MaxLevel ? commands : [])
         {
-            if (_machine.GetRequiredLevel(command.Span) > level)
+            if (_machine.GetRequiredLevel(command.Span) > featureLevel)
                 return false;
         }
 
@@ -78,7 +78,7 @@ internal sealed partial class RaftLog
     }
 
     // A replay rebuilds the state, and completes no calls. logEnd only overrides the last log position reported to the state machine.
-    private void ApplyUpTo(ulong index, bool isReplay, ProgressTracker? progress = null, LogCursor? end = null)
+    private void ApplyUpTo(ulong index, bool isReplay, ProgressTracker? progress = null, LogCursor? logEnd = null)
     {
         Invariant.Always(!IsUnloaded, "no entry is applied to a state that was unloaded");
         while (Committed.Index.Value < index)
@@ -89,7 +89,7 @@ internal sealed partial class RaftLog
             if (_applyBatch.Count > 0)
             {
                 var awaitedRange = isReplay ? null : _pendingCalls.GetAwaitedRange(first, next - 1);
-                var context = new RaftApplyContext(Committed, end ?? Last, term, awaitedRange, ActiveLevel);
+                var context = new RaftApplyContext(Committed, logEnd ?? Last, term, awaitedRange, ActiveLevel);
                 _machine.ApplyBatch(CollectionsMarshal.AsSpan(_applyBatch), context);
                 _applyBatch.Clear();
                 if (_machine.LargeState?.CopiedValues is { Count: > 0 } values)
@@ -106,7 +106,7 @@ internal sealed partial class RaftLog
                 // A no-op or a configuration entry.
                 Committed = new LogCursor(term, new LogIndex(first));
                 if (!isReplay)
-                    OnProtocolEntryCommitted(first, progress);
+                    OnConfigOrNoOpEntryCommitted(first, progress);
             }
 
             // Complete the calls now, while the state machine still has their replies.
@@ -122,7 +122,7 @@ internal sealed partial class RaftLog
         while (index <= last && _applyBatch.Count < MaxApplyBatchSize && GetTerm(index) == term)
         {
             var bytes = GetBytes(index);
-            if (_settings.IsMajority)
+            if (_settings.IsMajorityMode)
             {
                 if ((EntryKind)bytes.Span[0] != EntryKind.Command)
                     break;
@@ -136,7 +136,7 @@ internal sealed partial class RaftLog
         return index;
     }
 
-    private void OnProtocolEntryCommitted(ulong index, ProgressTracker? progress)
+    private void OnConfigOrNoOpEntryCommitted(ulong index, ProgressTracker? progress)
     {
         if (Configs.FindEntry(index) is not { } entry)
             return;

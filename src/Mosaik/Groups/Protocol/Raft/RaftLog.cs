@@ -55,7 +55,7 @@ internal sealed partial class RaftLog
     /// <summary>The lineage (bootstrap id) to send with entries of this log; null while the log is empty.</summary>
     public UniqueId? LineageToSend => Last.Index.IsZero ? null : _history.Lineage;
 
-    private int MaxLostEntries => _machine.NeedsAllLostCommands ? int.MaxValue : 10_000;
+    private int MaxReportedLostEntries => _machine.NeedsAllRolledBackCommands ? int.MaxValue : 10_000;
 
     /// <summary>Empties the store, because old entries are unsafe without their term and vote.</summary>
     public void Start() => _store.ResetTo(LogCursor.Zero);
@@ -63,7 +63,7 @@ internal sealed partial class RaftLog
     /// <summary>Whether all entries are valid in this safety mode.</summary>
     public bool IsWellFormed(EntryBlock entries)
     {
-        if (!_settings.IsMajority)
+        if (!_settings.IsMajorityMode)
             return true;
         foreach (var entry in entries)
         {
@@ -94,7 +94,7 @@ internal sealed partial class RaftLog
     /// </summary>
     public bool TryAppend(LogEntry entry)
     {
-        if (_settings.IsMajority && !TryTrackConfig(Last.Index.Value + 1, entry.Bytes.Span))
+        if (_settings.IsMajorityMode && !TryTrackConfig(Last.Index.Value + 1, entry.Bytes.Span))
             return false;
         Append(entry);
         return true;
@@ -116,7 +116,7 @@ internal sealed partial class RaftLog
     {
         if (index <= Committed.Index.Value)
         {
-            if (_settings.IsMajority)
+            if (_settings.IsMajorityMode)
             {
                 Terminate($"Committed entry {index} on this node conflicts with the log of leader {leader}: "
                     + "the group was bootstrapped twice with the same key, or a majority of the voters restarted "
@@ -164,18 +164,18 @@ internal sealed partial class RaftLog
         {
             // A voter must not lose committed entries. Fail before changing the journal: only the in-memory state has been overwritten so
             // far.
-            if (_settings is { IsMajority: true, IsVoter: true })
+            if (_settings is { IsMajorityMode: true, IsVoter: true })
                 throw new InvalidOperationException($"The snapshot of leader {leader} lacks committed entries of this node: the group has two histories.");
             var oldCommit = Committed;
             var lost = _store.GetRange(new LogRange(lastKeptEntry.Index.Next, oldCommit.Index));
-            _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, lastKeptEntry, leader, [.. lost.TakeLast(MaxLostEntries)], IsRebuilt: true, _history.Lineage));
+            _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, lastKeptEntry, leader, [.. lost.TakeLast(MaxReportedLostEntries)], IsRebuilt: true, _history.Lineage));
         }
 
         _pendingCalls.OnSnapshotInstalled(snapshotCursor.Index, _step.Effects);
         var previousIndex = Committed.Index;
         Committed = snapshotCursor;
         IsUnloaded = false;
-        if (_settings.IsMajority && _store.TermAt(snapshotCursor.Index) == snapshotCursor.Term)
+        if (_settings.IsMajorityMode && _store.TermAt(snapshotCursor.Index) == snapshotCursor.Term)
         {
             // Keep the entries after the snapshot: this member may have acknowledged them, and the leader relies on that.
             _store.PrunePrefix(snapshotCursor.Index);
@@ -230,7 +230,7 @@ internal sealed partial class RaftLog
     {
         var oldCommit = Committed;
         var lost = oldCommit.Index.Value - index + 1;
-        var firstReportedIndex = oldCommit.Index.Value - Math.Min(lost, (ulong)MaxLostEntries) + 1;
+        var firstReportedIndex = oldCommit.Index.Value - Math.Min(lost, (ulong)MaxReportedLostEntries) + 1;
         var entries = _store.GetRange(new LogRange(new LogIndex(firstReportedIndex), oldCommit.Index));
         var newCommit = new LogCursor(index == 1 ? Term.Zero : GetTerm(index - 1), new LogIndex(index - 1));
         var isRebuilt = _machine.TryReset();

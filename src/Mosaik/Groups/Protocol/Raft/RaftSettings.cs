@@ -124,7 +124,7 @@ internal sealed record RaftSettings
     public TimeSpan ReplayFetchTimeout { get; init; } = TimeSpan.FromSeconds(25);
 
     /// <summary>Whether the safety mode is Majority, in which entries have a kind byte and quorums come from a voter set.</summary>
-    public bool IsMajority => InitialVoterCount > 0;
+    public bool IsMajorityMode => InitialVoterCount > 0;
 
     public GroupMember Member => new(LocalId, Incarnation);
 

@@ -22,7 +22,7 @@ internal static class ReadinessRule
     /// <summary>The time after which a member that has not connected, or an election that has not finished, counts as failed.</summary>
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
-    private static readonly ComponentReadiness Closed = new(ComponentState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
+    private static readonly ComponentReadiness ClosedOnOtherVoters = new(ComponentState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
     private static readonly ComponentReadiness Reopening = new(ComponentState.Bootstrapping, "is electing a leader");
     private static readonly ComponentReadiness Bootstrapping = new(ComponentState.Bootstrapping, "is electing its first leader");
 
@@ -72,27 +72,27 @@ internal static class ReadinessRule
         if (group.HasSettled || quorum.QuorumSize == 0)
             return null;
 
-        var wasAwaiting = group.PreviousResult?.State is ComponentState.AwaitingReplicas or ComponentState.Bootstrapping;
-        var wasClosed = group.PreviousResult == Closed || group.PreviousResult == Reopening;
+        var wasAwaitingGroupStart = group.PreviousResult?.State is ComponentState.AwaitingReplicas or ComponentState.Bootstrapping;
+        var wasClosed = group.PreviousResult == ClosedOnOtherVoters || group.PreviousResult == Reopening;
         var lacksVoters = status.Leader is null && quorum.LacksQuorum;
 
         // A killed member stays in the discovery catalog for minutes. This node stops waiting for such a member only if it is connected to
         // a quorum.
         var joinDuration = node.GetTimeSpentJoining(group.Age);
-        var hasWaitedForMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasMultiVoterQuorum && joinDuration >= StallTimeout : joinDuration >= GracePeriod);
+        var hasWaitedForMembers = wasAwaitingGroupStart || (group.HasUnreachedMembers ? node.HasMultiVoterQuorum && joinDuration >= StallTimeout : joinDuration >= GracePeriod);
 
         // Detect a group that the other voters have closed. This happens when the application is rolled back to a version that uses a group
         // which the newer version no longer opens. The voters can be temporarily absent while the rollout restarts them. An election can
         // also fail because the voter set on this node's disk is outdated.
         var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasMultiVoterQuorum) || (wasClosed && lacksVoters);
         if (isClosed && hasWaitedForMembers && (lacksVoters || group.TimeWithoutLeader >= GracePeriod))
-            return Closed;
+            return ClosedOnOtherVoters;
 
         // Replicas that were ready while waiting for the group stay ready during its election. Otherwise all replicas would become unready
         // together.
         if (!lacksVoters)
-            return !wasAwaiting || group.BootstrapDuration >= StallTimeout ? null : wasClosed ? Reopening : Bootstrapping;
-        return group.IsNew && hasWaitedForMembers && (wasAwaiting || node.HasFoundAllReplicas(group.Age))
+            return !wasAwaitingGroupStart || group.BootstrapDuration >= StallTimeout ? null : wasClosed ? Reopening : Bootstrapping;
+        return group.IsNew && hasWaitedForMembers && (wasAwaitingGroupStart || node.HasFoundAllReplicas(group.Age))
             ? new(ComponentState.AwaitingReplicas, $"has not been bootstrapped: {quorum.PresentCount} of the {quorum.QuorumSize} replicas that it needs have opened it. {Consequence}")
             : null;
     }

@@ -8,25 +8,25 @@ internal static class LogDivergence
     /// known to diverge.
     /// </summary>
     public static LogCursor? FindDivergence(ISyncHost leader, LogCursor memberCommit) =>
-        !leader.Settings.IsMajority && memberCommit.Index >= leader.Log.Available.Start
+        !leader.Settings.IsMajorityMode && memberCommit.Index >= leader.Log.Available.Start
             && FindLastCommonEntry(leader.Log, memberCommit) is { } lastCommonEntry && lastCommonEntry != memberCommit
             ? lastCommonEntry
             : null;
 
     /// <summary>
-    /// Returns the last entry of <paramref name="log"/> that could also be in another log that ends at <paramref name="end"/>, or null if
+    /// Returns the last entry of <paramref name="log"/> that could also be in another log that ends at <paramref name="otherLogEnd"/>, or null if
     /// that entry was compacted.
     /// </summary>
-    public static LogCursor? FindLastCommonEntry(ILogStore log, LogCursor end)
+    public static LogCursor? FindLastCommonEntry(ILogStore log, LogCursor otherLogEnd)
     {
         var first = log.Available.Start.Value;
-        var last = Math.Min(log.Last.Index.Value, end.Index.Value);
-        if (last < first || !(log.TermAt(new LogIndex(first)) <= end.Term))
+        var last = Math.Min(log.Last.Index.Value, otherLogEnd.Index.Value);
+        if (last < first || !(log.TermAt(new LogIndex(first)) <= otherLogEnd.Term))
             return null;
         while (first < last)
         {
             var middle = last - ((last - first) / 2);
-            if (log.TermAt(new LogIndex(middle)) <= end.Term)
+            if (log.TermAt(new LogIndex(middle)) <= otherLogEnd.Term)
                 first = middle;
             else
                 last = middle - 1;

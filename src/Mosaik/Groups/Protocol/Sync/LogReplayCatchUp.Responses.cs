@@ -100,7 +100,7 @@ internal sealed partial class LogReplayCatchUp
     // tell. Even the leader is checked, because it may have stepped down and adopted another log since its last AppendEntries.
     private bool SharesBootstrap(BondView sender, UniqueId? lineage)
     {
-        if (Host.Settings.IsMajority)
+        if (Host.Settings.IsMajorityMode)
             return true;
         if (sender.Peer == Leader.Peer)
             return !sender.SupportsExtensions || lineage == LeaderLineage;

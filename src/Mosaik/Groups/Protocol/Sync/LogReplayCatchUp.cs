@@ -118,7 +118,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     // Equal index and term do not imply equal entries in term 1, which every bootstrap uses, or in a group with legacy (Rust) members. The
     // lineage identifies the bootstrap that a log comes from.
-    private bool NeedsByteComparison => !Host.Settings.IsMajority && !Host.Log.Last.Index.IsZero
+    private bool NeedsByteComparison => !Host.Settings.IsMajorityMode && !Host.Log.Last.Index.IsZero
         && (Host.HasHadLegacyPeer || Host.Log.TermAt(LogIndex.One) == Term.One) && !Host.AgreesOnBootstrap(Leader, LeaderLineage);
 
     private bool MatchesLocal(ulong index, LogEntry entry)

@@ -17,8 +17,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </remarks>
 internal sealed class StateCatchUp : CatchUp
 {
-    private const int MinInFlight = 2;
-    private const int MaxInFlight = 32;
+    private const int MinChunksInFlight = 2;
+    private const int MaxChunksInFlight = 32;
     private const int MaxBytesInFlight = 8 * 1024 * 1024;
 
     // The timeout is long enough for a slow link. A failed member is detected sooner, when its connection closes.
@@ -44,8 +44,8 @@ internal sealed class StateCatchUp : CatchUp
     // An upper bound for the last entry shared with the leader's log, if the leader has reported a divergence.
     private LogCursor? _lastCommonEntry;
 
-    public StateCatchUp(ICatchUpHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries first)
-        : base(host, leader, first, host.Settings.MaxBufferedBytes)
+    public StateCatchUp(ICatchUpHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries firstMessage)
+        : base(host, leader, firstMessage, host.Settings.MaxBufferedBytes)
     {
         (_store, _terms) = (store, terms);
         _deadline = host.Now;
@@ -93,7 +93,7 @@ internal sealed class StateCatchUp : CatchUp
                 break;
             case StateMessage.Offer offer when BelongsToTransfer(sender, offer.TransferId) && _phase == Phase.RequestingSnapshot:
                 // With Safety.Majority, the commit index must never decrease.
-                if (Host.Settings.IsMajority && offer.Cursor.Index < Host.Committed.Index)
+                if (Host.Settings.IsMajorityMode && offer.Cursor.Index < Host.Committed.Index)
                 {
                     _failedSources.Add(_source);
                     StartComparison();
@@ -229,8 +229,8 @@ internal sealed class StateCatchUp : CatchUp
     private void RequestChunks()
     {
         (_phase, _deadline) = (Phase.ReceivingSnapshot, Host.Now + ResponseTimeout);
-        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_maxChunkBytes, 1), MinInFlight, MaxInFlight);
-        for (var i = 0; i < MinInFlight && _inFlightCount < window; i++, _inFlightCount++)
+        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_maxChunkBytes, 1), MinChunksInFlight, MaxChunksInFlight);
+        for (var i = 0; i < MinChunksInFlight && _inFlightCount < window; i++, _inFlightCount++)
             Host.Send(_source, new StateMessage.ChunkRequest(_transferId).ToFrame());
     }
 
@@ -272,7 +272,7 @@ internal sealed class StateCatchUp : CatchUp
                     return true;
                 if (!Host.TryAppend(entry))
                     return false;
-                if (index == 1 && entry.Term == Term.One && !Host.Settings.IsMajority)
+                if (index == 1 && entry.Term == Term.One && !Host.Settings.IsMajorityMode)
                     Host.AdoptLineage(Leader, response.Lineage);
             }
 

@@ -18,7 +18,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
     public override TermHistory? Terms => terms;
 
-    public override RetainedTail? Tail => tail;
+    public override RetainedTail? RetainedEntries => tail;
 
     public override TimeSpan NextDeadline
     {
@@ -60,7 +60,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     public override void OnCommitted(LogCursor committed)
     {
         base.OnCommitted(committed);
-        if (!host.Settings.IsMajority)
+        if (!host.Settings.IsMajorityMode)
             terms.Advance(host.Log, committed);
     }
 
@@ -105,7 +105,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     private void StartTransfer(BondView sender, ulong id)
     {
         EndTransfer(sender.Peer);
-        if (!host.IsOnline || host.Committed.Index.IsZero || (host.Settings.IsMajority && host.CommittedConfigEntry is null))
+        if (!host.IsOnline || host.Committed.Index.IsZero || (host.Settings.IsMajorityMode && host.CommittedConfigEntry is null))
         {
             Send(sender, new StateMessage.Unavailable(id));
             return;

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal abstract class SyncProvider
 {
     /// <summary>The last entry that log compaction may remove.</summary>
-    public virtual LogIndex MaxPrunableIndex => Tail?.MaxPrunableIndex ?? LogIndex.Zero;
+    public virtual LogIndex MaxPrunableIndex => RetainedEntries?.MaxPrunableIndex ?? LogIndex.Zero;
 
     /// <summary>When <see cref="Advance"/> is due.</summary>
     public abstract TimeSpan NextDeadline { get; }
@@ -18,11 +18,11 @@ internal abstract class SyncProvider
     public virtual TermHistory? Terms => null;
 
     /// <summary>The entries that compaction retains, or null if the log is never compacted.</summary>
-    public virtual RetainedTail? Tail => null;
+    public virtual RetainedTail? RetainedEntries => null;
 
     public abstract SyncMessageResult Receive(BondView sender, ReadOnlyMemory<byte> message);
 
-    public virtual void OnCommitted(LogCursor committed) => Tail?.Advance(committed.Index);
+    public virtual void OnCommitted(LogCursor committed) => RetainedEntries?.Advance(committed.Index);
 
     /// <summary>
     /// Called with a call's first command before this node proposes the call. Returning false fails the call with a "no leader" error.

@@ -23,14 +23,14 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private readonly Signal _signal = new(context.Scheduler, context.TimeProvider);
     private readonly HeapEstimator _heapEstimator = new();
-    private readonly HeapGuard? _guard = context.Budget is { Probe: SystemProbe probe, MemoryQuota: < Usage.Unlimited } ? new(probe.HeapLimit) : null;
+    private readonly HeapGuard? _earlyGcTrigger = context.Budget is { Probe: SystemProbe probe, MemoryQuota: < Usage.Unlimited } ? new(probe.HeapLimit) : null;
     private readonly HashSet<string> _warnedResources = [];
     private readonly GuardedGauge _usedGauge = context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
     private readonly GuardedGauge _limitGauge = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
     private UsageReport? _lastAnnouncedReport;
     private long _discardableBytes;
     private TimeSpan _nextDiskMeasurementAt, _nextGcAt, _nextReclaimAt;
-    private volatile bool _isMeasuringDisk, _hasDiskFailed;
+    private volatile bool _isMeasuringDisk, _hasDiskMeasurementFailed;
 
     private NodeBudget Budget => context.Budget;
 
@@ -68,7 +68,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         }
         finally
         {
-            _guard?.SetEnabled(false);
+            _earlyGcTrigger?.SetEnabled(false);
         }
     }
 
@@ -115,7 +115,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     private void MeasureHeap(IResourceProbe probe, bool isLoading)
     {
         // A node that uses little of the heap leaves garbage collection to the runtime.
-        _guard?.SetEnabled(Budget.TrackedBytes + Budget.IncomingState.Bytes + (isLoading ? Budget.FileBytes : 0) > probe.HeapLimit / 3);
+        _earlyGcTrigger?.SetEnabled(Budget.TrackedBytes + Budget.IncomingState.Bytes + (isLoading ? Budget.FileBytes : 0) > probe.HeapLimit / 3);
         Budget.OnHeapMeasured(probe.HeapLimit, _heapEstimator.Update(probe.ReadHeap(), Budget.TrackedBytes, isLoading));
 
         // Force a garbage collection if the application's own allocations have reduced the quota. A node that rejects writes allocates
@@ -136,9 +136,9 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         {
             if (job.Error is null)
                 Budget.OnDiskMeasured(space.Free, space.Files);
-            else if (!_hasDiskFailed && !context.Termination.IsCancellationRequested)
+            else if (!_hasDiskMeasurementFailed && !context.Termination.IsCancellationRequested)
                 QuotasLog.DiskNotMeasured(context.Logger, job.Error, data.GroupsDirectory.Path);
-            (_hasDiskFailed, _isMeasuringDisk) = (job.Error is not null, false);
+            (_hasDiskMeasurementFailed, _isMeasuringDisk) = (job.Error is not null, false);
             _signal.Set();
         });
     }

@@ -40,11 +40,11 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     /// <summary>
     /// Records the current sizes. Runs at the end of each loop iteration, before completed calls release their reserved capacity.
     /// </summary>
-    public void Update(RaftCore core, long logBytes, bool isCompacted, long diskBytes, bool isSavingSnapshot)
+    public void Update(RaftCore core, long logBytes, bool isCompactionEnabled, long diskBytes, bool isSavingSnapshot)
     {
         (_isOnline, _isLoading, _isLearner) = (core.IsOnline, core.IsCatchingUp, context.RequiresQuorum && !core.IsVoter);
         (_leader, _isUnloaded) = (core.Leader, core.IsUnloaded);
-        var stateBytes = (machine?.StateBytes ?? 0) + (isCompacted ? 0 : logBytes);
+        var stateBytes = (machine?.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes);
         if (stateBytes != _stateBytes)
             context.Metrics.RecordStateSize(stateBytes);
 
@@ -54,7 +54,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
         // A group that uses no quorum cannot trim its retained log to free memory, because the log is needed to merge data after a
         // partition.
-        var historyBytes = (machine?.TombstoneBytes ?? 0) + (isCompacted && !context.RequiresQuorum ? logBytes : 0);
+        var historyBytes = (machine?.TombstoneBytes ?? 0) + (isCompactionEnabled && !context.RequiresQuorum ? logBytes : 0);
 
         // Estimate the snapshot size as the smaller of two upper bounds. The heap size is too high when items are small, and the journal
         // size is too high when items have been overwritten.

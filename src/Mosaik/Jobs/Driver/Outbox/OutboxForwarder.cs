@@ -101,7 +101,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     {
         for (; await store.ReadAsync(address, maxRows, stopToken).ConfigureAwait(false) is { } page; maxRows = OutboxBatch.MaxJobs)
         {
-            var receipt = await queue.ForwardAsync(page.CreateBatch(_context.Random.NextUInt64(), queue.WallTime), store.SharesQuota, stopToken).ConfigureAwait(false);
+            var receipt = await queue.ForwardAsync(page.CreateBatch(_context.Random.NextUInt64(), queue.QuorumUnixTimeMs), store.SharesQuota, stopToken).ConfigureAwait(false);
             if (page.CreateAck(receipt) is not { } ack)
                 return "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
             // True means that the outbox and the queue disagree about the last batch, which indicates a restore.

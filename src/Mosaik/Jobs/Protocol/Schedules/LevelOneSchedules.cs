@@ -61,18 +61,18 @@ internal static class LevelOneSchedules
 
     private static StoredSchedule ReadSchedule(string name, ScheduleOccurrence[] records)
     {
-        var (version, progress) = (GetVersion(records), (Array.Find(records, IsOccurrenceRecord)?.Definition ?? "").Split(Separator));
-        var ranAt = progress is [_, var wallTime] ? ParseTime(wallTime) : Math.Clamp(version.LastOccurrenceAt, 0, CronSchedule.Never);
+        var (version, occurrenceFields) = (GetVersion(records), (Array.Find(records, IsOccurrenceRecord)?.Definition ?? "").Split(Separator));
+        var ranAt = occurrenceFields is [_, var wallTime] ? ParseTime(wallTime) : Math.Clamp(version.LastOccurrenceAt, 0, CronSchedule.Never);
         if (records.MaxBy(GetDeclarationNumber)?.Definition.Split(Separator) is not [_, var cron, var zone, var numbers]
-            || numbers.Split(' ') is not [var application, var declarer, var progressAtDeclaration, var processedUntil, var lastRun, var retiredAt])
-            return new(name, new(progress[0], "", default, default)) { Version = version, ProcessedUntil = ranAt, NextRunAt = CronSchedule.Never };
+            || numbers.Split(' ') is not [var applicationHash, var declarerHash, var lastOccurrenceAtDeclaration, var processedUntil, var lastRun, var retiredAt])
+            return new(name, new(occurrenceFields[0], "", default, default)) { Version = version, ProcessedUntil = ranAt, NextRunAt = CronSchedule.Never };
 
-        var hasRunSince = version.LastOccurrenceAt > ParseTime(progressAtDeclaration);
+        var hasRunSince = version.LastOccurrenceAt > ParseTime(lastOccurrenceAtDeclaration);
         var schedule = new StoredSchedule(name, new(cron, zone, default, default))
         {
             Version = version,
-            ApplicationHash = ParseNumber(application),
-            DeclarerHash = ParseNumber(declarer),
+            ApplicationHash = ParseNumber(applicationHash),
+            DeclarerHash = ParseNumber(declarerHash),
             ProcessedUntil = hasRunSince ? ranAt : ParseTime(processedUntil),
             LastRunAt = hasRunSince ? ranAt : ParseTime(lastRun),
             RetiredAt = ParseTime(retiredAt),

@@ -147,7 +147,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
         if (declaration is null)
             return ReconcileUndeclared(schedule, input, isStarting);
-        var since = isStarting || !schedule.IsListed() ? GetStartTime(input) : schedule.Job is null ? FindTakeoverTime(schedule, input) : null;
+        var since = isStarting || !schedule.IsVisibleToApplication() ? GetStartTime(input) : schedule.Job is null ? FindTakeoverTime(schedule, input) : null;
         if (since is { } start)
             return CreateOwnedUpdate(schedule.Redefine(declaration.Rule, declaration.Cron, start));
         OverriddenCount++;

@@ -38,7 +38,7 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
     /// <summary>Returns whether this schedule was registered only by an older library version, which does not record declarations.</summary>
     public bool LacksDeclaration() => Job is null && ApplicationHash == 0;
 
-    public bool IsListed() => RetiredAt == 0 && !LacksDeclaration();
+    public bool IsVisibleToApplication() => RetiredAt == 0 && !LacksDeclaration();
 
     public long CountBytes() => (2 * (JobLimits.OverheadBytes + Name.Length + Rule.Cron.Length + Rule.TimeZoneId.Length)) + (Job?.Body.Length ?? 0);
 

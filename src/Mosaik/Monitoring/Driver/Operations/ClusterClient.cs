@@ -26,10 +26,10 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public async Task<List<MemberReport>> ListGroupsAsync(EndpointAddress peer, CancellationToken cancellationToken)
     {
         List<MemberReport> reports = [];
-        await SendAsync(peer, ClusterOperation.ListGroups, null, [], Accept, cancellationToken).ConfigureAwait(false);
+        await SendAsync(peer, ClusterOperation.ListGroups, null, [], TryHandleReply, cancellationToken).ConfigureAwait(false);
         return reports;
 
-        bool Accept(ClusterReply reply)
+        bool TryHandleReply(ClusterReply reply)
         {
             if (reply is not ClusterReply.Member { Report: var report } || report.Node != peer.Id)
                 return false;
@@ -61,18 +61,18 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     /// <summary>Reads a member's copy of a collection. <c>Content</c> is the export's header, or null if the request was rejected.</summary>
     public async Task<(ClusterReply.ExportHeader? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(MemberReport member, CancellationToken cancellationToken)
     {
-        var (content, items) = (default(ClusterReply.ExportHeader), new List<ExportedItem>());
-        var rejectionReason = await SendAsync(member.Node, ClusterOperation.Export, member, [], Accept, cancellationToken).ConfigureAwait(false);
-        return (rejectionReason is null ? content : null, items, rejectionReason);
+        var (header, items) = (default(ClusterReply.ExportHeader), new List<ExportedItem>());
+        var rejectionReason = await SendAsync(member.Node, ClusterOperation.Export, member, [], TryHandleReply, cancellationToken).ConfigureAwait(false);
+        return (rejectionReason is null ? header : null, items, rejectionReason);
 
-        bool Accept(ClusterReply reply)
+        bool TryHandleReply(ClusterReply reply)
         {
-            if (content is null)
-                return (content = reply as ClusterReply.ExportHeader) is not null;
+            if (header is null)
+                return (header = reply as ClusterReply.ExportHeader) is not null;
             if (reply is not ClusterReply.Batch { Items.Count: > 0 } batch)
                 return false;
             items.AddRange(batch.Items);
-            return items.Count <= content.Count;
+            return items.Count <= header.Count;
         }
     }
 
@@ -80,10 +80,10 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public async Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken)
     {
         ClusterReply.RestorePlan? plan = null;
-        var rejectionReason = await SendAsync(leader.Node, ClusterOperation.PlanRestore, leader, [], Accept, cancellationToken, time).ConfigureAwait(false);
+        var rejectionReason = await SendAsync(leader.Node, ClusterOperation.PlanRestore, leader, [], TryHandleReply, cancellationToken, time).ConfigureAwait(false);
         return (rejectionReason is null ? plan : null, rejectionReason);
 
-        bool Accept(ClusterReply reply) => plan is null && (reply is ClusterReply.Progress || (plan = reply as ClusterReply.RestorePlan) is not null);
+        bool TryHandleReply(ClusterReply reply) => plan is null && (reply is ClusterReply.Progress || (plan = reply as ClusterReply.RestorePlan) is not null);
     }
 
     /// <summary>Asks a leader to restore its group to a time, and waits until the leader has loaded the backup.</summary>
@@ -94,14 +94,14 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public async Task<DateTimeOffset?> GetUndoTimeAsync(MemberReport member, CancellationToken cancellationToken)
     {
         ClusterReply.RestorePlan? plan = null;
-        await SendAsync(member.Node, ClusterOperation.GetUndoTime, member, [], Accept, cancellationToken).ConfigureAwait(false);
+        await SendAsync(member.Node, ClusterOperation.GetUndoTime, member, [], TryHandleReply, cancellationToken).ConfigureAwait(false);
         return plan is { Time: > 0 } ? DateTimeOffset.FromUnixTimeMilliseconds(plan.Time) : null;
 
-        bool Accept(ClusterReply reply) => plan is null && (plan = reply as ClusterReply.RestorePlan) is not null;
+        bool TryHandleReply(ClusterReply reply) => plan is null && (plan = reply as ClusterReply.RestorePlan) is not null;
     }
 
     private async Task<string?> SendAsync(
-        EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> accept,
+        EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> tryHandleReply,
         CancellationToken cancellationToken, DateTimeOffset time = default)
     {
         var link = await Deadline.RunAsync(
@@ -124,7 +124,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
                 return end.RejectionReason;
             }
 
-            if (reply is null || !accept(reply))
+            if (reply is null || !tryHandleReply(reply))
                 throw link.Receiver.AbortUndecodable(new DecodeError("invalid cluster reply", 0));
         }
     }

@@ -30,7 +30,7 @@ internal sealed partial class HealthAnalyzer
         var keyFaults = _overview.Faults.Where(fault => fault.Data.IsKeyFault && !(IsInbound(fault) && IsUp(fault.Data.Peer.GetValueOrDefault()))).ToList();
         var unknownClientFaults = keyFaults.FindAll(fault => IsInbound(fault) && !HasKnownName(fault) && keyFaults.TrueForAll(other => IsInbound(other) || other.Data.Target != fault.Data.Target));
         var persistentFaults = unknownClientFaults.FindAll(static fault => fault.Data.LastSeenAt - fault.Data.FirstSeenAt >= PersistentClientThreshold);
-        var memberFaults = keyFaults.Except(unknownClientFaults).Concat(FindGroupsMissingVoters(CountTargets(persistentFaults)).Count > 0 ? persistentFaults : []).ToList();
+        var memberFaults = keyFaults.Except(unknownClientFaults).Concat(FindGroupsMissingVotersUpTo(CountTargets(persistentFaults)).Count > 0 ? persistentFaults : []).ToList();
         if (memberFaults.Count > 0)
             ReportKeyMismatch(memberFaults);
         if (persistentFaults.Except(memberFaults).ToList() is { Count: > 0 } clientFaults)
@@ -74,7 +74,7 @@ internal sealed partial class HealthAnalyzer
                 "Nodes with different network keys cannot work together.",
                 fix)
             { Since = keyFaults.Min(static fault => fault.Since), Nodes = isAlone ? [.. RunningNodes] : [.. _explainedNodes.Order()] },
-            FindGroupsMissingVoters(isAlone ? int.MaxValue : count));
+            FindGroupsMissingVotersUpTo(isAlone ? int.MaxValue : count));
     }
 
     /// <summary>
@@ -101,13 +101,13 @@ internal sealed partial class HealthAnalyzer
                     $"The network excludes {laterProcessName} from all groups.",
                     $"Stop {laterProcessName}, then start it with an empty data directory or its own Mosaik:Secret. It fetches the data from the other nodes.")
                 { Since = since, Nodes = [node] },
-                [.. FindGroupsMissingVoters(1).Union(isLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [])]);
+                [.. FindGroupsMissingVotersUpTo(1).Union(isLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [])]);
         }
     }
 
     private void FindSeparateClusters()
     {
-        if (_overview.Clusters is not { Count: > 1 } clusters)
+        if (_overview.SeparateClusters is not { Count: > 1 } clusters)
             return;
         var nodes = clusters.SelectMany(static cluster => cluster).ToList();
         var nameLists = clusters.Select(FormatNames).Order(Phrases.NaturalOrder).ToList();
@@ -151,7 +151,7 @@ internal sealed partial class HealthAnalyzer
     private void FindUnresolvedPeers()
     {
         var unresolvedByNode = _overview.Faults
-            .Where(fault => fault.Data.Kind == ContactFaultKind.NameNotResolved && _overview.At - fault.Since >= DnsGracePeriod && _overview.Clusters.Count == 0)
+            .Where(fault => fault.Data.Kind == ContactFaultKind.NameNotResolved && _overview.At - fault.Since >= DnsGracePeriod && _overview.SeparateClusters.Count == 0)
             .GroupBy(static fault => fault.Node)
             .Where(faults => _nodes.GetValueOrDefault(faults.Key)?.Configuration is { } configuration && faults.Count() >= Math.Min(configuration.SeedCount, ContactFaults.MaxFaultsPerKind))
             .ToList();
@@ -167,7 +167,7 @@ internal sealed partial class HealthAnalyzer
                 isAlone ? $"{FormatNames(nodes)} has found no other node." : "The nodes are connected now, but a node with this setting may not find the others after a restart.",
                 fix)
             { Since = faults.Min(static fault => fault.Since), Nodes = nodes },
-            isAlone ? FindGroupsMissingVoters(int.MaxValue) : []);
+            isAlone ? FindGroupsMissingVotersUpTo(int.MaxValue) : []);
     }
 
     /// <summary>

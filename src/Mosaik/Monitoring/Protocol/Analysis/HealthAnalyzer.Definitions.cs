@@ -127,13 +127,13 @@ internal sealed partial class HealthAnalyzer
             group (Group: @group, Outliers: outlier) by (Settings: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {FormatNames(count)}")), VoterCount: @group.TargetVoterCount);
         foreach (var grouping in mismatches.ToList())
         {
-            var (groups, outlier, size) = (grouping.Select(static mismatch => mismatch.Group).ToList(), grouping.First().Outliers, grouping.Key.VoterCount);
+            var (groups, outlier, voterCount) = (grouping.Select(static mismatch => mismatch.Group).ToList(), grouping.First().Outliers, grouping.Key.VoterCount);
             _problems.Add(new Problem(
                 Level.Degraded,
                 $"{FormatNames(outlier)} {Phrases.Pluralize(outlier.Count, "has", "have")} a different Replicas setting.",
                 $"The members are configured with {grouping.Key.Settings}.",
-                FormatGroupSentence(groups, $"keeps its data and {Phrases.FormatCount(size, "voter")} until the replicas agree.", $"keep their data and {Phrases.FormatCount(size, "voter")} until the replicas agree."),
-                $"If a rolling change of Mosaik:Replicas is in progress, let it finish. Otherwise set Mosaik:Replicas={size} on {FormatNames(outlier)}, then restart {Phrases.Pluralize(outlier.Count, "it", "them")}.")
+                FormatGroupSentence(groups, $"keeps its data and {Phrases.FormatCount(voterCount, "voter")} until the replicas agree.", $"keep their data and {Phrases.FormatCount(voterCount, "voter")} until the replicas agree."),
+                $"If a rolling change of Mosaik:Replicas is in progress, let it finish. Otherwise set Mosaik:Replicas={voterCount} on {FormatNames(outlier)}, then restart {Phrases.Pluralize(outlier.Count, "it", "them")}.")
             { Nodes = outlier });
         }
     }

@@ -116,7 +116,7 @@ internal sealed partial class HealthAnalyzer
     /// <summary>
     /// Returns the groups that are missing at least one and at most <paramref name="nodes"/> voters, for no other known reason.
     /// </summary>
-    private List<GroupView> FindGroupsMissingVoters(int nodes) =>
+    private List<GroupView> FindGroupsMissingVotersUpTo(int nodes) =>
         [.. UnexplainedGroups.Where(group => CountMissingVoters(group) is > 0 and var missingCount && missingCount <= nodes && !HasUnexplainedOutage(group))];
 
     private bool HasUnexplainedOutage(GroupView group) => group.Voters.Any(voter => IsUnresponsive(voter) && !_explainedNodes.Contains(voter));

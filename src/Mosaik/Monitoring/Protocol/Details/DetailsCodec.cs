@@ -87,7 +87,7 @@ internal static class DetailsCodec
         Queues = reader.TryReadSectionTag(QueuesCodec.SectionTag) ? reader.ReadList(MaxListLength, QueuesCodec.ReadQueue) : [],
         AbsentVoters = reader.TryReadSectionTag(AbsentVotersTag) ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), ReadVoter(ref r))) : [],
         Conflicts = ReadConflicts(ref reader),
-        LongReasons = reader.TryReadSectionTag(LongReasonsTag) ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxLongTextLength))) : [],
+        FullMissingVotersTexts = reader.TryReadSectionTag(LongReasonsTag) ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxLongTextLength))) : [],
         Quotas = reader.TryReadSectionTag(QuotasTag) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
         Findings = reader.TryReadSectionTag(FindingsTag) ? reader.ReadList(FindingSources.MaxFindings, ReadFinding) : [],
     };

@@ -44,7 +44,7 @@ internal sealed record NodeDetails
     public IReadOnlyList<(GroupId Group, VoterRecord Voter)> AbsentVoters { get; init; } = [];
 
     /// <summary>The full text of each truncated <see cref="GroupFigures.MissingVoters"/> value. Set only in decoded reports.</summary>
-    public IReadOnlyList<(GroupId Group, string Reason)> LongReasons { get; init; } = [];
+    public IReadOnlyList<(GroupId Group, string Reason)> FullMissingVotersTexts { get; init; } = [];
 
     /// <summary>The node's configuration, or null if the node's Mosaik version does not report it.</summary>
     public NodeConfiguration? Configuration { get; init; }

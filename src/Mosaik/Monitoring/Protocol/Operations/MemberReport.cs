@@ -47,7 +47,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     /// </summary>
     public static List<MemberReport> GetMembersWithData(IReadOnlyList<MemberReport> members) =>
     [
-        .. members.Where(member => member.HasFlag(MemberReportFlags.HasData) && !members.Any(other => other.Replaces(member) && !member.Replaces(other)))
+        .. members.Where(member => member.HasFlag(MemberReportFlags.HasData) && !members.Any(other => other.SupersedesHistoryOf(member) && !member.SupersedesHistoryOf(other)))
             .OrderByDescending(static member => member.LastLogPosition)
             .ThenByDescending(static member => member.HasFlag(MemberReportFlags.IsStored))
             .ThenBy(static member => member.Node),
@@ -57,7 +57,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
 
     public bool Supersedes(UniqueId history) => History?.Supersedes(history) == true;
 
-    private bool Replaces(MemberReport other) => Supersedes(other.HistoryId);
+    private bool SupersedesHistoryOf(MemberReport other) => Supersedes(other.HistoryId);
 }
 
 [Flags]

@@ -15,7 +15,7 @@ internal sealed class EventAggregator(PeerId localId)
     private static readonly TimeSpan OutageMergeWindow = TimeSpan.FromSeconds(40);
 
     private readonly List<Entry> _entries = []; // oldest first; all TimeSpan times are the local node's uptime
-    private long _lastNumber;
+    private long _lastSequenceNumber;
 
     public void Add(PeerId reporter, NodeEvent item, TimeSpan time)
     {
@@ -31,7 +31,7 @@ internal sealed class EventAggregator(PeerId localId)
             return;
         }
 
-        _entries.Insert(_entries.FindLastIndex(entry => entry.At <= time) + 1, new Entry(++_lastNumber, time, [reporter]) { Data = item });
+        _entries.Insert(_entries.FindLastIndex(entry => entry.At <= time) + 1, new Entry(++_lastSequenceNumber, time, [reporter]) { Data = item });
         if (_entries.Count > NodeEventLog.Capacity)
             _entries.RemoveAt(_entries.Count(IsRoutine) > NodeEventLog.Capacity / 2 ? _entries.FindIndex(IsRoutine) : 0);
     }
@@ -48,7 +48,7 @@ internal sealed class EventAggregator(PeerId localId)
     {
         var includesLocalNode = overview.Nodes.Any(node => node.Id == localId);
         var events = _entries.Where(entry => includesLocalNode || entry.Data.Peer != localId).Reverse()
-            .Select(entry => new EventView(entry.Number, epoch + entry.At, entry.Data, [.. entry.Reporters])).ToList();
+            .Select(entry => new EventView(entry.SequenceNumber, epoch + entry.At, entry.Data, [.. entry.Reporters])).ToList();
         var (formatter, departures) = (new EventFormatter(overview, events, localId), events.Where(static item => NodeEventLog.IsTransientDeparture(item.Data)).ToLookup(static item => item.Data.Peer));
         // Mark the presence events (the kinds Joined to Back) of nodes that stayed for only seconds, such as CLI commands.
         return events.ConvertAll(item => formatter.Format([item]) with
@@ -99,7 +99,7 @@ internal sealed class EventAggregator(PeerId localId)
         return !_entries.Exists(other => other.Data.Kind == oppositeKind && other.Data.Peer == item.Peer && other.At > entry.At && other.At <= time);
     }
 
-    private sealed record Entry(long Number, TimeSpan At, List<PeerId> Reporters)
+    private sealed record Entry(long SequenceNumber, TimeSpan At, List<PeerId> Reporters)
     {
         public required NodeEvent Data { get; set; }
     }

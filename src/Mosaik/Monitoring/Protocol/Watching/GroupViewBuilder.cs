@@ -96,7 +96,7 @@ internal sealed class GroupViewBuilder
         var leader = reportingMembers.Where(static m => m.Status.Leader == m.Node.Id).MaxBy(static m => m.Status.Committed);
         var mostUpToDateMember = reportingMembers.MaxBy(static m => m.Status.Committed);
         var (representative, type, store) = (leader ?? mostUpToDateMember, lastStatuses.FirstOrDefault()?.Machine ?? "", lastStatuses.FirstOrDefault()?.Store);
-        var name = context.Builder.ResolveName(store, lastSamples.Select(sample => sample.FindDetails(id)?.Name));
+        var name = context.NodeBuilder.ResolveName(store, lastSamples.Select(sample => sample.FindDetails(id)?.Name));
         var voters = mostUpToDateMember?.Status.Persistence?.Voters ?? [];
         var presentCount = voters.Count == 0 ? 0 : reportingMembers.Where(static m => m.Status.Persistence?.Voters.Count > 0).Max(m => CountReachableVoters(m, voters, context));
         return new GroupView(id, name.Length > 0 ? name : type.Split('<')[0])
@@ -108,7 +108,7 @@ internal sealed class GroupViewBuilder
             Members = [.. nodes.Select(node => BuildView(id, node, leader?.Node, context))],
             Leader = leader?.Node.Id ?? (mostUpToDateMember?.Status.Leader is { } reportedLeader && context.RunningNodes.Contains(reportedLeader) ? reportedLeader : null),
             LeaderlessSince = reportingMembers.Count > 0 && reportingMembers.TrueForAll(static m => m is { Status.Leader: null, Details: not null })
-                ? context.Builder.ToWallClock(reportingMembers.Max(static m => m.ReceivedAt - (m.Details?.TimeSinceLeaderChange ?? default)))
+                ? context.NodeBuilder.ToWallClock(reportingMembers.Max(static m => m.ReceivedAt - (m.Details?.TimeSinceLeaderChange ?? default)))
                 : null,
             Voters = voters,
             TargetVoterCount = representative?.Configuration?.TargetVoterCount is > 0 and var target ? Math.Max(target, presentCount) : voters.Count > 0 ? voters.Count : representative?.Details?.Quorum ?? 0,
@@ -148,7 +148,7 @@ internal sealed class GroupViewBuilder
         };
         if (view.Lag is not > 0)
             return view;
-        var stuckSince = context.LaggingMembers.TryGetValue((id, node.Id), out var previous) && previous.Committed == report.Committed ? previous.Since : context.Builder.Now;
+        var stuckSince = context.PreviousLaggingMembers.TryGetValue((id, node.Id), out var previous) && previous.Committed == report.Committed ? previous.Since : context.NodeBuilder.Now;
         _laggingMembers[(id, node.Id)] = (report.Committed, stuckSince);
         return view with { StuckSince = stuckSince };
     }
@@ -158,9 +158,9 @@ internal sealed class GroupViewBuilder
         public GroupConfiguration? Configuration => Node.CurrentSample?.FindConfiguration(Status.Id);
 
         // Status.MissingVoters may be truncated. LongReasons then has the full text.
-        public string? MissingVotersText => Node.CurrentSample?.Status.Details?.LongReasons.FirstOrDefault(item => item.Group == Status.Id).Reason ?? Status.MissingVoters;
+        public string? MissingVotersText => Node.CurrentSample?.Status.Details?.FullMissingVotersTexts.FirstOrDefault(item => item.Group == Status.Id).Reason ?? Status.MissingVoters;
     }
 
     private sealed record BuildContext(
-        HashSet<PeerId> RunningNodes, BrokenPaths BrokenPaths, NodeViewBuilder Builder, Dictionary<(GroupId, PeerId), (LogIndex Committed, DateTimeOffset Since)> LaggingMembers);
+        HashSet<PeerId> RunningNodes, BrokenPaths BrokenPaths, NodeViewBuilder NodeBuilder, Dictionary<(GroupId, PeerId), (LogIndex Committed, DateTimeOffset Since)> PreviousLaggingMembers);
 }

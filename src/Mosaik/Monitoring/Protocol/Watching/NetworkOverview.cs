@@ -44,7 +44,7 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
     /// The separate clusters that have not discovered each other, largest first. Empty if all nodes form one cluster, or if the watcher
     /// cannot determine the clusters.
     /// </summary>
-    public IReadOnlyList<IReadOnlyList<PeerId>> Clusters { get; init; } = [];
+    public IReadOnlyList<IReadOnlyList<PeerId>> SeparateClusters { get; init; } = [];
 
     /// <summary>
     /// The join and leave events of short-lived nodes, such as CLI commands. Only <c>mosaik events --follow</c> shows these events.

@@ -23,7 +23,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     private readonly Dictionary<UniqueId, string> _userSuppliedNames = userSuppliedNames.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
     private readonly Dictionary<PeerId, ObservedNode> _nodes = [];
     private readonly Dictionary<PeerId, NodeSamples> _samples = [];
-    private readonly Dictionary<PeerId, string> _names = [];
+    private readonly Dictionary<PeerId, string> _nodeNames = [];
     private readonly EventAggregator _events = new(localId);
     private readonly GroupViewBuilder _groupViewBuilder = new();
     private NetworkOverview? _lastOverview;
@@ -40,7 +40,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     {
         GetOrAddSamples(report.Peer).Add(report, now);
         if (report.Name.Length > 0)
-            _names[report.Peer] = report.Name;
+            _nodeNames[report.Peer] = report.Name;
         foreach (var probe in report.Details?.Probes ?? [])
             AddReportedName(probe.Peer, probe.Name);
         foreach (var item in report.Details?.Events ?? [])
@@ -67,8 +67,8 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         UpdateNodes(observations, builder, now);
         foreach (var (_, voter) in _nodes.Values.OrderBy(static node => node.Id).SelectMany(static node => node.CurrentSample?.Status.Details?.AbsentVoters ?? []))
             AddReportedName(voter.Member.PeerId, voter.Name ?? "");
-        var nodes = builder.BuildNodes([.. _nodes.Values.OrderBy(static node => node.Id)], _names, _events);
-        var names = new Dictionary<PeerId, string>(_names);
+        var nodes = builder.BuildNodes([.. _nodes.Values.OrderBy(static node => node.Id)], _nodeNames, _events);
+        var names = new Dictionary<PeerId, string>(_nodeNames);
         foreach (var node in nodes)
             names[node.Id] = node.View.Name;
         var paths = builder.BuildPaths(nodes);
@@ -83,10 +83,10 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             Faults = ConfigurationViewBuilder.BuildFaults(reports, builder),
             Conflicts = [.. nodes.SelectMany(static node => node.CurrentSample?.Status.Details?.Conflicts.Where(report => report.Node == node.Id) ?? [])],
             Suspensions = ConfigurationViewBuilder.BuildSuspensions(nodes, builder),
-            Clusters = ConfigurationViewBuilder.FindClusters(nodes, catalogs ?? [], now),
+            SeparateClusters = ConfigurationViewBuilder.FindClusters(nodes, catalogs ?? [], now),
             GetNodeName = id => names.GetValueOrDefault(id) ?? id.ToString("S", null),
             UserSuppliedNames = _userSuppliedNames,
-            IsSettled = nodes.Count > 0 && now - _lastNodeAddedAt >= SettleTime && nodes.TrueForAll(IsSettled),
+            IsSettled = nodes.Count > 0 && now - _lastNodeAddedAt >= SettleTime && nodes.TrueForAll(IsInitialPollingComplete),
         };
         var events = _events.Read(overview, _wallTimeAtStart);
         overview = overview with { Events = events.FindAll(static item => !item.IsTransient), TransientEvents = events.FindAll(static item => item.IsTransient) };
@@ -98,7 +98,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         return _lastOverview;
     }
 
-    private bool IsSettled(ObservedNode node) => node.View.State switch
+    private bool IsInitialPollingComplete(ObservedNode node) => node.View.State switch
     {
         NodeState.Unknown => node.PeerObservation.Reachability is null,
         NodeState.Up => node.Samples.All.Count > 1
@@ -132,10 +132,10 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
 
         foreach (var id in _samples.Keys.Where(id => id != localId && !_nodes.ContainsKey(id)).ToList())
             _samples.Remove(id);
-        if (_names.Count <= MaxNames)
+        if (_nodeNames.Count <= MaxNames)
             return;
-        foreach (var id in _names.Keys.Where(id => id != localId && !_nodes.ContainsKey(id) && !_events.Mentions(id)).ToList())
-            _names.Remove(id);
+        foreach (var id in _nodeNames.Keys.Where(id => id != localId && !_nodes.ContainsKey(id) && !_events.Mentions(id)).ToList())
+            _nodeNames.Remove(id);
     }
 
     private NodeSamples GetOrAddSamples(PeerId peer) => _samples.TryGetValue(peer, out var samples) ? samples : _samples[peer] = new NodeSamples();
@@ -144,6 +144,6 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     private void AddReportedName(PeerId peer, string name)
     {
         if (name.Length > 0)
-            _names.TryAdd(peer, name);
+            _nodeNames.TryAdd(peer, name);
     }
 }

@@ -17,9 +17,9 @@ internal sealed class PortGuessSchedule(PeerId localId)
     public static readonly TimeSpan CooldownPerDatagram = TimeSpan.FromMilliseconds(10);
 
     /// <summary>The initial delay before retrying the same peer. It grows sixfold with each failure.</summary>
-    public static readonly TimeSpan InitialDelay = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan InitialRetryDelay = TimeSpan.FromSeconds(5);
 
-    public static readonly TimeSpan MaxDelay = TimeSpan.FromMinutes(30);
+    public static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(30);
 
     private static readonly TimeSpan InitialBusyDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxBusyDelay = TimeSpan.FromMinutes(1);
@@ -58,9 +58,9 @@ internal sealed class PortGuessSchedule(PeerId localId)
     public void OnPathFound(PeerId peer, IPEndPoint path) => GetOrAddEntry(peer).Path = path;
 
     /// <summary>Records the outcome of an attempt, and schedules the cooldown and the next attempt. A busy peer is retried sooner.</summary>
-    public void CompleteAttempt(TimeSpan now, PeerId peer, bool isDialler, PortGuessOutcome outcome, int sentDatagrams)
+    public void CompleteAttempt(TimeSpan now, PeerId peer, bool isOutbound, PortGuessOutcome outcome, int sentDatagrams)
     {
-        if (isDialler)
+        if (isOutbound)
             _outboundPeer = null;
         else
             _hasInboundAttempt = false;
@@ -70,11 +70,11 @@ internal sealed class PortGuessSchedule(PeerId localId)
         {
             PortGuessOutcome.Found => TimeSpan.Zero,
             PortGuessOutcome.Busy => Clamp(2 * entry.Delay, InitialBusyDelay, entry.Delay > MaxBusyDelay ? entry.Delay : MaxBusyDelay),
-            _ => Clamp(6 * entry.Delay, InitialDelay, MaxDelay),
+            _ => Clamp(6 * entry.Delay, InitialRetryDelay, MaxRetryDelay),
         };
-        entry.NextAttemptAt = now + (outcome == PortGuessOutcome.Found ? InitialDelay : entry.Delay);
+        entry.NextAttemptAt = now + (outcome == PortGuessOutcome.Found ? InitialRetryDelay : entry.Delay);
         if (outcome == PortGuessOutcome.Missed)
-            (entry.Path, entry.MissCount) = (null, (byte)(entry.MissCount + (isDialler ? 1 : 0)));
+            (entry.Path, entry.MissCount) = (null, (byte)(entry.MissCount + (isOutbound ? 1 : 0)));
     }
 
     /// <summary>Discards all paths and failures, after the node has moved behind another NAT.</summary>

@@ -39,7 +39,7 @@ internal sealed class RelayManager : IAsyncDisposable
     private readonly Dictionary<string, RelayPingResult> _pings = new(StringComparer.Ordinal);
     private readonly CancellationTokenSource _stop = new();
     private readonly Signal _wake;
-    private readonly long _epoch;
+    private readonly long _startTimestamp;
     private string? _homeUrl;
     private bool _mustProbe;
     private bool _isClosed;
@@ -55,7 +55,7 @@ internal sealed class RelayManager : IAsyncDisposable
         _homeRelays = new HomeRelays(urls);
         _pool = new RelayPool(network, options.SecretKey, url => new Listener(this, url));
         _wake = new Signal(options.Scheduler, options.TimeProvider);
-        _epoch = options.TimeProvider.GetTimestamp();
+        _startTimestamp = options.TimeProvider.GetTimestamp();
     }
 
     /// <summary>Receives the datagrams from all relays.</summary>
@@ -92,7 +92,7 @@ internal sealed class RelayManager : IAsyncDisposable
         }
     }
 
-    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
+    private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <summary>Starts probing for the nearest relay.</summary>
     public void Start() => _loop = _options.Scheduler.Start(RunAsync);

@@ -26,7 +26,7 @@ internal sealed class BroadcastRouter
     private readonly StreamContext _context;
     private readonly List<SendingLink> _sendingLinks = [];
     private readonly List<ReceivingLink> _receivingLinks = [];
-    private readonly PriorityQueue<Completion, ulong> _waiters = new();
+    private readonly PriorityQueue<Completion, ulong> _confirmationsByVersion = new();
     private readonly SubscriberCore? _subscriber;
     private readonly ITimer? _timer;
     private TimeSpan _renewLeasesUntil;
@@ -53,7 +53,7 @@ internal sealed class BroadcastRouter
             if (version <= Subscriber.ConfirmedVersion || _isClosed)
                 return default;
             var confirmation = new Completion(_context.Scheduler);
-            _waiters.Enqueue(confirmation, version);
+            _confirmationsByVersion.Enqueue(confirmation, version);
             return confirmation.WaitAsync();
         }
     }
@@ -158,7 +158,7 @@ internal sealed class BroadcastRouter
         {
             _isClosed = true;
             _timer?.Dispose();
-            while (_waiters.TryDequeue(out var waiter, out _))
+            while (_confirmationsByVersion.TryDequeue(out var waiter, out _))
                 waiter.TrySetResult();
         }
     }
@@ -221,8 +221,8 @@ internal sealed class BroadcastRouter
                 _receivingLinks.FindLast(receivingLink => receivingLink.Link.RemoteId == sendingLink.Link.RemoteId)?.Wake.Set();
         }
 
-        while (_waiters.TryPeek(out _, out var version) && version <= _subscriber.ConfirmedVersion)
-            _waiters.Dequeue().TrySetResult();
+        while (_confirmationsByVersion.TryPeek(out _, out var version) && version <= _subscriber.ConfirmedVersion)
+            _confirmationsByVersion.Dequeue().TrySetResult();
         if (!_isTicking && (_context.Now < _renewLeasesUntil || _subscriber.NeedsTicks))
             _isTicking = _timer?.Change(TickInterval, Timeout.InfiniteTimeSpan) == true;
     }

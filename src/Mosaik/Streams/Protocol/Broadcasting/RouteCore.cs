@@ -11,12 +11,12 @@ internal sealed class RouteCore
     public static readonly TimeSpan LeaseDuration = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<ushort, ulong> _bitmapWords = [];
-    private ulong _epoch, _version; // the epoch identifies the listener's connection; the version is 0 until a whole bitmap arrives
+    private ulong _connectionEpoch, _bitmapVersion; // the epoch identifies the listener's connection; the version is 0 until a whole bitmap arrives
     private TimeSpan _leaseExpiresAt, _renewAt;
-    private bool _isAckPending, _isRequestPending;
+    private bool _isAckPending, _isLeaseRequestPending;
 
     /// <summary>Whether <see cref="TakeMessage"/> has a message.</summary>
-    public bool HasMessage => _isAckPending || _isRequestPending;
+    public bool HasMessage => _isAckPending || _isLeaseRequestPending;
 
     /// <summary>Whether a message for these topics must be sent on the connection.</summary>
     public bool MustSend(ReadOnlySpan<Topic> topics, TimeSpan now) => now >= _leaseExpiresAt || IsLikelySubscribed(topics);
@@ -33,12 +33,12 @@ internal sealed class RouteCore
                 return true;
         }
 
-        return _version == 0;
+        return _bitmapVersion == 0;
     }
 
     public void OnUpdate(ControlMessage update)
     {
-        _epoch = update.Epoch;
+        _connectionEpoch = update.Epoch;
         foreach (var (index, bits) in update.Words)
         {
             if (bits == 0)
@@ -48,14 +48,14 @@ internal sealed class RouteCore
         }
 
         // An update's value is the bitmap's version, or 0 if more words follow.
-        if (update.Value > _version)
-            (_version, _isAckPending) = (update.Value, true);
+        if (update.Value > _bitmapVersion)
+            (_bitmapVersion, _isAckPending) = (update.Value, true);
     }
 
     public void OnGrant(ControlMessage grant, TimeSpan now)
     {
         // A grant's value echoes the time of the request, in ticks of this node's clock.
-        if (grant.Epoch == _epoch && grant.Value <= (ulong)now.Ticks)
+        if (grant.Epoch == _connectionEpoch && grant.Value <= (ulong)now.Ticks)
             _leaseExpiresAt = TimeSpan.FromTicks((long)grant.Value) + LeaseDuration;
     }
 
@@ -64,8 +64,8 @@ internal sealed class RouteCore
     /// </summary>
     public void RenewLease(TimeSpan now)
     {
-        if (_version > 0 && now >= _renewAt)
-            (_isRequestPending, _renewAt) = (true, now + (LeaseDuration / 2));
+        if (_bitmapVersion > 0 && now >= _renewAt)
+            (_isLeaseRequestPending, _renewAt) = (true, now + (LeaseDuration / 2));
     }
 
     /// <summary>Dequeues the next control message for the listener, or returns null.</summary>
@@ -74,12 +74,12 @@ internal sealed class RouteCore
         if (_isAckPending)
         {
             _isAckPending = false;
-            return new ControlMessage(ControlKind.Acknowledge, _epoch, _version);
+            return new ControlMessage(ControlKind.Acknowledge, _connectionEpoch, _bitmapVersion);
         }
 
-        if (!_isRequestPending)
+        if (!_isLeaseRequestPending)
             return null;
-        _isRequestPending = false;
-        return new ControlMessage(ControlKind.LeaseRequest, _epoch, (ulong)now.Ticks);
+        _isLeaseRequestPending = false;
+        return new ControlMessage(ControlKind.LeaseRequest, _connectionEpoch, (ulong)now.Ticks);
     }
 }

@@ -65,7 +65,7 @@ internal sealed class PingingHeartbeat : IBondHeartbeat
             if (_isStopped)
                 return;
             var now = _context.Now;
-            var lastReceivedAt = _context.NodeContext.ToElapsedTime(Math.Max(_bond.LastReadAt, _createdAt));
+            var lastReceivedAt = _context.NodeContext.ToElapsedTime(Math.Max(_bond.LastReadTimestamp, _createdAt));
             var lastSentAt = _context.NodeContext.ToElapsedTime(Volatile.Read(ref _lastWriteAt));
             while (_core.NextTickAt <= now && action != HeartbeatCore.Action.Disconnect)
                 action = _core.Tick(now, lastReceivedAt, lastSentAt, _bond.IsSendQueueEmpty, _bond.HasRaftTraffic);

@@ -62,11 +62,11 @@ internal sealed class SharedHeartbeat(GroupsContext context, SharedConnection co
     /// <summary>Checks each bond for a timeout and sends a heartbeat. Called once per interval, never concurrently.</summary>
     public void Tick(TimeSpan now)
     {
-        var lastReceivedAt = context.ToElapsedTime(connection.LastReceivedAt);
+        var lastTrafficAt = context.ToElapsedTime(connection.LastReceivedAt);
         SharedHeartbeatMonitor? longestIdle = null;
         foreach (var monitor in GetMonitors())
         {
-            monitor.Tick(now, lastReceivedAt);
+            monitor.Tick(now, lastTrafficAt);
 
             // Use the bond that has been idle the longest. On a slow link, a busy bond would delay the heartbeat behind unsent data. The
             // negated comparison is also true while longestIdle is null.
@@ -74,7 +74,7 @@ internal sealed class SharedHeartbeat(GroupsContext context, SharedConnection co
                 longestIdle = monitor;
         }
 
-        var isReceiving = now - lastReceivedAt <= timing.HeartbeatInterval + timing.HeartbeatJitter;
+        var isReceiving = now - lastTrafficAt <= timing.HeartbeatInterval + timing.HeartbeatJitter;
         longestIdle?.Bond.SendSharedHeartbeat(isReceiving ? BondMessage.SharedHeartbeatFrame : BondMessage.SharedHeartbeatWithoutAckFrame);
     }
 

@@ -42,7 +42,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
 
         // A bond that has paused reading consumes part of the shared connection's flow control window. Use the bond's own last read time,
         // so that the bond times out before it stalls the other bonds.
-        var hasTimedOut = _core.CheckTimeout(now, Bond.IsReadPaused ? context.NodeContext.ToElapsedTime(Bond.LastReadAt) : lastReceivedAt);
+        var hasTimedOut = _core.CheckTimeout(now, Bond.IsReadPaused ? context.NodeContext.ToElapsedTime(Bond.LastReadTimestamp) : lastReceivedAt);
         Volatile.Write(ref _hasMissedHeartbeat, _core.MissedCount > 0);
         var timing = context.Options.Consensus;
         if (hasTimedOut)

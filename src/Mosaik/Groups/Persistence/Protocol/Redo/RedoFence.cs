@@ -8,26 +8,26 @@ namespace Mosaik.Groups.Persistence.Protocol.Redo;
 /// </summary>
 internal static class RedoFence
 {
-    public const string NodeName = "node";
+    public const string NodeFileName = "node";
 
     /// <summary>The first lines of a fenced file. The original lines follow, except for the format line.</summary>
     public const string Prefix = "format: 2\nredo: required\n";
 
     // The original file is kept under this name, so that removing the fence needs no free disk space.
-    private const string OriginalName = "node.unfenced";
+    private const string OriginalFileName = "node.unfenced";
 
-    public static bool IsSet(IDisk root) => TextFile.ReadText(root, NodeName)?.StartsWith(Prefix, StringComparison.Ordinal) == true;
+    public static bool IsSet(IDisk root) => TextFile.ReadText(root, NodeFileName)?.StartsWith(Prefix, StringComparison.Ordinal) == true;
 
     public static void Set(IDisk root) =>
-        TextFile.WriteText(root, NodeName, Prefix + string.Concat(SaveOriginal(root).Select(static line => $"{line.Name}: {line.Value}\n")));
+        TextFile.WriteText(root, NodeFileName, Prefix + string.Concat(SaveOriginal(root).Select(static line => $"{line.Name}: {line.Value}\n")));
 
     public static void Remove(IDisk root)
     {
         if (IsSet(root))
         {
-            if (!root.ListFiles().Contains(OriginalName, StringComparer.Ordinal))
+            if (!root.ListFiles().Contains(OriginalFileName, StringComparer.Ordinal))
                 SaveOriginal(root);
-            root.Rename(OriginalName, NodeName);
+            root.Rename(OriginalFileName, NodeFileName);
         }
 
         root.FlushDirectory(); // also needed without a fence, because an earlier attempt may have stopped after the rename
@@ -35,9 +35,9 @@ internal static class RedoFence
 
     private static (string Name, string Value)[] SaveOriginal(IDisk root)
     {
-        var node = TextFile.Read(root, NodeName, "peer", "network") ?? throw new FileNotFoundException($"The file '{NodeName}' is missing.");
+        var node = TextFile.Read(root, NodeFileName, "peer", "network") ?? throw new FileNotFoundException($"The file '{NodeFileName}' is missing.");
         (string, string)[] lines = [("peer", node["peer"]), ("network", node["network"])];
-        TextFile.Write(root, OriginalName, lines);
+        TextFile.Write(root, OriginalFileName, lines);
         return lines;
     }
 }

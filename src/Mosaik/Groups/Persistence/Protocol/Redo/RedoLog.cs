@@ -7,12 +7,12 @@ namespace Mosaik.Groups.Persistence.Protocol.Redo;
 /// (docs/protocol/storage.md#redo-log). The file has the format of a journal segment. Each flush writes one outer batch, whose body is a
 /// sequence of <see cref="RedoRecord"/>s that each wrap a journal's batch. Not thread-safe.
 /// </summary>
-internal sealed class RedoLog(IDisk root, int length) : IDisposable
+internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
 {
     public const string FileName = "redo";
 
     // The whole log is also kept in memory, because the file cannot be trusted after a failed fsync.
-    private readonly byte[] _content = new byte[length];
+    private readonly byte[] _content = new byte[fileLength];
     private readonly List<RedoRecord> _records = [];
     private IDiskFile? _file;
     private BatchHeader _header;
@@ -34,17 +34,17 @@ internal sealed class RedoLog(IDisk root, int length) : IDisposable
     {
         if (_file is null)
         {
-            JournalFiles.PreallocateSegment(root, _content.Length);
-            root.Rename(JournalFiles.PreallocatedName, FileName);
-            root.FlushDirectory();
-            _file = root.OpenFile(FileName);
+            JournalFiles.PreallocateSegment(dataDirectory, _content.Length);
+            dataDirectory.Rename(JournalFiles.PreallocatedName, FileName);
+            dataDirectory.FlushDirectory();
+            _file = dataDirectory.OpenFile(FileName);
         }
 
         (_header, _position) = (new BatchHeader { Salt = salt, Number = 1, BatchCount = 1 }, JournalBlock.Size);
         new SegmentHeader { FirstBatch = 1, Salt = salt, Length = _content.Length }.Write(_content);
         _file.Write(0, _content.AsSpan(0, JournalBlock.Size));
         _file.Flush();
-        RedoFence.Set(root);
+        RedoFence.Set(dataDirectory);
     }
 
     /// <summary>Adds a record whose batch is at the start of <see cref="FreeSpace"/>.</summary>
@@ -71,7 +71,7 @@ internal sealed class RedoLog(IDisk root, int length) : IDisposable
     /// <summary>Removes the fence. All <see cref="Records"/> must be durable in their segments.</summary>
     public void End()
     {
-        RedoFence.Remove(root);
+        RedoFence.Remove(dataDirectory);
         _records.Clear();
     }
 

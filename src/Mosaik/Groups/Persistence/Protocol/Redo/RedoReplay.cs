@@ -7,19 +7,19 @@ internal static class RedoReplay
 {
     /// <summary>Completes the journals after a crash, and deletes the redo log. The caller must hold the directory's lock.</summary>
     /// <exception cref="JournalDamagedException">The redo log is needed, but is missing or corrupted.</exception>
-    public static void Recover(IDisk root, IDisk groups)
+    public static void Recover(IDisk dataDirectory, IDisk groupsDirectory)
     {
         // The fence is a flag on disk that means that the journals may be incomplete without the redo log.
-        if (RedoFence.IsSet(root))
+        if (RedoFence.IsSet(dataDirectory))
         {
-            using var file = root.ListFiles().Contains(RedoLog.FileName, StringComparer.Ordinal) ? root.OpenFile(RedoLog.FileName) : null;
-            foreach (var (directory, records) in GroupByDirectory(groups, Read(file)))
+            using var file = dataDirectory.ListFiles().Contains(RedoLog.FileName, StringComparer.Ordinal) ? dataDirectory.OpenFile(RedoLog.FileName) : null;
+            foreach (var (directory, records) in GroupByDirectory(groupsDirectory, Read(file)))
                 Apply(directory, records);
         }
 
-        RedoFence.Remove(root);
-        foreach (var name in root.ListFiles().Where(static name => name is RedoLog.FileName or JournalFiles.PreallocatedName))
-            root.Delete(name);
+        RedoFence.Remove(dataDirectory);
+        foreach (var name in dataDirectory.ListFiles().Where(static name => name is RedoLog.FileName or JournalFiles.PreallocatedName))
+            dataDirectory.Delete(name);
     }
 
     /// <summary>Reads all records of the redo log. The argument is null if the file is missing.</summary>
@@ -45,11 +45,11 @@ internal static class RedoReplay
     }
 
     /// <summary>Returns each group's directory with its records. Omits the groups whose directories have been deleted.</summary>
-    public static IEnumerable<(IDisk Folder, IEnumerable<RedoRecord> Records)> GroupByDirectory(IDisk groups, IEnumerable<RedoRecord> records)
+    public static IEnumerable<(IDisk Folder, IEnumerable<RedoRecord> Records)> GroupByDirectory(IDisk groupsDirectory, IEnumerable<RedoRecord> records)
     {
-        var existing = groups.ListDirectories().ToHashSet(StringComparer.Ordinal);
+        var existing = groupsDirectory.ListDirectories().ToHashSet(StringComparer.Ordinal);
         return records.GroupBy(static record => record.Group).Where(group => existing.Contains($"{group.Key}"))
-            .Select(group => (groups.OpenDirectory($"{group.Key}"), group.AsEnumerable()));
+            .Select(group => (groupsDirectory.OpenDirectory($"{group.Key}"), group.AsEnumerable()));
     }
 
     /// <summary>

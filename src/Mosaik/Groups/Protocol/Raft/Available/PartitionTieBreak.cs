@@ -18,7 +18,7 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
     private static readonly TimeSpan NewBondPeriod = TimeSpan.FromSeconds(10);
 
-    private bool IsApplicable => !settings.IsMajority && !history.HasHadLegacyPeer && !log.Committed.Index.IsZero;
+    private bool IsApplicable => !settings.IsMajorityMode && !history.HasHadLegacyPeer && !log.Committed.Index.IsZero;
 
     /// <summary>
     /// The number of members on this node's side. New bonds are excluded, so that the other side is not counted when the partition heals.

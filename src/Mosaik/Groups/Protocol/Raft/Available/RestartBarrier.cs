@@ -54,7 +54,7 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     /// </summary>
     public void OnCommitted()
     {
-        if (!_havePeersChanged || settings.IsMajority)
+        if (!_havePeersChanged || settings.IsMajorityMode)
             return;
         _havePeersChanged = false;
         List<PeerId> connectedPeers = [];

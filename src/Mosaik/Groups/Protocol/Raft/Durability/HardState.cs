@@ -23,5 +23,5 @@ internal readonly record struct HardState(
     /// <summary>The state of a member that has never run.</summary>
     public static HardState Empty { get; } = new(Term.Zero, null, LogIndex.Zero, null, HasHadLegacyPeer: false, [], []);
 
-    public bool HasSameVote(in HardState other) => Term == other.Term && Vote == other.Vote;
+    public bool HasSameTermAndVote(in HardState other) => Term == other.Term && Vote == other.Vote;
 }

@@ -52,7 +52,7 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
     {
         if (!IsEnabled || !bond.IsDurable)
             return;
-        if (bond.IsVoter && _watermarks.TryGetValue(bond.Member, out var watermark))
+        if (bond.IsVoterOrStandby && _watermarks.TryGetValue(bond.Member, out var watermark))
             step.Send(bond, CreateFrame(Kind.Reminder, watermark));
         step.Send(bond, CreateFrame(Kind.Report, GetLocalWatermark(term)));
     }
@@ -78,7 +78,7 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
             return false;
         if ((Kind)kind == Kind.Report)
         {
-            if (bond.IsVoter)
+            if (bond.IsVoterOrStandby)
                 Record(new DurableWatermark(bond.Member, reportedTerm, index));
         }
         else if (term < reportedTerm || log.Last.Index < index)

@@ -24,7 +24,7 @@ internal sealed class Leadership
     private readonly DepartureTracker _departure;
     private bool _isTransferringLeadership;
     private GroupMember? _successor;
-    private TimeSpan? _replacedAt;
+    private TimeSpan? _removedFromVoterSetAt;
 
     // Whether new calls are delayed until the whole log is committed. This is required before the voter set shrinks below a majority of its
     // target size, because the smaller quorum must not commit any application write.
@@ -74,7 +74,7 @@ internal sealed class Leadership
     // ensures that no uncommitted change from an earlier leader can still take effect.
     private bool IsConfigCommitted => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
-    private bool IsMembershipStable => _settings.IsMajority && !_isTransferringLeadership && !_departure.IsAnyAwaitingRelease
+    private bool IsMembershipStable => _settings.IsMajorityMode && !_isTransferringLeadership && !_departure.IsAnyAwaitingRelease
         && _log.Committed.Index.Value > _log.Configs.LastIndex && _progress.AreAllVotersPresent;
 
     /// <summary>Sends the first messages of the term.</summary>
@@ -82,7 +82,7 @@ internal sealed class Leadership
     {
         if (_progress.FirstEntry is { } firstEntry)
         {
-            AppendProtocolEntry(firstEntry);
+            AppendConfigOrNoOpEntry(firstEntry);
             return;
         }
 
@@ -112,7 +112,7 @@ internal sealed class Leadership
             return;
         Quiescence.End();
         var voters = new VoterSet(voterSet.Members, settings.GetTargetSize(voterSet));
-        AppendProtocolEntry(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed }.Encode());
+        AppendConfigOrNoOpEntry(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed }.Encode());
     }
 
     /// <summary>
@@ -127,7 +127,7 @@ internal sealed class Leadership
         if (!isSealed && !UnsealCoordinator.HaveAllVotersAgreed(current, _settings.Member, _bonds, _step.Now))
             return;
         Quiescence.End();
-        AppendProtocolEntry(new ConfigEntry(ConfigChangeKind.Seal, _settings.Member, current) { IsSealed = isSealed, Level = _log.Configs.Level }.Encode());
+        AppendConfigOrNoOpEntry(new ConfigEntry(ConfigChangeKind.Seal, _settings.Member, current) { IsSealed = isSealed, Level = _log.Configs.Level }.Encode());
     }
 
     /// <summary>Handles an AppendEntries response of this term.</summary>
@@ -275,7 +275,7 @@ internal sealed class Leadership
             Quiescence.End();
             _isDraining = change.IsBelowMajority() && _log.Committed != _log.Last;
             if (!_isDraining)
-                AppendProtocolEntry((change with { Level = _log.Configs.Level, IsSealed = _log.Configs.IsSealed }).Encode());
+                AppendConfigOrNoOpEntry((change with { Level = _log.Configs.Level, IsSealed = _log.Configs.IsSealed }).Encode());
         }
 
         return true;
@@ -284,7 +284,7 @@ internal sealed class Leadership
     // A leader without a disk that was replaced by a voter with a disk also transfers leadership. No shutdown timeout applies in this case,
     // so the transfer is limited to one election timeout here.
     private bool TryYieldToDurableVoter() => !_settings.IsDurable && _departure.Selection.UsesDisks
-        && _step.Now < (_replacedAt ??= _step.Now) + _settings.ElectionTimeout && BeginTransfer();
+        && _step.Now < (_removedFromVoterSetAt ??= _step.Now) + _settings.ElectionTimeout && BeginTransfer();
 
     // Tells departing members that they may stop. The successor is excluded, because as the next leader it decides when it can leave.
     private void ReleaseLeavingMembers()
@@ -298,7 +298,7 @@ internal sealed class Leadership
         }
     }
 
-    private void AppendProtocolEntry(ReadOnlyMemory<byte> bytes)
+    private void AppendConfigOrNoOpEntry(ReadOnlyMemory<byte> bytes)
     {
         var previous = _log.Last;
         var entry = new LogEntry(_term, bytes);

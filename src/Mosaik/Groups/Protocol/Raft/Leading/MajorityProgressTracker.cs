@@ -75,7 +75,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
         if (round > _progress.GetRound(bond.Member))
             bond.IsInFastestQuorum = round > ConfirmedRound && GetMatchIndex(bond) is not null;
         _progress.RecordContact(bond.Member, _step.Now, round);
-        if (vote == Vote.Granted && bond.IsVoter)
+        if (vote == Vote.Granted && bond.IsVoterOrStandby)
             _progress.Acknowledge(bond.Member, index);
     }
 
@@ -92,7 +92,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     public override void OnHeartbeat(ulong commitIndex)
     {
         _replacement.OnHeartbeat(commitIndex);
-        _quorumPolicy.ReportSurplus();
+        _quorumPolicy.ReportSurplusVoters();
 
         // Warn only if the voter set stays below a majority of its target size. That state is normal for a short time while a cluster shuts
         // down.
@@ -101,9 +101,9 @@ internal sealed class MajorityProgressTracker : ProgressTracker
             _quorumPolicy.ReportMissingQuorum();
     }
 
-    public override bool CanBeSuccessor(BondView bond) => base.CanBeSuccessor(bond) && bond.IsVoter && GetMatchIndex(bond) is not null;
+    public override bool CanBeSuccessor(BondView bond) => base.CanBeSuccessor(bond) && bond.IsVoterOrStandby && GetMatchIndex(bond) is not null;
 
-    public override bool TryRecordLeavingVoters(ulong commitIndex) => _handover.TryRecordRequest(commitIndex);
+    public override bool TryRecordLeavingVoters(ulong commitIndex) => _handover.TryRecordLeaveRequest(commitIndex);
 
     public override bool MayRelease(GroupMember member, bool isConfigCommitted) => _handover.MayRelease(member, isConfigCommitted);
 
@@ -134,7 +134,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
         List<T> values = [leaderValue];
         foreach (var bond in _bonds)
         {
-            if (bond.IsVoter)
+            if (bond.IsVoterOrStandby)
                 values.Add(getValue(this, bond.Member));
         }
 

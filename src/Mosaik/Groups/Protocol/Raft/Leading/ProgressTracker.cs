@@ -93,7 +93,7 @@ internal abstract class ProgressTracker
     /// <summary>Whether a member could be the next leader, once it has the whole log.</summary>
     public virtual bool CanBeSuccessor(BondView bond) => bond.Departure != DeparturePhase.Final;
 
-    /// <inheritdoc cref="VoteHandover.TryRecordRequest"/>
+    /// <inheritdoc cref="VoteHandover.TryRecordLeaveRequest"/>
     public virtual bool TryRecordLeavingVoters(ulong commitIndex) => false;
 
     /// <inheritdoc cref="VoteHandover.MayRelease"/>

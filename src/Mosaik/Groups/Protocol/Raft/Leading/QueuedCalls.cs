@@ -27,7 +27,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         long bytes = 0;
         foreach (var command in commands)
             bytes += command.Length;
-        if (settings.IsMajority) // in this safety mode, a kind byte distinguishes commands from membership changes
+        if (settings.IsMajorityMode) // in this safety mode, a kind byte distinguishes commands from membership changes
             ConfigEntry.AddCommands(commands, _commands);
         else
             _commands.AddRange(commands);

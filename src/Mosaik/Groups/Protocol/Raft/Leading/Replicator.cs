@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// Sends the leader's AppendEntries messages, including heartbeats. New entries are broadcast once over the bonds, which are the reliable
 /// connections to the other members (docs/protocol/groups.md#leading).
 /// </summary>
-internal sealed class Replicator(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak tieBreak, Term term)
+internal sealed class Replicator(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak partitionTieBreak, Term term)
 {
     private const int EntryOverhead = 20;
 
@@ -146,13 +146,13 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     private SharedFrame CreateMessage(
         ulong round, LogCursor previous, ReadOnlySpan<LogEntry> entries, long bytes, PeerId? successor = null, bool beginsQuiescence = false)
     {
-        var tail = new MessageTail(log.LineageToSend, settings.IsMajority ? round : null)
+        var extensionFields = new MessageTail(log.LineageToSend, settings.IsMajorityMode ? round : null)
         {
             Successor = successor,
             BeginsQuiescence = beginsQuiescence,
             IsResponseOptional = IsOnlyReplicating && !_isHeartbeatRequested,
-            Side = entries.IsEmpty ? tieBreak.DescribeLocalSide() : null,
+            Side = entries.IsEmpty ? partitionTieBreak.DescribeLocalSide() : null,
         };
-        return RaftFrames.EncodeAppendEntries(term, settings.LocalId, previous, entries, bytes, log.Committed.Index, tail);
+        return RaftFrames.EncodeAppendEntries(term, settings.LocalId, previous, entries, bytes, log.Committed.Index, extensionFields);
     }
 }

@@ -18,7 +18,7 @@ internal sealed class UnsealCoordinator
     {
         foreach (var bond in bonds)
         {
-            if (bond.IsVoter && !(now - bond.UnsealRequestedAt <= RequestLifetime))
+            if (bond.IsVoterOrStandby && !(now - bond.UnsealRequestedAt <= RequestLifetime))
                 return false;
         }
 

@@ -10,26 +10,26 @@ internal sealed class VoteHandover(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, DepartureTracker departure, VoterProgress progress)
 {
     // When the leader learned that voters want to leave, and the commit index at that time; null while no voter is leaving.
-    private (TimeSpan At, ulong Committed)? _request;
+    private (TimeSpan At, ulong Committed)? _leaveRequest;
 
     /// <summary>Whether a leaving voter waits to be replaced.</summary>
-    public bool IsRequested => _request is not null;
+    public bool HasLeaveRequest => _leaveRequest is not null;
 
     /// <summary>
     /// Records whether any voter wants to leave. Returns true if the request is new, in which case the leader must check that the standbys
     /// are alive.
     /// </summary>
-    public bool TryRecordRequest(ulong commitIndex)
+    public bool TryRecordLeaveRequest(ulong commitIndex)
     {
-        var isNew = _request is null;
-        _request = departure.IsAnyAwaitingRelease && departure.MembersAwaitingRelease.Exists(departure.HasVote) ? _request ?? (step.Now, commitIndex) : null;
-        return isNew && _request is not null;
+        var isNew = _leaveRequest is null;
+        _leaveRequest = departure.IsAnyAwaitingRelease && departure.MembersAwaitingRelease.Exists(departure.HasVote) ? _leaveRequest ?? (step.Now, commitIndex) : null;
+        return isNew && _leaveRequest is not null;
     }
 
     /// <summary>
     /// Whether a standby has responded since the request to leave, and has all entries that were committed at the time of the request.
     /// </summary>
-    public bool CanTakeOver(BondView bond, VoterSet voterSet) => _request is { } request && IsStandby(bond, voterSet)
+    public bool CanTakeOver(BondView bond, VoterSet voterSet) => _leaveRequest is { } request && IsStandby(bond, voterSet)
         && progress.GetLastResponseTime(bond.Member) >= request.At && progress.GetMatchIndex(bond.Member) >= request.Committed;
 
     /// <summary>
@@ -47,7 +47,7 @@ internal sealed class VoteHandover(
             return true;
 
         // Wait for each unresponsive voter to respond or disconnect. Until then it is unknown whether the voter set must shrink.
-        var isUndecided = departure.Selection.NeedsRelease(member)
+        var isUndecided = departure.Selection.NeedsPermissionToStop(member)
             && voterSet.Members.Any(other => departure.GetPhase(other) == DeparturePhase.None && !IsAvailableForQuorum(other));
         return !departure.ShouldPreserveQuorum && !isUndecided && !departure.Selection.ExpectsReplacement(member);
     }
@@ -56,11 +56,11 @@ internal sealed class VoteHandover(
     /// Whether voters may now be removed without replacement. That can block writes, so it is postponed while a standby exists or
     /// <c>QuorumHoldTime</c> applies, unless a leaving member's shutdown timeout is about to expire.
     /// </summary>
-    public bool MayReduce(VoterSet voterSet) => IsRequested ? departure.IsUrgent || !(departure.ShouldPreserveQuorum || HasStandby(voterSet)) : configs.IsReduced;
+    public bool MayShrinkVoterSet(VoterSet voterSet) => HasLeaveRequest ? departure.IsUrgent || !(departure.ShouldPreserveQuorum || HasStandby(voterSet)) : configs.IsReduced;
 
     // Require a recent response, because the connection to a crashed voter can stay open for several seconds.
     private bool IsAvailableForQuorum(GroupMember member) => departure.GetPhase(member) < DeparturePhase.Final
-        && (member == settings.Member || progress.GetLastResponseTime(member) >= _request?.At);
+        && (member == settings.Member || progress.GetLastResponseTime(member) >= _leaveRequest?.At);
 
     // An unresponsive standby is still worth waiting for: it may only be paused, and releasing a voter cannot be undone.
     private bool HasStandby(VoterSet voterSet)

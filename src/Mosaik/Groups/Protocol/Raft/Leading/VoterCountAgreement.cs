@@ -14,28 +14,28 @@ internal sealed class VoterCountAgreement(RaftSettings settings, BondTable bonds
     public int GetTargetCount(int current)
     {
         // Boyer-Moore majority vote: only the count that survives this pass can have a majority. A bond is the connection to a member.
-        var (candidate, margin) = (settings.DesiredVoters, 1);
+        var (leadingCount, margin) = (settings.DesiredVoters, 1);
         foreach (var bond in bonds)
         {
             if (bond.Profile.DesiredVoters is not { } desiredCount)
                 return current;
-            if (!bond.IsVoter)
+            if (!bond.IsVoterOrStandby)
                 continue;
             if (margin == 0)
-                candidate = desiredCount;
-            margin += desiredCount == candidate ? 1 : -1;
+                leadingCount = desiredCount;
+            margin += desiredCount == leadingCount ? 1 : -1;
         }
 
-        if (candidate == current)
+        if (leadingCount == current)
             return current;
-        var (totalCount, agreeingCount) = (1, settings.DesiredVoters == candidate ? 1 : 0);
+        var (totalCount, agreeingCount) = (1, settings.DesiredVoters == leadingCount ? 1 : 0);
         foreach (var bond in bonds)
         {
-            totalCount += bond.IsVoter ? 1 : 0;
-            agreeingCount += bond.IsVoter && bond.Profile.DesiredVoters == candidate ? 1 : 0;
+            totalCount += bond.IsVoterOrStandby ? 1 : 0;
+            agreeingCount += bond.IsVoterOrStandby && bond.Profile.DesiredVoters == leadingCount ? 1 : 0;
         }
 
-        var isAgreed = candidate > current ? agreeingCount > totalCount / 2 : agreeingCount == totalCount;
-        return isAgreed ? candidate : current;
+        var isAgreed = leadingCount > current ? agreeingCount > totalCount / 2 : agreeingCount == totalCount;
+        return isAgreed ? leadingCount : current;
     }
 }

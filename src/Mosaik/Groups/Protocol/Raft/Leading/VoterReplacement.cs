@@ -37,7 +37,7 @@ internal sealed class VoterReplacement(
         var size = settings.GetTargetSize(voterSet);
         if (ProposeResize(voterSet, size, commitIndex) is { } resize)
             return resize;
-        if (voterSet.Count <= size && handover.MayReduce(voterSet) && ProposeReduction(voterSet, size) is { } reduction && CanCommit(reduction))
+        if (voterSet.Count <= size && handover.MayShrinkVoterSet(voterSet) && ProposeReduction(voterSet, size) is { } reduction && CanCommit(reduction))
             return reduction;
         if (voterSet.Count < size)
             return ProposeFillVacancy(voterSet, commitIndex);
@@ -130,7 +130,7 @@ internal sealed class VoterReplacement(
 
     private BondView? FindStandbyForLeavingVoter(VoterSet voterSet)
     {
-        if (!handover.IsRequested)
+        if (!handover.HasLeaveRequest)
             return null;
         BondView? choice = null;
         foreach (var bond in bonds)
@@ -176,7 +176,7 @@ internal sealed class VoterReplacement(
 
     private bool IsCaughtUpStandby(BondView bond, VoterSet voterSet, ulong commitIndex)
     {
-        if (!bond.IsVoter || voterSet.Contains(bond.Member) || bond.Departure != DeparturePhase.None)
+        if (!bond.IsVoterOrStandby || voterSet.Contains(bond.Member) || bond.Departure != DeparturePhase.None)
             return false;
         return progress.GetLastContactTime(bond.Member) is not null
             && progress.GetMatchIndex(bond.Member) >= Math.Min(commitIndex, _commitAtPreviousHeartbeat);

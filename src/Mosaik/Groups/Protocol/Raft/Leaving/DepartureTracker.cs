@@ -60,7 +60,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
 
     /// <summary>Returns the departure phase of this node or of a connected voter, or null if the member is not connected as a voter.</summary>
     public DeparturePhase? GetPhase(GroupMember member) =>
-        member == settings.Member ? Phase : bonds.Find(member) is { IsVoter: true } bond ? bond.Departure : null;
+        member == settings.Member ? Phase : bonds.Find(member) is { IsVoterOrStandby: true } bond ? bond.Departure : null;
 
     /// <summary>Whether a member is in the current voter set or in the last committed one.</summary>
     public bool HasVote(GroupMember member) => configs.Current?.Contains(member) == true || configs.Committed?.Contains(member) == true;
@@ -125,7 +125,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         if (Phase != DeparturePhase.Announced)
             return;
         var voterSet = configs.Current;
-        if (settings.IsMajority && (voterSet is null || CountPresentNonFinalVoters(voterSet) < configs.QuorumSize))
+        if (settings.IsMajorityMode && (voterSet is null || CountPresentNonFinalVoters(voterSet) < configs.QuorumSize))
         {
             MarkFinal();   // no membership change can be committed, with or without this node
             return;
@@ -168,7 +168,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             || Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null);
 
     // Whether a staying voter could permanently lose its quorum if this node stopped without a release.
-    private bool DependsOnRelease(BondView bond) => Selection.NeedsRelease(settings.Member) && bond is { IsStayingVoter: true, SupportsReducedVoterSets: true };
+    private bool DependsOnRelease(BondView bond) => Selection.NeedsPermissionToStop(settings.Member) && bond is { IsStayingVoter: true, SupportsReducedVoterSets: true };
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 

@@ -18,7 +18,7 @@ internal static class RaftFrames
     /// </summary>
     public static SharedFrame EncodeAppendEntries(
         Term term, PeerId leader, LogCursor previous, ReadOnlySpan<LogEntry> entries, long entryBytes, LogIndex commit,
-        MessageTail tail)
+        MessageTail extensionFields)
     {
         var frame = SharedFrame.Rent(checked((int)(MaxFixedFieldBytes + entryBytes + (entries.Length * 2L * MaxVarintBytes))));
         var writer = BeginMessage(frame, RaftMessageKind.AppendEntries);
@@ -33,30 +33,30 @@ internal static class RaftFrames
         }
 
         commit.Write(ref writer);
-        tail.Write(ref writer);
+        extensionFields.Write(ref writer);
         return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame EncodeAppendEntriesResponse(Term term, LogIndex last, Vote vote, MessageTail tail)
+    public static SharedFrame EncodeAppendEntriesResponse(Term term, LogIndex last, Vote vote, MessageTail extensionFields)
     {
         var frame = SharedFrame.Rent(MaxFixedFieldBytes);
         var writer = BeginMessage(frame, RaftMessageKind.AppendEntriesResponse);
         term.Write(ref writer);
         last.Write(ref writer);
         writer.WriteByte((byte)vote);
-        tail.Write(ref writer);
+        extensionFields.Write(ref writer);
         return EndMessage(frame, ref writer);
     }
 
     public static SharedFrame EncodeRequestVote(
-        Term term, PeerId candidate, LogCursor last, bool isSuccessor = false, PartitionSide? side = null, UniqueId? lineage = null)
+        Term term, PeerId candidate, LogCursor last, bool isLeadershipTransfer = false, PartitionSide? side = null, UniqueId? lineage = null)
     {
         var frame = SharedFrame.Rent(MaxFixedFieldBytes);
         var writer = BeginMessage(frame, RaftMessageKind.RequestVote);
         term.Write(ref writer);
         writer.WriteRaw(candidate.AsSpan());
         last.Write(ref writer);
-        new MessageTail(side is null ? null : lineage, null) { Successor = isSuccessor ? candidate : null, Side = side }.Write(ref writer);
+        new MessageTail(side is null ? null : lineage, null) { Successor = isLeadershipTransfer ? candidate : null, Side = side }.Write(ref writer);
         return EndMessage(frame, ref writer);
     }
 
@@ -138,11 +138,11 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame EncodeActivateLevel(int level)
+    public static SharedFrame EncodeActivateLevel(int featureLevel)
     {
         var frame = SharedFrame.Rent(MaxFixedFieldBytes);
         var writer = BeginMessage(frame, RaftMessageKind.ActivateLevel);
-        writer.WriteByte((byte)level);
+        writer.WriteByte((byte)featureLevel);
         return EndMessage(frame, ref writer);
     }
 

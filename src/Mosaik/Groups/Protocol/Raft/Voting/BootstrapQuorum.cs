@@ -34,5 +34,5 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     /// Falls back to the legacy rule when a voter from an earlier release connects. Under that rule, exactly the configured number of
     /// voters must be present, and there is no separate bootstrap quorum.
     /// </summary>
-    public void OnBondUp(BondView bond) => _usesLegacyRule |= bond is { IsVoter: true, SupportsBootstrapQuorum: false };
+    public void OnBondUp(BondView bond) => _usesLegacyRule |= bond is { IsVoterOrStandby: true, SupportsBootstrapQuorum: false };
 }

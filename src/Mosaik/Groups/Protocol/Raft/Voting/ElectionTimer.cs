@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 internal sealed class ElectionTimer(
     RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy, RandomSource random)
 {
-    private const int OutsiderFactor = 3;
+    private const int OutsideVoterSetFactor = 3;
     private const int MaxOutsiderElections = 4;
     private const int MaxAbortedCatchUps = 4;
     private const int CrashTimeoutDivisor = 50;
@@ -42,9 +42,9 @@ internal sealed class ElectionTimer(
     // With pre-vote, a spurious timeout is harmless and split votes are rare, so ElectionTimeout and its jitter can be short. Otherwise the
     // longer FallbackElectionTimeout applies.
     private bool UsesShortTimeout => settings.ElectionTimeout < settings.FallbackElectionTimeout && bonds.AllSupportPreVote
-        && (bonds.Count > 0 || (settings.IsMajority && _firstCandidacyDelay == TimeSpan.Zero)) && quorumPolicy is { IsVoter: true, IsWillingToCampaign: true };
+        && (bonds.Count > 0 || (settings.IsMajorityMode && _firstCandidacyDelay == TimeSpan.Zero)) && quorumPolicy is { IsVoter: true, IsWillingToCampaign: true };
 
-    private double TimeoutFactor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
+    private double TimeoutFactor => (double)machine.Preference.Factor * (IsOutsider ? OutsideVoterSetFactor : 1);
 
     /// <summary>Starts the timer when the node joins the group. A node that already knows the voter set skips the bootstrap delay.</summary>
     public void Start(bool knowsVoterSet = false)

@@ -42,8 +42,8 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     /// <summary>
     /// Whether a standby recently disconnected without announcing it, for example because of a long process pause, and may still return.
     /// </summary>
-    public bool ExpectsStandby(bool withDisk) => _absentMembers.Exists(entry =>
-        step.Now < entry.ExpectedUntil && (entry.Record.HasDisk == true || !withDisk) && configs.Current?.Contains(entry.Record.Member) == false);
+    public bool ExpectsStandby(bool requiresDisk) => _absentMembers.Exists(entry =>
+        step.Now < entry.ExpectedUntil && (entry.Record.HasDisk == true || !requiresDisk) && configs.Current?.Contains(entry.Record.Member) == false);
 
     public void OnBondUp(BondView bond)
     {
@@ -58,7 +58,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     public void OnBondDown(BondView bond)
     {
         _cachedVoters.Source = null;
-        if (!settings.IsMajority || !bond.IsVoter)
+        if (!settings.IsMajorityMode || !bond.IsVoterOrStandby)
             return;
         var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable);
         _absentMembers.RemoveAll(entry => entry.Record.Member == bond.Member);

@@ -59,18 +59,18 @@ internal sealed class MajorityQuorumPolicy(
         {
             if (configs.Current is not { } voterSet || _bootstrapRule.IsActive)
                 return new QuorumStatus(0, _bootstrapRule.BootstrapQuorumSize, ConnectedVoterCount + (_isVoter ? 1 : 0), 0, settings.AllowBootstrap || configs.Current is not null);
-            var (presentCount, withoutState) = (0, 0);
+            var (presentCount, restartedWithoutStateCount) = (0, 0);
             foreach (var member in voterSet.Members)
             {
                 if (IsPresent(member))
                     presentCount++;
                 else if ((member.PeerId == settings.LocalId ? settings.Member : bonds.Find(member.PeerId)?.Member ?? member) != member)
-                    withoutState++;
+                    restartedWithoutStateCount++;
             }
 
             return configs.Last is { } last && last.IsBelowMajority() && presentCount >= voterSet.QuorumSize
                 ? new QuorumStatus(settings.GetTargetSize(voterSet), last.GetWriteQuorumSize(), presentCount, 0) { AwaitsStandbys = true }
-                : new QuorumStatus(voterSet.Count, configs.QuorumSize, presentCount, withoutState);
+                : new QuorumStatus(voterSet.Count, configs.QuorumSize, presentCount, restartedWithoutStateCount);
         }
     }
 
@@ -89,7 +89,7 @@ internal sealed class MajorityQuorumPolicy(
         {
             var count = 0;
             foreach (var bond in bonds)
-                count += bond.IsVoter ? 1 : 0;
+                count += bond.IsVoterOrStandby ? 1 : 0;
             return count;
         }
     }
@@ -168,7 +168,7 @@ internal sealed class MajorityQuorumPolicy(
     }
 
     /// <summary>Raises an event if more voters are running than are allowed after the bootstrap.</summary>
-    public void ReportSurplus()
+    public void ReportSurplusVoters()
     {
         var voters = ConnectedVoterCount + (_isVoter ? 1 : 0);
         var limit = _bootstrapRule.MaxVotersAfterBootstrap;
@@ -190,7 +190,7 @@ internal sealed class MajorityQuorumPolicy(
     {
         foreach (var bond in bonds)
         {
-            if (bond.IsVoter && !election.HasGranted(bond.Member))
+            if (bond.IsVoterOrStandby && !election.HasGranted(bond.Member))
                 return false;
         }
 
@@ -203,7 +203,7 @@ internal sealed class MajorityQuorumPolicy(
     {
         foreach (var bond in bonds)
         {
-            if (bond is { IsVoter: true, HasLog: true })
+            if (bond is { IsVoterOrStandby: true, HasLog: true })
                 return true;
         }
 

@@ -112,7 +112,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// Whether a voter's departure could cause a permanent loss of quorum. Such a voter needs the leader's permission to stop, because only
     /// the leader knows whether the other voters suffice.
     /// </summary>
-    public bool NeedsRelease(GroupMember voter) => !HasDisk(voter) || QuorumNeedsDisklessVoters;
+    public bool NeedsPermissionToStop(GroupMember voter) => !HasDisk(voter) || QuorumNeedsDisklessVoters;
 
     /// <summary>
     /// Returns the next voter to remove without a replacement, or null. An ordinary rolling update of three or more voters needs no such
@@ -130,7 +130,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         }
 
         return voterSet.Members.Except(eligibleMembers).All(CanLeadReducedSet)
-            ? eligibleMembers.MinBy(member => (IsAvailable(member), IsStaying(member), HasDisk(member), member == settings.Member))
+            ? eligibleMembers.MinBy(member => (IsBeforeFinalDeparture(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
     }
 
@@ -142,16 +142,16 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         if (!QuorumNeedsDisklessVoters || voterSet.Members.Count(IsStaying) >= configs.QuorumSize)
             return configs.IsReduced ? [.. voterSet.Members.Where(member => !HasDisk(member) && !IsStaying(member))] : [];
         var keepsOnlyDisks = voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) == DeparturePhase.Announced);
-        return [.. voterSet.Members.Where(member => HasDisk(member) ? !IsAvailable(member) : keepsOnlyDisks || !IsStaying(member))];
+        return [.. voterSet.Members.Where(member => HasDisk(member) ? !IsBeforeFinalDeparture(member) : keepsOnlyDisks || !IsStaying(member))];
     }
 
     private bool IsStaying(GroupMember member) => departure.GetPhase(member) == DeparturePhase.None;
 
-    private bool IsAvailable(GroupMember member) => departure.GetPhase(member) < DeparturePhase.Final;
+    private bool IsBeforeFinalDeparture(GroupMember member) => departure.GetPhase(member) < DeparturePhase.Final;
 
     // A leader from an earlier release does not know the reduced set's quorum rules, and would acknowledge writes that too few voters have
     // stored.
-    private bool CanLeadReducedSet(GroupMember member) => IsAvailable(member) && bonds.Find(member) is not { SupportsReducedVoterSets: false };
+    private bool CanLeadReducedSet(GroupMember member) => IsBeforeFinalDeparture(member) && bonds.Find(member) is not { SupportsReducedVoterSets: false };
 
     private int CountZonePeers(GroupMember member, VoterSet voterSet) => _zones.CountOtherVotersInZone(member, voterSet, countsSelf: departure.Phase == DeparturePhase.None);
 }

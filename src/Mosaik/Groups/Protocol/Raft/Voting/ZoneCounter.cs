@@ -13,7 +13,7 @@ internal sealed class ZoneCounter(RaftSettings settings, BondTable bonds)
         {
             foreach (var bond in bonds)
             {
-                if (bond.IsVoter && !IsSameZone(bond.Profile.Zone, settings.Zone))
+                if (bond.IsVoterOrStandby && !IsSameZone(bond.Profile.Zone, settings.Zone))
                     return true;
             }
 
