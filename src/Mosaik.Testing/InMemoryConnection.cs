@@ -11,7 +11,7 @@ namespace Mosaik.Testing;
 internal sealed class InMemoryConnection(
     InMemoryTransportNetwork network,
     InMemoryTransport transport,
-    InMemoryTransport remote,
+    InMemoryTransport remoteTransport,
     long id,
     string alpn,
     bool isDialler,
@@ -59,7 +59,7 @@ internal sealed class InMemoryConnection(
 
     internal InMemoryTransport Transport { get; } = transport;
 
-    internal InMemoryTransport RemoteTransport { get; } = remote;
+    internal InMemoryTransport RemoteTransport { get; } = remoteTransport;
 
     /// <summary>This connection's element in the network's linked list. It allows O(1) removal, which matters in large simulations.</summary>
     internal LinkedListNode<InMemoryConnection>? NetworkListNode { get; set; }

@@ -158,6 +158,7 @@ internal static class BenchStreamsCommand
         string[] arguments = ["bench", "streams", "--receive", "--json", "--listen", "127.0.0.1:0", "--network", parseResult.GetRequiredValue(Network)];
         var startInfo = new ProcessStartInfo(program, arguments)
         {
+            UseShellExecute = false,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };

@@ -120,7 +120,7 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
             return null;
         if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } activeSegment)
             files[activeSegment] = CopyActiveSegment(files[activeSegment]);
-        foreach (var records in redo.GroupBy(static record => JournalFiles.GetSegmentName(record.Segment)).Where(records => files.ContainsKey(records.Key)))
+        foreach (var records in redo.GroupBy(static record => JournalFiles.GetSegmentName(record.Segment), StringComparer.Ordinal).Where(records => files.ContainsKey(records.Key)))
         {
             var bytes = files[records.Key].ReadAll();
             foreach (var record in RedoRecord.SelectMatching(records, files[records.Key]))

@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+
 namespace Mosaik.Quic.Recovery;
 
 /// <summary>A run of consecutive lost packets in one space, used to detect persistent congestion (RFC 9002 §7.6.2).</summary>
@@ -5,6 +7,7 @@ namespace Mosaik.Quic.Recovery;
 /// The run ends when a packet that was sent between two lost packets is acknowledged. The run also ends when any packet sent since the
 /// start of the run is acknowledged in another packet number space. This second rule is slightly more conservative than the RFC.
 /// </remarks>
+[StructLayout(LayoutKind.Auto)]
 internal struct LossRun
 {
     private TimeSpan? _firstSentAt;

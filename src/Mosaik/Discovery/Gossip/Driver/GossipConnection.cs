@@ -4,7 +4,6 @@ using Mosaik.Networking.Driver;
 using Mosaik.Networking.Frames;
 using Mosaik.Networking.Transport;
 using Mosaik.Primitives;
-using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 

@@ -216,7 +216,7 @@ internal sealed partial class HealthAnalyzer
             .DistinctBy(static item => (item.Data.Peer, item.Data.Subject)))
         {
             if (item.Data.Peer is not { } peer || !HasRunSince(peer, item)
-                || GetRecentEvents(NodeEventKind.ClockCorrected, _overview.At - item.At).Any(laterProcessName => laterProcessName.Data.Peer == peer && laterProcessName.Data.Subject == item.Data.Subject))
+                || GetRecentEvents(NodeEventKind.ClockCorrected, _overview.At - item.At).Any(correction => correction.Data.Peer == peer && correction.Data.Subject == item.Data.Subject))
                 continue;
             var problem = item.Data.Kind == NodeEventKind.ClockIgnored
                 ? new Problem(

@@ -187,7 +187,7 @@ internal static class DetailsCodec
         reader.ReadText() is { Length: > 0 } name ? name : null,
         reader.ReadNumber() switch { 0 => false, 1 => true, _ => null });
 
-    private static IReadOnlyList<MemberReport> ReadConflicts(ref PostcardReader reader)
+    private static MemberReport[] ReadConflicts(ref PostcardReader reader)
     {
         var replies = reader.TryReadSectionTag(ConflictsTag) ? reader.ReadList(MaxListLength, static (ref r) => ClusterReply.Decode(r.ReadBytes())) : [];
         var reports = replies.OfType<ClusterReply.Member>().Select(static reply => reply.Report).ToArray();
