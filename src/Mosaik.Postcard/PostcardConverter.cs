@@ -25,7 +25,7 @@ public abstract class PostcardConverter
     /// <summary>The wrapped converter, or null if this converter is not a wrapper.</summary>
     internal virtual PostcardConverter? Inner => null;
 
-    /// <summary>The default values of the type's properties and fields, or null if the type is not serialized member by member.</summary>
+    /// <summary>The encoded default value of each property and field, or null if the type is not serialized member by member.</summary>
     internal virtual byte[]?[]? Defaults => null;
 
     /// <summary>Describes the type's encoding for schema compatibility checks. Custom converters are described as opaque.</summary>

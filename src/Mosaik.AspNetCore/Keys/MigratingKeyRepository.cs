@@ -26,7 +26,7 @@ internal sealed partial class MigratingKeyRepository(IXmlRepository previousRepo
         {
             var replicatedElements = replicatedRepository.GetAllElements();
             if (replicatedElements.Count == 0)
-                throw; // an empty ring would sign out all users
+                throw; // returning an empty key ring would sign out all users
             PreviousFailed(logger, error);
             return replicatedElements;
         }

@@ -27,7 +27,10 @@ internal sealed record BenchResult(
         double ReadDouble(string name) => root.GetProperty(name).GetDouble();
     }
 
-    /// <summary>Formats the result as a JSON object. Latencies are included only if the sender and receiver share a clock.</summary>
+    /// <summary>
+    /// Formats the result as a JSON object. Latencies are included only if the sender and receiver share a clock. The message count is also
+    /// written under its former name, "datums", which <see cref="Parse"/> reads.
+    /// </summary>
     public string ToJson(double? senderCpuUs, bool isSameHost) => JsonLine.Format(
         ("bench.messages", Messages), ("seconds", Seconds), ("rate", Rate), ("megabytesPerSecond", MegabytesPerSecond),
         ("senderCpuUs", senderCpuUs), ("receiverCpuUs", ReceiverCpuUs),

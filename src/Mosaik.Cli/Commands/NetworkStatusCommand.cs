@@ -38,19 +38,19 @@ internal static class NetworkStatusCommand
         yield return $"Data in memory: {string.Join(", ", largestGroups.Select(static group => $"{group.Name} {Usage.FormatBytes(group.StateBytes ?? 0)}"))}.";
     }
 
-    private static async Task<int> RunAsync(CommandContext node, CancellationToken cancellation)
+    private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
-        await using var watcher = WatchOptions.StartWatcher(node);
-        var overview = await WatchOptions.WaitForOverviewAsync(node, watcher, node.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation);
+        await using var watcher = WatchOptions.StartWatcher(context);
+        var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, context.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation);
 
         // An incomplete view must not be reported as a healthy network.
         if (overview is { IsSettled: false, Health.Level: Level.Healthy })
             throw new ToolException("not all nodes have answered yet, so the health of the network is unknown; allow more time with --wait");
-        var clusterId = node.Network.Groups.Context.Cluster.Id;
-        foreach (var line in node.IsJsonOutput ? [OverviewJson.Format(overview, isHealthOnly: true, clusterId)] : HealthText.RenderLines(overview, int.MaxValue, isCompact: false).Concat(FormatCapacity(overview)))
-            await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
-        if (clusterId is not null && !node.IsJsonOutput)
-            await node.ParseResult.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {clusterId}");
+        var clusterId = context.Network.Groups.Context.Cluster.Id;
+        foreach (var line in context.IsJsonOutput ? [OverviewJson.Format(overview, isHealthOnly: true, clusterId)] : HealthText.RenderLines(overview, int.MaxValue, isCompact: false).Concat(FormatCapacity(overview)))
+            await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
+        if (clusterId is not null && !context.IsJsonOutput)
+            await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {clusterId}");
         return overview.Health.Level switch { Level.Healthy => ExitCode.Success, Level.Degraded => ExitCode.Degraded, _ => ExitCode.Unhealthy };
     }
 }

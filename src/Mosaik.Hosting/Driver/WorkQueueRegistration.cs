@@ -27,7 +27,7 @@ internal sealed class WorkQueueRegistration<T>
 
 /// <summary>A registered handler of a queue.</summary>
 /// <param name="ConsumerGroup">The consumer group.</param>
-/// <param name="JobType">The payload type that the handler accepts. The queue's payload type accepts every job.</param>
+/// <param name="JobType">The payload type that the handler accepts. If it is <typeparamref name="T"/>, the handler accepts every job.</param>
 /// <param name="ServiceType">The handler's type in dependency injection.</param>
 /// <param name="RunAsync">Resolves the handler in a scope and runs it.</param>
 internal sealed record JobHandler<T>(string ConsumerGroup, Type JobType, Type ServiceType, Func<IServiceProvider, Job<T>, CancellationToken, Task> RunAsync)

@@ -7,7 +7,6 @@ internal abstract record BencodeValue
     {
     }
 
-    /// <summary>A number.</summary>
     public sealed record Integer(long Value) : BencodeValue;
 
     /// <summary>A string of bytes.</summary>
@@ -20,7 +19,6 @@ internal abstract record BencodeValue
         }
     }
 
-    /// <summary>A list.</summary>
     public sealed record Sequence(IReadOnlyList<BencodeValue> Items) : BencodeValue;
 
     /// <summary>A dictionary. Keys are byte strings decoded as Latin-1, so ordinal order equals byte order.</summary>

@@ -34,11 +34,9 @@ internal sealed record MutableItem(
 #pragma warning restore CA5350
     }
 
-    /// <summary>Signs a value.</summary>
-    /// <param name="seed">The Ed25519 private key.</param>
-    /// <param name="value">The value.</param>
-    /// <param name="sequence">Must be greater than the sequence number of the previous item.</param>
-    /// <param name="salt">The salt.</param>
+    /// <summary>
+    /// Signs a value with the Ed25519 private key <paramref name="seed"/>. The sequence number must exceed that of the previous item.
+    /// </summary>
     public static MutableItem Sign(ReadOnlySpan<byte> seed, ReadOnlyMemory<byte> value, long sequence, ReadOnlyMemory<byte> salt = default)
     {
         byte[] publicKey = new byte[32], signature = new byte[64];

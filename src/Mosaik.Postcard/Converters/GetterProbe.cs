@@ -29,7 +29,9 @@ internal abstract class GetterProbe<TOwner>(string name)
     /// </summary>
     public abstract int? GetSize(TOwner owner);
 
-    /// <summary>Whether the member is serialized but has a different value in the deserialized <paramref name="copy"/>.</summary>
+    /// <summary>
+    /// Whether the property is serialized, but the constructor gave it a different value in the deserialized <paramref name="copy"/>.
+    /// </summary>
     public abstract bool IsChanged(TOwner owner, TOwner copy);
 }
 

@@ -14,7 +14,7 @@ internal sealed class ConnectionPath(
     uint id, EncryptionLevelState applicationLevel, LossDetector loss, ConnectionIds ids, PathAddressManager addresses, PathMtuController mtu, DatagramBuilder builder)
 {
     private ulong _firstPacketAfterSuspicion;     // the lowest packet number whose ACK clears the suspicion
-    private (ulong Generation, ulong From) _keyPhaseStart;
+    private (ulong Generation, ulong PacketNumber) _keyPhaseStart;
 
     /// <summary>The path id. The handshake uses path 0.</summary>
     public uint Id { get; } = id;
@@ -61,11 +61,11 @@ internal sealed class ConnectionPath(
     {
         if (largestAcknowledged >= _firstPacketAfterSuspicion)
             SuspectSince = null;
-        // Detect when the peer acknowledges a packet that used the new keys. The send path does not record the first such packet, to stay
-        // fast. Use the next packet number instead: all packets from that number on use the new keys.
+        // After a key update, detect when the peer acknowledges a packet that used the new keys. The send path does not record the first
+        // such packet, to stay fast. Use the next packet number instead: all packets from that number on use the new keys.
         if (_keyPhaseStart.Generation != keys.WriteGeneration)
             _keyPhaseStart = (keys.WriteGeneration, ApplicationLevel.Space.NextPacketNumber);
-        else if (largestAcknowledged >= _keyPhaseStart.From)
+        else if (largestAcknowledged >= _keyPhaseStart.PacketNumber)
             keys.OnWritePhaseAcknowledged();
     }
 }

@@ -34,7 +34,7 @@ internal struct EndpointBookkeeping
     /// </summary>
     public SourceKey? Source;
 
-    /// <summary>The destination id of the first Initial, used to route its retransmissions.</summary>
+    /// <summary>The destination connection id of the first Initial packet, used to route retransmissions of that packet.</summary>
     public ConnectionId FirstDestination;
 
     /// <summary>The unread bytes that the endpoint last counted for this connection.</summary>

@@ -33,7 +33,7 @@ internal ref struct IncomingPacket(TimeSpan now, ConnectionPath arrivalPath, in 
     /// </summary>
     public bool IsFromUnknownAddress;
 
-    /// <summary>The unprotected header fields.</summary>
+    /// <summary>The header fields that can be read without removing header protection.</summary>
     public PacketHeader Header;
 
     public EncryptionLevel Level;

@@ -12,13 +12,10 @@ internal static class QuicAddressClient
 {
     private const string ServerAuthenticationOid = "1.3.6.1.5.5.7.3.1";
 
-    /// <summary>Asks the relay for the public address once, without retrying.</summary>
-    /// <param name="endpoint">The local endpoint whose public address is requested.</param>
-    /// <param name="server">The relay's address discovery endpoint.</param>
-    /// <param name="host">The host name from the relay's URL. The relay's certificate must be valid for this name.</param>
-    /// <param name="timeProvider">The clock for certificate validation.</param>
-    /// <param name="trustedRoots">The trusted root certificates. Null uses the system trust store.</param>
-    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <summary>
+    /// Asks the relay at <paramref name="server"/> once for the public address of <paramref name="endpoint"/>. The relay's certificate must
+    /// be valid for <paramref name="host"/>. If <paramref name="trustedRoots"/> is null, the system trust store is used.
+    /// </summary>
     /// <returns>The observed address, or the reason for the failure.</returns>
     public static async ValueTask<(IPEndPoint? ObservedAddress, string? Failure)> QueryAsync(
         QuicEndpoint endpoint, IPEndPoint server, string host, TimeProvider timeProvider, X509Certificate2Collection? trustedRoots,

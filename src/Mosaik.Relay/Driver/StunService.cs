@@ -19,15 +19,12 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
     private readonly ILogger _logger;
     private long _responseCount;
 
-    /// <summary>Binds the socket and starts answering requests.</summary>
-    /// <param name="endPoint">The endpoint to bind.</param>
-    /// <param name="all">All STUN endpoints of the relay.</param>
-    /// <param name="logger">Logs a socket failure.</param>
+    /// <summary>Binds <paramref name="endPoint"/>, which is one of the relay's STUN endpoints, and starts answering requests.</summary>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
-    public StunService(IPEndPoint endPoint, IEnumerable<IPEndPoint> all, ILogger logger)
+    public StunService(IPEndPoint endPoint, IEnumerable<IPEndPoint> allEndPoints, ILogger logger)
     {
         _logger = logger;
-        var (local, isDualStack) = RelaySockets.SelectBindEndPoint(endPoint, all);
+        var (local, isDualStack) = RelaySockets.SelectBindEndPoint(endPoint, allEndPoints);
         _socket = UdpSocketDriver.Open(local, isDualStack, NullLogger.Instance); // no logger: buffer size warnings do not matter for STUN
         _socket.Start(this);
     }
@@ -38,12 +35,12 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
 
     public void OnReceived(ReceivedDatagrams datagrams)
     {
-        var all = datagrams.Buffer.AsSpan(0, datagrams.Length);
-        var segmentSize = datagrams.SegmentSize > 0 && datagrams.SegmentSize < all.Length ? datagrams.SegmentSize : all.Length;
-        while (!all.IsEmpty)
+        var remaining = datagrams.Buffer.AsSpan(0, datagrams.Length);
+        var segmentSize = datagrams.SegmentSize > 0 && datagrams.SegmentSize < remaining.Length ? datagrams.SegmentSize : remaining.Length;
+        while (!remaining.IsEmpty)
         {
-            var datagram = all[..Math.Min(segmentSize, all.Length)];
-            all = all[datagram.Length..];
+            var datagram = remaining[..Math.Min(segmentSize, remaining.Length)];
+            remaining = remaining[datagram.Length..];
             if (StunBinding.HandleRequest(_response, datagram, datagrams.Remote) is var length && length > 0)
                 Send(length, datagrams);
         }

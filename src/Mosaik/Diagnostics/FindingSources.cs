@@ -3,8 +3,9 @@ using System.Collections.Immutable;
 namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// Collects the findings of a node's modules for the status, the log, the health checks and the metrics. The sources are polled, so a
-/// finding disappears when its source stops returning it, and a module that is stuck can still be reported. Thread-safe.
+/// Collects the findings (health problems and notices) of a node's modules for the status, the log, the health checks and the metrics. The
+/// sources are polled, so a finding disappears when its source stops returning it, and a module that is stuck can still be reported.
+/// Thread-safe.
 /// </summary>
 internal sealed class FindingSources
 {

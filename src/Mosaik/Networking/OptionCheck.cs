@@ -8,8 +8,6 @@ namespace Mosaik.Networking;
 /// <summary>Validates options before anything starts. Each error names the invalid property.</summary>
 internal static class OptionCheck
 {
-    /// <summary>Throws if the condition is false.</summary>
-    /// <exception cref="MosaikConfigurationException">The condition is not met.</exception>
     public static void Require([DoesNotReturnIf(false)] bool condition, string property, string problem)
     {
         if (!condition)

@@ -8,7 +8,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
 /// Exchanges invalidations with legacy servers during a rolling update or a rollback. A legacy server runs an early release of this package
-/// that does not use <see cref="Generations"/>.
+/// that does not use <see cref="Generations"/> (the shared version numbers of keys and tags).
 /// </summary>
 internal sealed class LegacyPeers : IAsyncDisposable
 {

@@ -5,8 +5,8 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
 /// Lets a new service provider reuse the entries that a disposed provider left in the same <see cref="IMemoryCache"/>, by copying the old
-/// provider's <see cref="Generations"/>. Reuse is safe only if no invalidation can have been missed. The providers' lifetimes must
-/// therefore not overlap, and each provider must have been the only replica.
+/// provider's <see cref="Generations"/> (the version numbers of keys and tags). Reuse is safe only if no invalidation can have been missed.
+/// The providers' lifetimes must therefore not overlap, and each provider must have been the only replica.
 /// </summary>
 internal sealed class MemoryHandover
 {

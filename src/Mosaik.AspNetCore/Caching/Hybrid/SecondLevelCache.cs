@@ -5,7 +5,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
 /// Reads and writes entries and tag removals in the L2 (distributed) cache, which may outlive all servers
-/// (docs/protocol/cache.md#hybridcache).
+/// (docs/protocol/cache.md#hybridcache). All times are UTC ticks.
 /// </summary>
 /// <remarks>
 /// A tag's mark is a record of the time at which the tag was last removed. An entry is valid only if each of its tags has a mark that is

@@ -44,8 +44,6 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
     }
 
     /// <summary>Writes part of the response, with a timeout in case the client stops reading.</summary>
-    /// <param name="bytes">The bytes to write.</param>
-    /// <param name="cancellationToken">Cancels the write.</param>
     /// <exception cref="OperationCanceledException">The write timed out, or the server is stopping.</exception>
     public async ValueTask WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellationToken = default)
     {

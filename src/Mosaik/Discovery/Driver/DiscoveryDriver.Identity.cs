@@ -6,7 +6,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// This part of the driver detects duplicate nodes: other processes that use this node's identity key.
+// This part of the driver detects duplicate nodes: other processes that use this node's identity key. The process that started later must
+// yield and reports IdentityTaken; the earlier process reports IdentityCopied. Both sign versions of the same peer entry, so this node may
+// have to supersede a foreign version. HighWaterMark is the greatest version that this process has signed.
 internal sealed partial class DiscoveryDriver
 {
     public DuplicateDetector Duplicates { get; }

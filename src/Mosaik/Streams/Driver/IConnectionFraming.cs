@@ -9,7 +9,9 @@ namespace Mosaik.Streams.Driver;
 /// </summary>
 internal interface IConnectionFraming
 {
-    /// <summary>The application's message type, which spans and the status show instead of the type that holds the encoded messages.</summary>
+    /// <summary>
+    /// The application's message type, which traces and status reports show instead of the type that holds the encoded messages.
+    /// </summary>
     Type MessageType { get; }
 
     /// <summary>

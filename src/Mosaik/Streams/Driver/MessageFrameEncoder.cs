@@ -7,7 +7,7 @@ namespace Mosaik.Streams.Driver;
 /// <summary>Encodes the messages of streams and broadcasts.</summary>
 internal static class MessageFrameEncoder
 {
-    /// <summary>Encodes a message into a sealed frame, which the caller must release. Encoding stops at the limit.</summary>
+    /// <summary>Encodes a message into a length-prefixed frame, which the caller must release. Encoding stops at the size limit.</summary>
     /// <exception cref="DatumTooLargeException">The message is longer than <paramref name="maxBytes"/>.</exception>
     /// <exception cref="DatumEncodingException">The codec has failed.</exception>
     public static SharedFrame Encode<T>(this FramePool pool, T message, IDatumCodec<T> codec, int maxBytes)

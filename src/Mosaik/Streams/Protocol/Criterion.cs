@@ -6,7 +6,7 @@ namespace Mosaik.Streams.Protocol;
 /// One condition of a <see cref="Criteria"/> filter: a field or property (member) of the message equals one of several values, or lies in
 /// an inclusive range.
 /// </summary>
-/// <remarks>Values are postcard-encoded as the member's type. Instances have value equality.</remarks>
+/// <remarks>Values are postcard-encoded as the member's type.</remarks>
 internal sealed class Criterion
 {
     /// <summary>The member's name in the message's type shape, or empty for the message itself.</summary>

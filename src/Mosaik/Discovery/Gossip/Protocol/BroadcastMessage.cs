@@ -6,7 +6,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <summary>A message that carries a broadcast payload. The wire protocol calls it <c>Gossip</c>.</summary>
 /// <param name="Id">The BLAKE3 hash of the content. Decoding does not verify it.</param>
 /// <param name="Content">The bytes.</param>
-/// <param name="Scope">The delivery scope and hop count.</param>
+/// <param name="Scope">Whether receivers forward the message (swarm scope), and if so, its hop count (round).</param>
 internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Content, GossipScope Scope) : GossipMessage(GossipMessageKind.Gossip)
 {
     private const uint SwarmVariant = 0, NeighborsVariant = 1, ScopeVariantCount = 2;

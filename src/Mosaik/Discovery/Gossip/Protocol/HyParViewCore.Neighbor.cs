@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 // Handles the Neighbor and Disconnect messages. A Neighbor message serves both as a request to become neighbors and as the reply that
-// accepts.
+// accepts. emulatesIrohGossip disables the corrections that the Rust library iroh-gossip lacks.
 internal sealed partial class HyParViewCore
 {
     private void OnNeighbor(PeerId sender, NeighborMessage message)

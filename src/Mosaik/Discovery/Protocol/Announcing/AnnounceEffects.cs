@@ -5,7 +5,7 @@ namespace Mosaik.Discovery.Protocol.Announcing;
 /// <summary>The actions that an <see cref="AnnounceCore"/> requests after an input. The caller performs and clears them.</summary>
 internal sealed class AnnounceEffects
 {
-    /// <summary>Whether to broadcast the last published local entry.</summary>
+    /// <summary>Whether to broadcast this node's last published peer entry (the local entry).</summary>
     public bool Announce { get; set; }
 
     /// <summary>Whether to sign a new version of the local entry, which is then announced.</summary>
@@ -17,7 +17,9 @@ internal sealed class AnnounceEffects
     /// <summary>The peers whose pending join requests must be canceled.</summary>
     public List<PeerId> CanceledJoins { get; } = [];
 
-    /// <summary>New gossip neighbors that are not in the catalog. Each needs a catalog sync, unless it has been synced before.</summary>
+    /// <summary>
+    /// New gossip neighbors that are not in the peer catalog. This node exchanges catalogs (syncs) with each, unless it has done so before.
+    /// </summary>
     public List<PeerId> UnknownNeighbors { get; } = [];
 
     /// <summary>The peers that need a catalog sync, even if they have been synced before.</summary>

@@ -5,13 +5,13 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
 /// The catalog's mutable state for one peer. All fields are combined in one object to save memory, because a process may host many nodes
-/// that each need a slot for every peer.
+/// that each need a slot for every peer. Times are wall-clock milliseconds.
 /// </summary>
 internal sealed class CatalogSlot(PeerId id) : IIntrusiveNode<CatalogSlot>
 {
     public PeerId Id { get; } = id;
 
-    /// <summary>The signed entry. A slot never has both a signed and an unsigned entry.</summary>
+    /// <summary>The signed entry. A slot never also has an unsigned entry, which is an entry that the application inserted.</summary>
     public SignedPeerEntry? Signed { get; set; }
 
     public UnsignedPeer? Unsigned { get; set; }

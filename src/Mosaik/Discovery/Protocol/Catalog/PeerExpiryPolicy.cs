@@ -1,6 +1,6 @@
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>Computes when a peer's entry expires and when its keep-alive is overdue.</summary>
+/// <summary>Computes when a peer's entry expires and when its keep-alive is overdue. An entry's timestamp is <c>Version.Update</c>.</summary>
 /// <remarks>
 /// <para>.NET peers are expected to send keep-alives at this node's announce interval, and Rust peers every 22.5 s to 67.5 s. If two
 /// consecutive intervals are longer than expected, the peer's timeout becomes three times the shorter of the two. The factor allows for

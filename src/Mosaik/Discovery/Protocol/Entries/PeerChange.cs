@@ -5,13 +5,10 @@ namespace Mosaik.Discovery.Protocol.Entries;
 /// <summary>How the catalog's view of a peer changed.</summary>
 internal enum PeerChangeKind
 {
-    /// <summary>The peer was added to the catalog.</summary>
     Added,
 
-    /// <summary>The peer's entry was replaced.</summary>
     Updated,
 
-    /// <summary>The peer was removed from the catalog.</summary>
     Removed,
 }
 

@@ -42,7 +42,8 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
 
     /// <summary>
     /// Whether this node can assume that it has discovered all running replicas. The check includes a grace period, because replicas that
-    /// start simultaneously need some time to open their ports.
+    /// start simultaneously need some time to open their ports. The period is longer while mDNS or the DHT is still searching for a first
+    /// peer.
     /// </summary>
     /// <param name="age">How long the calling component has been open.</param>
     public bool HasFoundAllReplicas(TimeSpan age) =>

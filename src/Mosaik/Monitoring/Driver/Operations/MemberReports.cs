@@ -8,7 +8,8 @@ namespace Mosaik.Monitoring.Driver.Operations;
 
 /// <summary>
 /// Builds the <see cref="MemberReport"/> of a local group, which cluster repair commands use, from the group's published status. The voter
-/// set is replicated, so a member has data if it knows any voters.
+/// set is replicated, so a member has data if it knows any voters. A fenced member has stopped serving because of conflicting log
+/// histories. Bonds are the connections to other members, and <c>Store</c> is the name from which the group key is derived.
 /// </summary>
 internal static class MemberReports
 {

@@ -19,8 +19,9 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
     /// <param name="runningNodes">The nodes that are known to be running, whether or not they have opened the group.</param>
     public static RecoveryPlan FromReports(IReadOnlyList<MemberReport> members, params IReadOnlyCollection<PeerId> runningNodes)
     {
-        var membersWithData = MemberReport.GetMembersWithData(members);
+        var membersWithData = MemberReport.GetMembersWithData(members); // most up-to-date log first
         var voters = membersWithData.FindAll(static member => member.HasFlag(MemberReportFlags.CanVote));
+        // A retroactive history id was assigned after an upgrade. It can differ between members without indicating a conflict.
         var histories = voters.Where(static member => member.History is { HasRetroactiveId: false }).DistinctBy(static member => member.HistoryId);
         if (voters.Exists(static member => member.ConflictingHistoryId is not null) || histories.Skip(1).Any())
             return new(RecoveryVerdict.Conflict);

@@ -5,7 +5,8 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
 /// Aggregates producers and consumers into one view per stream. For nodes that send no status reports, the producers are taken from
-/// discovery. In a report, <c>Datum</c> is the name of the message type, and <c>Datums</c> is the message count.
+/// discovery. In a report, <c>Datum</c> is the name of the message type, and <c>Datums</c> is the message count. A producer counts a
+/// message once per consumer, so the stream's <c>Rate</c> divides by the number of connected consumers.
 /// </summary>
 internal static class StreamViewBuilder
 {

@@ -4,8 +4,8 @@ using System.Net;
 namespace Mosaik.Networking.Protocol.Routers;
 
 /// <summary>
-/// The NAT Port Mapping Protocol (RFC 6886 §3). It requests the router's external address unless that is already set, and then a port
-/// mapping. A mapping request with a lifetime of 0 deletes the mapping.
+/// The NAT Port Mapping Protocol (RFC 6886 §3). It requests the router's external address, and then a port mapping. A mapping request with
+/// a lifetime of 0 deletes the mapping. <see cref="BeginRelease"/> presets the external address to skip the first request.
 /// </summary>
 internal sealed class NatPmp : MappingProtocol
 {

@@ -22,7 +22,10 @@ internal sealed class PeerHealthCore
     private TimeSpan _silenceDuration, _nextProbeAt, _windowEndsAt, _bulkUntil;
     private long _windowBytes;
 
-    /// <summary>Records a traffic sample and returns the peer's health.</summary>
+    /// <summary>
+    /// Records a traffic sample and returns the peer's health. A peer with bulk traffic (<see cref="BulkThresholdBytes"/> within
+    /// <see cref="BulkWindow"/>) is reported as transferring.
+    /// </summary>
     /// <param name="bytes">The bytes that the peer has sent or acknowledged since the previous sample.</param>
     /// <param name="rtt">The round-trip time to the peer.</param>
     /// <param name="now">The time.</param>
