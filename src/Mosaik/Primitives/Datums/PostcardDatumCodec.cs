@@ -6,7 +6,6 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Primitives;
 
 /// <summary>The default codec, which serializes messages with postcard.</summary>
-/// <param name="serializer">The serializer that supplies the type's converter.</param>
 internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDatumCodec<T>, ILayoutSource
 {
     private readonly PostcardConverter<T> _converter = serializer.GetConverter<T>();

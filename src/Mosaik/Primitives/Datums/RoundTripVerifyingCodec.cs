@@ -8,7 +8,6 @@ namespace Mosaik.Primitives;
 /// Verifies every encoded value by decoding it again, and rejects the value if decoding fails or yields different data. Serializers such as
 /// System.Text.Json can write values that they cannot read. A single unreadable command in a Raft log would stop every node in the group.
 /// </summary>
-/// <param name="codec">The wrapped codec.</param>
 internal sealed class RoundTripVerifyingCodec<T>(IDatumCodec<T> codec) : IDatumCodec<T>
 {
     public IDatumCodec<T> Inner => codec;
