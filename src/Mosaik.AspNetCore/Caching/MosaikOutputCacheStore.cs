@@ -8,7 +8,7 @@ namespace Mosaik.AspNetCore.Caching;
 /// <summary>Wraps this server's output cache store, and propagates evictions to all servers.</summary>
 /// <remarks>
 /// A response must not be stored if one of its tags was evicted after the request started. The store API does not report when a request
-/// starts, so this class adds a middleware that runs first and records the eviction count.
+/// starts, so this class adds a middleware that runs first and records the tracker's version, which counts evictions.
 /// </remarks>
 internal sealed class MosaikOutputCacheStore(IOutputCacheStore inner, EvictionBroadcaster evictions) : IOutputCacheStore, IStartupFilter, IAsyncDisposable, IDisposable
 {
@@ -33,7 +33,7 @@ internal sealed class MosaikOutputCacheStore(IOutputCacheStore inner, EvictionBr
         await inner.SetAsync(key, value, allTags, validFor, cancellationToken).ConfigureAwait(false);
 
         // An eviction that ran between the check and the write did not remove this entry. A store can remove entries only by tag, so evict
-        // the entry's shard tag, which WithShardTag appended last.
+        // the entry's shard. Each entry belongs to one of 16 shards, whose tag WithShardTag appended last.
         if (evictions.Tracker.IsEvictedSince(startVersion, allTags))
             await inner.EvictByTagAsync(allTags[^1], CancellationToken.None).ConfigureAwait(false);
     }

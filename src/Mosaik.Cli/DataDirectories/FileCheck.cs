@@ -2,11 +2,7 @@ using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Cli.DataDirectories;
 
-/// <summary>The result of verifying the checksums of one file.</summary>
-/// <param name="Name">The file name.</param>
-/// <param name="Bytes">The file size.</param>
-/// <param name="IsIntact">Whether all checksums are valid.</param>
-/// <param name="Description">A description of the content, or of the corruption.</param>
+/// <summary>The result of verifying one file: a snapshot, or a log segment, which consists of numbered write batches.</summary>
 internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string Description)
 {
     /// <summary>

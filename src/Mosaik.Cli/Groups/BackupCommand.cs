@@ -30,7 +30,8 @@ internal static class BackupCommand
         var migrationsBeforeCapture = ReadMigrations(nodeDirectory, id, cancellation);
         using var directory = nodeDirectory.CaptureGroup(id);
 
-        // A partly copied collection that is restored without its source would open as if it were complete.
+        // A partly copied collection that is restored without its source would open as if it were complete. The records are read before and
+        // after the files are captured, because a migration can finish in between.
         if (ReadMigrations(nodeDirectory, id, cancellation).Exists(record => !record.IsComplete || !migrationsBeforeCapture.Contains(record)))
             throw new ToolException("a migration has not finished copying into this collection; try again later, or use 'mosaik group backup-all', which includes the source");
         var group = GroupCommands.ReadGroup(directory, id);

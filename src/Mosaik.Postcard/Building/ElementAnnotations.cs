@@ -37,6 +37,7 @@ internal readonly record struct ElementAnnotations(Type? UnsupportedType, bool H
         var isCollection = member.Type.IsAssignableTo(typeof(System.Collections.IEnumerable));
         foreach (var element in member.ElementType is { } item ? [item] : member.GenericTypeArguments)
         {
+            // Among reference types, only a string in a collection has an encoding for null.
             if (!element.Type.IsValueType && element.ReadState == NullabilityState.Nullable && !(isCollection && element.Type == typeof(string)))
                 return new ElementAnnotations(element.Type, HasNoNulls: false);
             var inner = Read(element);

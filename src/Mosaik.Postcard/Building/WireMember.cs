@@ -8,7 +8,10 @@ namespace Mosaik.Postcard.Building;
 /// <param name="Parameter">The constructor parameter or initializer that sets the member, or null if it is set after construction.</param>
 internal sealed record WireMember(IPropertyShape Property, IParameterShape? Parameter)
 {
-    /// <summary>Whether the member has no accessible setter or constructor parameter, and so needs <see cref="LateSetters"/>.</summary>
+    /// <summary>
+    /// Whether the member has no accessible setter or constructor parameter. <see cref="LateSetters"/> then sets the member after
+    /// construction, by refilling a get-only collection or calling a non-public setter.
+    /// </summary>
     public bool NeedsLateSetter => Parameter is null && !Property.HasSetter;
 
     /// <summary>

@@ -17,6 +17,7 @@ internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
             var count = VarintRuns.Write(batch, writer.FreeSpan, out var length);
             writer.Advance(length);
             values = values[count..];
+            // The vectorized write stopped at a block with a large value. Write that block one integer at a time.
             if (batch.Length - count >= VarintRuns.BlockSize)
             {
                 base.WriteMany(ref writer, values[..VarintRuns.BlockSize]);

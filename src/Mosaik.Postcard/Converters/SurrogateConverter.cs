@@ -22,6 +22,7 @@ internal sealed class SurrogateConverter<T, TSurrogate>(
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
         TryRead(ref reader, isOutermost: false, out value);
 
+    // The outermost (top-level) value may lack trailing members, so its surrogate may too.
     internal override bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) =>
         TryRead(ref reader, isOutermost: true, out value);
 

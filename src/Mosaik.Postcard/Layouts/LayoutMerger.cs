@@ -21,6 +21,7 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
     public Layout Run()
     {
         var nodes = ImmutableArray.CreateBuilder<LayoutNode>();
+        // Merged node i is built from pair i of source node indexes. Building a node appends the pairs of its members' types.
         while (nodes.Count < _pairs.Count)
         {
             var (localType, otherType) = _pairs[nodes.Count];

@@ -8,7 +8,6 @@ namespace Mosaik.Quic.Crypto;
 /// </summary>
 internal sealed class X25519Exchange : KeyExchange
 {
-    /// <summary>Length of private and public keys.</summary>
     internal const int KeyLength = X25519.PointSize;
 
     private readonly byte[] _privateKey = new byte[KeyLength];

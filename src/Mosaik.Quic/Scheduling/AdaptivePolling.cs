@@ -32,8 +32,6 @@ internal struct AdaptivePolling
     private readonly TimeSpan _minPollTime;
     private TimeSpan _averageInterval = MaxInterval;
 
-    /// <summary>Starts at a low estimated rate.</summary>
-    /// <param name="minPollTime">The minimum polling time.</param>
     public AdaptivePolling(TimeSpan minPollTime) => _minPollTime = minPollTime;
 
     /// <summary>How long to poll after the last datagram.</summary>

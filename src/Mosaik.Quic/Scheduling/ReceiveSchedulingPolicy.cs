@@ -57,8 +57,8 @@ internal static class ReceiveSchedulingPolicy
     /// <param name="cooldown">The previous remaining cooldown; negative if it has expired.</param>
     /// <param name="runTime">How long the reader ran.</param>
     /// <param name="isBuiltInStep">
-    /// Whether the reader ran a step of a built-in data type's group. Such a step sends packets and wakes threads, so it often exceeds the
-    /// limit for application code, and it would take longer still on another thread.
+    /// Whether the reader ran the event loop of QUIC or of a replicated data type. Such a loop sends packets and wakes threads, so it often
+    /// exceeds the limit for application code, and it would take longer still on another thread.
     /// </param>
     public static TimeSpan ComputeCooldown(TimeSpan cooldown, TimeSpan runTime, bool isBuiltInStep = false)
     {

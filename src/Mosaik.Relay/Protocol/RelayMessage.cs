@@ -7,8 +7,6 @@ namespace Mosaik.Relay.Protocol;
 /// A relay frame in a pooled buffer. A message has one owner at a time. The owner must either pass the message on or call
 /// <see cref="Release"/>.
 /// </summary>
-/// <param name="Buffer">The buffer.</param>
-/// <param name="Length">The length of the frame.</param>
 internal readonly record struct RelayMessage(byte[] Buffer, int Length)
 {
     public Span<byte> Span => Buffer.AsSpan(0, Length);

@@ -19,7 +19,7 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
 
     private Network Network => provider.GetService<Network>() ?? throw ServiceDirectory.CreateMissingNodeException();
 
-    /// <summary>Announces after startup, because the web server does not know its ports earlier.</summary>
+    /// <summary>Publishes the URLs in the node's peer entry. The web server does not know its ports until it has started.</summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         var text = ServiceOffer.Format(offers.Select(offer => offer.Urls.Count > 0 ? offer : offer with { Urls = GetListeningUrls(offer) }));
@@ -39,6 +39,7 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
         var hasClients = listener.LinkCount > 0;
         Network.Discovery.Describe(ServiceOffer.DescriptionKey, null);
         await listener.DisposeAsync().ConfigureAwait(false);
+        // The signal is never set, so the wait is a plain delay.
         if (hasClients)
             await new Signal().WaitAsync(GracePeriod, CancellationToken.None).ConfigureAwait(false);
     }

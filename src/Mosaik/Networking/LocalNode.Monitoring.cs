@@ -64,9 +64,10 @@ public sealed partial class LocalNode
 
     private void RecordClosed(ITransportConnection connection)
     {
-        // If this node has a network key, KeyedTransport reports the fault instead.
+        // The two transports are the same only if this node has no network key. With a key, KeyedTransport reports the fault.
         if (AuthenticatedTransport == Endpoint && connection.CloseInfo?.RemoteCode == CloseCode.WrongKey)
             Faults.Report(new ContactFault(ContactFaultKind.KeyRequired, connection.RemoteAddress.ToString()) { Peer = connection.RemoteId });
+        // A peer without a round-trip time has no other open connection.
         if (connection.CloseInfo?.Kind == TransportCloseKind.TimedOut && TryGetRtt(connection.RemoteId) is null)
             RecordEvent(new NodeEvent(NodeEventKind.Silent, connection.RemoteId));
     }

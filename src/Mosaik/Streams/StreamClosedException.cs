@@ -26,10 +26,6 @@ public sealed class StreamClosedException : MosaikException
     /// <summary>True if the node has stopped, or false if only this producer or consumer was closed.</summary>
     public bool IsNetworkStopped { get; }
 
-    /// <param name="streamId">The stream.</param>
-    /// <param name="name">The stream's display name.</param>
-    /// <param name="isNetworkStopped">Whether the network has stopped.</param>
-    /// <param name="failure">The error that stopped the node, if any.</param>
     internal static ChannelClosedException CreateChannelClosedException(StreamId streamId, string name, bool isNetworkStopped, Exception? failure = null) =>
         new(new StreamClosedException(streamId, name, isNetworkStopped || failure is not null, failure));
 }

@@ -5,7 +5,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>A value that was passed to <c>SetAsync</c>.</summary>
 /// <param name="TypeDigest">The digest of its type's name.</param>
-/// <param name="TagGenerations">The generations of its tags.</param>
+/// <param name="TagGenerations">The id and generation (version number) of each of its tags.</param>
 /// <param name="Entry">The value, as the L2 cache would store it.</param>
 internal sealed record SharedValue(ulong TypeDigest, Dependency[] TagGenerations, StoredEntry Entry)
 {

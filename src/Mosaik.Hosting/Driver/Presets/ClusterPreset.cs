@@ -10,7 +10,10 @@ namespace Mosaik.Hosting.Driver.Presets;
 /// <summary>Applies the rules of <c>AddMosaikCluster</c> that hold in every environment (docs/guides/hosting.md#safe-defaults).</summary>
 internal static class ClusterPreset
 {
-    /// <summary>Checks the options, and returns them with the policy for the node's groups.</summary>
+    /// <summary>
+    /// Checks the options, and returns them with the policy for the node's groups. <paramref name="allowances"/> lists the checks that the
+    /// setting <c>Mosaik:Allow</c> disables.
+    /// </summary>
     /// <exception cref="MosaikConfigurationException">A required setting is missing. The message lists all missing settings.</exception>
     public static NetworkOptions Apply(NetworkOptions options, Allowances allowances, IServiceProvider provider, NodeRegistration registration)
     {

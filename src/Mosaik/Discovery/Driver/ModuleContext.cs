@@ -12,9 +12,6 @@ namespace Mosaik.Discovery.Driver;
 /// Gives a module, such as streams or groups, access to the node's services: its identity, clock, scheduler, peer catalog and outbound
 /// connections.
 /// </summary>
-/// <param name="discovery">The node's discovery.</param>
-/// <param name="protocol">The module's wire protocol.</param>
-/// <param name="logger">The module's logger.</param>
 internal abstract class ModuleContext(NetworkDiscovery discovery, WireProtocol protocol, ILogger logger)
 {
     private readonly LocalNode _node = discovery.Driver.Node;

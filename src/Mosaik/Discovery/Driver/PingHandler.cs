@@ -40,7 +40,7 @@ internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
     {
         var now = driver.Now.Monotonic;
         driver.Local.Sign(driver.WallMs); // sign pending changes first
-        // The response must carry the newest version, so reuse the cached response only if this node has not signed a newer version.
+        // The response must carry the newest version that this node has signed (HighWaterMark), so an older response is not reused.
         if (Volatile.Read(ref _cachedResponse) is { } cachedResponse && now - cachedResponse.CreatedAt < CacheDuration && cachedResponse.Entry.Version == driver.Local.HighWaterMark)
             return cachedResponse.Entry.Bytes;
         var entry = driver.Local.SignForPingResponse(driver.WallMs);

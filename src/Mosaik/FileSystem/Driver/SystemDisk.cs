@@ -44,7 +44,7 @@ internal sealed class SystemDisk : IDisk
         }
         catch (IOException)
         {
-            return false; // a failed preallocation has no error code, so IsFull cannot tell whether the disk is full
+            return false; // a failed preallocation has no error code, so IsDiskFullError cannot classify it
         }
     }
 

@@ -20,7 +20,7 @@ internal sealed class LinkContext(
     private readonly FrameBudget _syncBudget = new(SyncBudgetBytes, scheduler);
     private readonly FrameBudget _streamsBudget = new(LargeBudgetBytes, scheduler);
 
-    // Pausing a group member's reads would make it appear to have failed.
+    // A group member may buffer several large frames at once, because pausing its reads would make it appear to have failed.
     private readonly FrameBudget _groupsBudget = new(LargeBudgetBytes, scheduler, perPeerShare: LargeBudgetBytes / 2);
     private readonly FrameBudget _customProtocolsBudget = new(LargeBudgetBytes, scheduler);
 

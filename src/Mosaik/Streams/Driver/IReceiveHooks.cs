@@ -10,7 +10,7 @@ namespace Mosaik.Streams.Driver;
 /// </summary>
 internal interface IReceiveHooks<T>
 {
-    /// <summary>The application's message type, which spans and the status show instead of the type that wraps the messages.</summary>
+    /// <summary>The application's message type, which traces and status reports show instead of the wrapper type.</summary>
     Type MessageType { get; }
 
     /// <summary>Returns the codec for one producer's messages.</summary>

@@ -24,6 +24,7 @@ internal sealed partial class ProducerDriver<T>
         lock (_lock)
         {
             isClosed = _isClosed || handle.IsClosed;
+            // Overtake only if every queued send is addressed (has a recipient list), and none shares a recipient with this send.
             if (!isClosed && _sendQueue.Count == _queuedAddressedSendCount && !recipients.Exists(static backlog => backlog.QueuedSendCount > 0) && _core.HasCapacityFor(recipients))
             {
                 _core.PublishTo(recipients, frame, ref effects);

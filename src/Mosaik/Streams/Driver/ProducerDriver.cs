@@ -5,7 +5,7 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>The non-generic base of a produced stream, through which the acceptor serves subscriptions.</summary>
+/// <summary>The non-generic base of a produced stream, so that incoming subscriptions can be served for any message type.</summary>
 internal abstract class ProducerDriver(StreamId streamId, StreamId? alias, Type messageType)
 {
     public StreamId StreamId { get; } = streamId;

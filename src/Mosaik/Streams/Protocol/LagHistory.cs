@@ -12,7 +12,7 @@ internal sealed class LagHistory
     /// <summary>Misses that are closer together than this belong to one episode.</summary>
     private static readonly TimeSpan EpisodeGap = TimeSpan.FromMinutes(1);
 
-    private readonly Dictionary<PeerId, (long Missed, TimeSpan First, TimeSpan Last)> _lags = [];
+    private readonly Dictionary<PeerId, (long Missed, TimeSpan EpisodeStart, TimeSpan Last)> _lags = [];
 
     /// <summary>Records that a consumer missed messages.</summary>
     /// <returns>True if this starts a new episode.</returns>
@@ -22,7 +22,7 @@ internal sealed class LagHistory
         if (!isKnown && _lags.Count == MaxConsumers)
             _lags.Remove(_lags.MinBy(static entry => (entry.Value.Last, entry.Key)).Key);
         var isNewEpisode = !isKnown || now - lag.Last >= EpisodeGap;
-        _lags[consumer] = (lag.Missed + missedCount, isNewEpisode ? now : lag.First, now);
+        _lags[consumer] = (lag.Missed + missedCount, isNewEpisode ? now : lag.EpisodeStart, now);
         return isNewEpisode;
     }
 
@@ -32,7 +32,7 @@ internal sealed class LagHistory
         .. subscribers.Concat(_lags.Where(lag => now - lag.Value.Last < EpisodeGap).Select(static lag => (Peer: lag.Key, Behind: 0L)))
             .GroupBy(static consumer => consumer.Peer, static consumer => consumer.Behind)
             .Select(consumer => _lags.TryGetValue(consumer.Key, out var lag)
-                ? new ConsumerLag(consumer.Key, consumer.Max(), lag.Missed, now - lag.First, now - lag.Last)
+                ? new ConsumerLag(consumer.Key, consumer.Max(), lag.Missed, now - lag.EpisodeStart, now - lag.Last)
                 : new ConsumerLag(consumer.Key, consumer.Max(), 0, default, default))
             .OrderByDescending(static lag => (lag.MissedCount > 0, lag.BacklogCount)).ThenBy(static lag => lag.Peer),
     ];

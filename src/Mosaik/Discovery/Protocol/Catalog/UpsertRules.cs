@@ -28,7 +28,10 @@ internal static class UpsertRules
     public static bool IsWithinDrift(long timeMs, in CatalogTimes times) =>
         Saturating.IsWithin(timeMs, times.NowMs, times.MaxTimeDriftMs);
 
-    /// <summary>Decides how to handle another node's correctly signed departure.</summary>
+    /// <summary>
+    /// Decides how to handle another node's correctly signed departure. A version consists of the process's start time (<c>Start</c>) and
+    /// the time of the entry's last change (<c>Update</c>). All times are Unix milliseconds.
+    /// </summary>
     public static DepartureDecision EvaluateDeparture(PeerVersion lastVersion, long timestampMs, PeerVersion? storedVersion, in CatalogTimes times)
     {
         if (!IsWithinDrift(timestampMs, times))

@@ -19,10 +19,7 @@ internal sealed class RunningSyncs
     /// <summary>Returns the most recently started sync with a peer, or null.</summary>
     public RunningSync? FindLatest(PeerId peer) => GetPeerSyncs(peer) is [.., var latest] ? latest : null;
 
-    /// <summary>
-    /// Returns a sync with the peer that another caller can still share, because it has not sent its snapshot yet. Returns null if there is
-    /// none.
-    /// </summary>
+    /// <summary>Returns a sync that another caller can share because it has not yet captured the catalog to send, or null.</summary>
     public RunningSync? FindShareable(PeerId peer) => GetPeerSyncs(peer).FindLast(static sync => !sync.HasCapturedSnapshot);
 
     /// <summary>Returns a sync by id, or null if it has finished.</summary>
@@ -41,7 +38,7 @@ internal sealed class RunningSyncs
         return new SyncStart(sync.Id, peer, IsNew: true);
     }
 
-    /// <summary>Counts the sync as a background sync from now on, even if it was started by an explicit request.</summary>
+    /// <summary>Makes the sync a background sync, which counts toward a shared concurrency limit and is retried on failure.</summary>
     public void MoveToBackground(RunningSync sync)
     {
         if (!sync.IsBackground)

@@ -23,8 +23,8 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
             .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
         foreach (var member in membersWithData)
         {
-            // A member still reports a conflict after all members of the other history have left. Add such a history as a side without
-            // members: first if it has fenced this member, and last otherwise.
+            // A member still reports a conflict after all members of the other history have left. Unless that history was already discarded
+            // (superseded), add it as a side without members: first if it has fenced this member, and last otherwise.
             if (member.ConflictingHistoryId is { } conflictingId && !sides.Exists(side => side.Id == conflictingId && !side.Members.Contains(member)) && !membersWithData.Exists(other => other.Supersedes(conflictingId)))
                 sides.Insert(member.HasFlag(MemberReportFlags.IsFenced) ? 0 : sides.Count, new ConflictSide(conflictingId, []));
         }

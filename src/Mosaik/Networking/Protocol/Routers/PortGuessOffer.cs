@@ -35,8 +35,9 @@ internal sealed record PortGuessOffer(NatObservation Observation, byte Round)
     }
 
     /// <summary>
-    /// Returns whether the client opens the ports, or null if guessing cannot help. The side with the less stable NAT mapping (the higher
-    /// <see cref="NatBehavior"/> value) opens them. If both behaviors are unknown, the sides alternate each round.
+    /// Returns whether the client opens the ports, or null if guessing cannot help, as when both sides have the same public IP address. The
+    /// side with the less stable NAT mapping (the higher <see cref="NatBehavior"/> value) opens them. If both behaviors are unknown, the
+    /// sides alternate each round.
     /// </summary>
     public static bool? ShouldClientOpenPorts(PortGuessOffer client, PortGuessOffer server)
     {
