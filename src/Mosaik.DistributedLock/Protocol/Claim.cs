@@ -77,7 +77,7 @@ internal sealed class Claim(ulong number, string name, bool canWait, object? cal
     /// <summary>Whether the caller stopped waiting without ever holding the lock. In that case the fencing token was never used.</summary>
     public bool IsAbandoned { get; set; }
 
-    /// <summary>How many times the lock was granted to this queue position after the caller had stopped waiting.</summary>
+    /// <summary>How often this queue position was granted the lock after its caller had left. Limits how often it is taken over.</summary>
     public int WastedGrantCount { get; set; }
 
     /// <summary>The access request or lock name. Waiting claims with equal targets are interchangeable.</summary>

@@ -9,16 +9,16 @@ namespace Mosaik.Collections;
 public abstract partial class CollectionReader
 {
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private protected static async ValueTask<bool> GetReplyAsync(ValueTask<ReplyAt<bool>> exchange) => await exchange.ConfigureAwait(false);
+    private protected static async ValueTask<bool> GetReplyAsync(ValueTask<ReplyAt<bool>> replyTask) => await replyTask.ConfigureAwait(false);
 
     /// <summary>
     /// Returns the revision of a compare-exchange. The revision is known even if the reply with the comparison's result was lost.
     /// </summary>
-    private protected static async ValueTask<Revision> GetRevisionAsync(ValueTask<ReplyAt<bool>> exchange)
+    private protected static async ValueTask<Revision> GetRevisionAsync(ValueTask<ReplyAt<bool>> replyTask)
     {
         try
         {
-            return new Revision((await exchange.ConfigureAwait(false)).Index.Value);
+            return new Revision((await replyTask.ConfigureAwait(false)).Index.Value);
         }
         catch (CollectionOfflineException e) when (e.InnerException is GroupOfflineException { Reason: OfflineReason.ReplyLost, Assigned: { } range })
         {
@@ -28,14 +28,10 @@ public abstract partial class CollectionReader
 
     /// <summary>
     /// Runs a compare-exchange. The first attempt is submitted synchronously. If the local replica holds the expected value, the command
-    /// expects that value's stored bytes, because equal values can have different encodings.
+    /// expects the bytes from <paramref name="readStoredBytes"/>, because equal values can have different encodings.
+    /// <paramref name="encode"/> builds the command from the expected and new bytes (null: no value). Exceptions report
+    /// <paramref name="arguments"/>.
     /// </summary>
-    /// <param name="arguments">The caller's arguments, for exceptions.</param>
-    /// <param name="expected">The expected value.</param>
-    /// <param name="replacement">The new value.</param>
-    /// <param name="readStoredBytes">Returns the bytes stored on this node, or null if there is no value.</param>
-    /// <param name="encode">Encodes the command for the expected and the new bytes.</param>
-    /// <param name="cancellationToken">Stops the wait and further attempts.</param>
     private protected ValueTask<ReplyAt<bool>> RunCompareExchangeAsync<TArguments, TValue>(
         TArguments arguments,
         Optional<TValue> expected,

@@ -131,6 +131,7 @@ public sealed class TableTransaction<TKey, TValue>
     private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range)
     {
         ThrowIfClosed();
+        // Negative enum keys are stored last, so one key range can map to several stored ranges.
         foreach (var (from, to) in SignedEnumOrder.GetStoredRanges(range.From, range.To))
         {
             var condition = new ReadCondition(from, to, 0, _state.Revision);

@@ -64,7 +64,7 @@ internal sealed class WriteLog(int maxWrites)
     }
 
     /// <summary>Returns the next write to send, and advances the send position. <see cref="HasUnsent"/> must be true.</summary>
-    public (byte[] Key, long Stamp, long Number) TakeNextToSend()
+    public (byte[] Key, long VersionTimestamp, long Sequence) TakeNextToSend()
     {
         SentWatermark = GetWatermark(SentWatermark.Sequence + 1);
         HighestSentSequence = Math.Max(HighestSentSequence, SentWatermark.Sequence);

@@ -95,7 +95,7 @@ internal sealed partial class TreeEditor<T>
     /// Joins adjacent subtrees of equal height into one or two nodes. Underfull nodes are allowed only at the edges of a tree, so the nodes
     /// along the seam are joined recursively, from the leaves up. A node that is still underfull is then merged with its neighbor.
     /// </summary>
-    private (TreeNode One, TreeNode? Other) JoinNodes(TreeNode left, TreeNode right)
+    private (TreeNode Joined, TreeNode? Overflow) JoinNodes(TreeNode left, TreeNode right)
     {
         if (left is not InnerNode leftNode || right is not InnerNode rightNode)
             return JoinLeaves(left, right);
@@ -125,7 +125,7 @@ internal sealed partial class TreeEditor<T>
         return (CreateParent(childSpan[..(childSpan.Length / 2)]), CreateParent(childSpan[(childSpan.Length / 2)..]));
     }
 
-    private (TreeNode One, TreeNode? Other) JoinLeaves(TreeNode left, TreeNode right)
+    private (TreeNode Joined, TreeNode? Overflow) JoinLeaves(TreeNode left, TreeNode right)
     {
         var total = left.Length + right.Length;
         if (total > TreeNode.Capacity && left.Length >= TreeNode.MinLength && right.Length >= TreeNode.MinLength)

@@ -10,13 +10,12 @@ namespace Mosaik.Collections.Persistent;
 /// <para>Every node is at least half full, except on the left and right edges. This exception lets appends and prepends fill their leaves
 /// completely. An item's rank is its 64-bit sort key.</para> <para>The editor is not thread-safe. Frozen versions are.</para>
 /// </remarks>
-/// <typeparam name="T">The items.</typeparam>
 /// <param name="getWeight">Returns the weight of an item, such as its size in bytes. It may be null if <see cref="Weight"/> is not needed.</param>
 internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     where T : class
 {
     private TreeNode _root = TreeNode.Empty;
-    private object _owner = new();
+    private object _owner = new(); // only nodes that carry this token may be modified in place
 
     // Fast path for appends: items go directly into _lastLeaf, and updating the ancestors' counts is deferred.
     private TreeNode? _lastLeaf;
@@ -158,7 +157,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
         _root = CollapseRoot(root);
     }
 
-    private static (TreeNode Leaf, int At) GetLeaf(TreeNode node, in TreePath path)
+    private static (TreeNode Leaf, int SlotIndex) GetLeaf(TreeNode node, in TreePath path)
     {
         var level = 0;
         while (node is InnerNode inner)

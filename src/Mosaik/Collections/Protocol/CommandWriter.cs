@@ -133,5 +133,4 @@ internal ref struct CommandWriter : IDisposable
     }
 }
 
-/// <summary>Writes fields of a command.</summary>
 internal delegate void FieldWriter<T>(ref CommandWriter writer, T arguments);

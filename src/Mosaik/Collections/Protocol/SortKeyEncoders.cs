@@ -17,8 +17,8 @@ namespace Mosaik.Collections.Protocol;
 /// </remarks>
 internal sealed class SortKeyEncoders : TypeShapeVisitor
 {
-    private const byte NoneTag = 0;
-    private const byte SomeTag = 1;
+    private const byte NoneTag = 0; // also terminates a sequence or a string
+    private const byte SomeTag = 1; // also precedes an element, and follows an escaped zero
 
     private static readonly Dictionary<Type, object> SimpleEncoders = new object[]
     {

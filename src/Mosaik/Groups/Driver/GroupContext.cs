@@ -98,6 +98,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public ApplyWatchdog ApplyWatchdog { get; } = new(node.TimeProvider, node.Logger, definition.Id);
 
+    /// <summary>Whether peers without the .NET protocol extensions, such as Rust nodes, are rejected.</summary>
     public bool RequiresPeerExtensions { get; init; }
 
     /// <summary>Whether the catch-up protocol keeps slices of received messages, so that their buffers cannot be pooled.</summary>

@@ -7,7 +7,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// The methods and properties that a GroupCall uses when the loop starts it.
+// The members that a GroupCall uses when the group's event loop starts it. A seal makes the group read-only for a migration.
 internal sealed partial class GroupDriver
 {
     public LogCursor Committed

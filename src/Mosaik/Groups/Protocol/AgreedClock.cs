@@ -33,8 +33,8 @@ internal sealed class AgreedClock
     // How long this clock must be ahead before it pauses or rewinds. The delays filter out brief backward jumps of the voters' wall clocks.
     private static readonly TimeSpan PauseDelay = TimeSpan.FromSeconds(5), RewindDelay = TimeSpan.FromSeconds(30);
 
-    // A lower bound for the agreed time. The other fields are local monotonic times: when the bound was observed, since when this clock has
-    // been ahead of the voters' wall clocks, and since when it has been ahead by more than MaxPauseMs.
+    // The agreed time from which GetMinTimestamp extrapolates. The other fields, like every "now", are local monotonic times: when that
+    // bound was observed, since when this clock has been ahead of the voters' wall clocks, and since when by more than MaxPauseMs.
     private long _lowerBound;
     private TimeSpan? _lowerBoundAt, _aheadSince, _farAheadSince;
 

@@ -19,6 +19,7 @@ internal sealed class JobScheduler(JobDriver driver)
     private readonly ScheduleCore _core = new(Hash(driver.Context.LocalId), driver.Context.Policy.ApplicationTime?.GetUtcNow().ToUnixTimeMilliseconds());
     private TimeSpan _nextPlanAt;
 
+    /// <summary>The numbers of overdue schedules, and of stored schedules that this node declares differently or omits.</summary>
     public (int Overdue, int Overridden) ProblemCounts
     {
         get
@@ -132,7 +133,7 @@ internal sealed class JobScheduler(JobDriver driver)
     /// <summary>Repeats a compare-and-swap until it succeeds. Returns false if <paramref name="plan"/> returns no change.</summary>
     private async ValueTask<bool> UpdateAsync(string name, Func<StoredSchedule?, ScheduleChange?> plan, CancellationToken cancellationToken)
     {
-        // The no-op brings the local replica up to date without activating feature level 2 for a mistyped name.
+        // The no-op brings the local replica up to date without activating feature level 2 (newer commands) for a mistyped name.
         await driver.ExecuteOperationAsync(RequestQueue.NoOpOperation, cancellationToken).ConfigureAwait(false);
         while (plan(ReadSchedules().ByName.GetValueOrDefault(name)) is { } change)
         {

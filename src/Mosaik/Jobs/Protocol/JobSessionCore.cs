@@ -43,7 +43,7 @@ internal sealed partial class JobSessionCore
 
     public JobEffects Effects { get; } = new();
 
-    /// <summary>Whether a local worker has a subscription that cannot be sent before feature level 2 is active.</summary>
+    /// <summary>Whether a local worker's subscription cannot be sent until feature level 2 (the newer command format) is active.</summary>
     public bool IsAwaitingLevelTwo => Replica.FeatureLevel == 1 && _workers.Exists(static worker => worker.Subscription is not null);
 
     /// <summary>
@@ -154,7 +154,7 @@ internal sealed partial class JobSessionCore
         foreach (var worker in _workers)
         {
             if (Replica.FindProcess(_sessionId)?.FindOffer(worker.Offer.Group) is not null && Replica.FindGroup(worker.Offer.Group) is null)
-                worker.IsStopping = worker.IsRejected = true;
+                worker.IsStopping = worker.IsRejected = true; // the queue could not create the consumer group
         }
     }
 
@@ -182,7 +182,7 @@ internal sealed partial class JobSessionCore
             // The state machine of level 1 stores the error of a dead letter without checking the queue's size, so the sender has to check.
             // The sender takes less than an equal share of the space, because its replica may not show all workers yet.
             settlement = settlement with { Error = Replica.TruncateError(settlement.Error, _settings.Admission.MaxBytes, errorBytes, 2 * (Replica.Processes.Count + 1)) };
-            errorBytes += 2 * settlement.Error.Length;
+            errorBytes += 2 * settlement.Error.Length; // UTF-16
         }
 
         return settlements;

@@ -2,6 +2,7 @@ namespace Mosaik.Jobs.Protocol;
 
 // Admits new jobs, and accounts for the size of the queue. Each subscribing consumer group stores its own copy of a job. Until the first
 // group exists, a placeholder group with an empty name stores the only copy. Error texts count as two bytes per character (UTF-16).
+// Receipts deduplicate the jobs from transactional outboxes. The Enqueue methods return a JobReply code.
 internal sealed partial class QueueReplicaCore
 {
     private const int ShortErrorLength = 100;

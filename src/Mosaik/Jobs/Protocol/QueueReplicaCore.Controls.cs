@@ -3,7 +3,8 @@ using Mosaik.Jobs.Protocol.Outbox;
 
 namespace Mosaik.Jobs.Protocol;
 
-// The administrative requests and subscriptions of feature level 2 (docs/protocol/jobs.md#feature-level-2). Job number 0 selects all jobs.
+// The administrative requests (controls) and subscriptions of the newer command format (docs/protocol/jobs.md#feature-level-2). Job number
+// 0 selects all jobs. An offer announces a process's worker capacity for one consumer group.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
@@ -18,7 +19,7 @@ internal sealed partial class QueueReplicaCore
     /// <summary>The maximum number of running jobs in each consumer group, or 0 for no limit.</summary>
     public int ConcurrencyLimit { get; private set; }
 
-    public OutboxReceipts Receipts { get; } = new();
+    public OutboxReceipts Receipts { get; } = new(); // deduplicates the batches that transactional outboxes forward
 
     public IEnumerable<ConsumerGroupState> SelectGroups(string? name) => _groups.Where(group => name is null || group.Name == name);
 

@@ -11,8 +11,9 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// The state machine of a table (docs/protocol/tables.md). It treats keys and values as opaque bytes, so it behaves the same in every
-/// application version. An ephemeral row is owned by a client session. When that session's lease expires, the row is suspended: it becomes
-/// a tombstone that keeps its value, and is restored if the session returns.
+/// application version. An ephemeral row is owned by a client session. When that session's lease expires (Revoke), the row is suspended: it
+/// becomes a tombstone that keeps its value, and is restored if the session returns. A session that closes (Release) removes its ephemeral
+/// rows. A proposal is one transaction's read conditions and writes.
 /// </summary>
 internal sealed partial class TableCore(TableLimits limits)
 {

@@ -12,7 +12,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : KeyedMerge(core, localPeer, scope, replay)
 {
     // Initially, the key versions of the local log. Once a key is resolved, this holds its version in the preview (the committed state plus
-    // the pending changes).
+    // the pending changes). A version's SeenWrites are the key's last write in each term that the log has seen. Its StaleChange is a
+    // delayed merge command's overwrite of a newer value. Throughout this class, a key is passed as any stored item with that key.
     private readonly KeyVersions _versions = new();
     private readonly KeyVersions _remoteVersions = new();
 

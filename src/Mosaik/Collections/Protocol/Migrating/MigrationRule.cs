@@ -117,8 +117,8 @@ internal sealed record MigrationRule
         if (TargetRevision < record.TargetRevision || IsCopyDiscarded)
             return IsTargetLeader && IsTargetOnline && IsSourceOnline && !HasUnawareSourceWriters ? CopyStep : MigrationStep.AwaitTarget;
 
-        // A rollback may have unsealed the source. Seal it again only when the target is online, so that the old release can write to the
-        // source until the target is usable.
+        // Rolling back the application may have unsealed the source. Seal it again only when the target is online, so that the old release
+        // can write to the source until the target is usable.
         return IsTargetUsedByUnawareReplicas || IsRestoredWithoutSource ? MigrationStep.Open
             : HasLateWrites is null ? MigrationStep.AwaitSource
             : !(record.KeepsSourceSealed && MustSealSource) ? MigrationStep.Open

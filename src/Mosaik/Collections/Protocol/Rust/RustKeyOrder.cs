@@ -19,9 +19,7 @@ internal sealed class RustKeyOrder(HashInputWriter writeHashInput)
 
     private readonly SipHash _hasher = CreateHasher();
 
-    /// <summary>Returns the items in Rust's order. The sort is stable.</summary>
-    /// <param name="items">The items.</param>
-    /// <param name="positions">The trie position of each returned item.</param>
+    /// <summary>Returns the items in Rust's order, and the trie position of each returned item. The sort is stable.</summary>
     public StoredItem[] Sort(Tree<StoredItem> items, out uint[] positions)
     {
         var (sortedItems, sortKeys) = (new StoredItem[items.Count], new ulong[items.Count]);
@@ -38,8 +36,7 @@ internal sealed class RustKeyOrder(HashInputWriter writeHashInput)
         return sortedItems;
     }
 
-    /// <summary>Computes SipHash-1-3 with an all-zero hash key.</summary>
-    /// <param name="key">A key's encoding.</param>
+    /// <summary>Hashes a collection key's encoding with SipHash-1-3 and an all-zero secret.</summary>
     public ulong HashKey(ReadOnlySpan<byte> key)
     {
         scoped var reader = new PostcardReader(key);

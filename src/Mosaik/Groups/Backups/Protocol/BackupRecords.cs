@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <param name="Id">A random id, with which a node recognizes one backup under two URLs.</param>
 /// <param name="Network">The cluster's network.</param>
 /// <param name="CreatedAt">When the backup was started, in Unix milliseconds.</param>
-/// <param name="ClusterIds">The ids of the cluster.</param>
+/// <param name="ClusterIds">The ids by which the cluster is known. A writer must have at least one of them.</param>
 internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt, IReadOnlyList<Guid> ClusterIds)
 {
     private const int MaxClusterIds = 64, GuidBytes = 16;

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 // The initiating side of the handshake that creates a bond (a connection between two group members). An entry is a node's signed discovery
-// record. _evidence holds the reasons to believe that a peer is a member. Dials and bonds are numbered to tell them apart.
+// record. An extension is the handshake block that only .NET nodes send. Dials and bonds are numbered to tell them apart.
 internal sealed partial class BondManager
 {
     /// <summary>The maximum number of consecutive retries after the peer responds with UnknownPeer.</summary>

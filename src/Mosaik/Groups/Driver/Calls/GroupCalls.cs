@@ -104,7 +104,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         if (call.Mode == SubmitMode.WaitForCommit)
             context.Statistics.OnWriteStarted(call);
         if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1 } && context.RequiresQuorum)
-            context.RecentReplies ??= new RecentReplies();
+            context.RecentReplies ??= new RecentReplies(); // lets Complete find the reply if the call succeeds without one
         if (call.Retry is { } retry)
             _retrier.Submit(retry, context.Now, effects);
         else

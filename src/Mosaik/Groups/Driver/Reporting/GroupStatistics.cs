@@ -26,7 +26,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     /// <summary>How long this leader has had uncommitted entries without committing any entry.</summary>
     public TimeSpan CommitStallDuration => Volatile.Read(ref _pendingSinceTicks) is not NothingPending and var since ? context.Now - new TimeSpan(since) : TimeSpan.Zero;
 
-    /// <summary>Whether a flush has been pending for several seconds.</summary>
+    /// <summary>Whether a disk flush (fsync) has been pending for several seconds.</summary>
     public bool IsFlushStalled { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Why the group has terminated. It is set before the last status is published.</summary>

@@ -50,15 +50,10 @@ internal sealed class NodeDataDirectory : IDisposable
 
     public JournalLimits Limits { get; }
 
-    /// <summary>Locks the data directory, and reads or creates the node's identity. Returns null if the node has no data directory.</summary>
-    /// <param name="path">The directory, or null.</param>
-    /// <param name="overrides">Overrides for tests.</param>
-    /// <param name="network">The network that the directory must belong to.</param>
-    /// <param name="key">The configured key. If null, the directory's key is used, or a new one is created.</param>
-    /// <param name="random">The source of a new key.</param>
-    /// <param name="scheduler">The node's scheduler.</param>
-    /// <param name="time">The node's clock, or null for the system clock.</param>
-    /// <param name="loggers">The node's logger factory, if it has one.</param>
+    /// <summary>
+    /// Locks the data directory, and reads or creates the node's identity. Returns null if the node has no data directory. If
+    /// <paramref name="key"/> is null, the directory's key is used, or a new key is created. Only tests set <paramref name="overrides"/>.
+    /// </summary>
     /// <exception cref="MosaikConfigurationException">The directory is in use, or belongs to another node or network.</exception>
     /// <exception cref="StorageException">The directory cannot be read or written.</exception>
     public static NodeDataDirectory? Open(

@@ -7,8 +7,8 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// Opens the directory of one group, and handles directories that are corrupted or were restored from an outdated copy
-/// (docs/protocol/storage.md#starting).
+/// Opens the directory that holds one group's journal (write-ahead log and snapshots), and handles directories that are corrupted or were
+/// restored from an outdated copy (docs/protocol/storage.md#starting).
 /// </summary>
 /// <param name="disk">The directory.</param>
 /// <param name="group">The group's id.</param>

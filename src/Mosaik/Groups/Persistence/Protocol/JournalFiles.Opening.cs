@@ -5,20 +5,17 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Replays the journal at startup (docs/protocol/storage.md#starting).
+// Replays the journal at startup (docs/protocol/storage.md#starting). The journal consists of snapshots and numbered log files (segments).
+// A segment holds consecutively numbered batches, which are the units of writing.
 internal sealed partial class JournalFiles
 {
     // Holds one segment at a time while the journal is being opened.
     private byte[] _readBuffer = [];
 
-    /// <summary>Replays the journal and opens it for appending. An empty directory yields an empty log and an empty hard state.</summary>
-    /// <param name="disk">The group's directory.</param>
-    /// <param name="group">The group's id.</param>
-    /// <param name="incarnation">The incarnation (the id of this member's stored state) to use if the directory is empty.</param>
-    /// <param name="random">The source of the segments' salts.</param>
-    /// <param name="log">Receives the entries.</param>
-    /// <param name="restored">The hard state and the snapshot that were read.</param>
-    /// <param name="sizes">The sizes of new segments, or null for the defaults.</param>
+    /// <summary>
+    /// Replays the journal's entries into <paramref name="log"/>, and opens the journal for appending. An empty directory yields an empty
+    /// log, and adopts <paramref name="incarnation"/> as the id of this member's stored state.
+    /// </summary>
     /// <exception cref="JournalDamagedException">Data that was once durable is missing.</exception>
     /// <exception cref="JournalFormatException">A later version has written the journal.</exception>
     public static JournalFiles Open(

@@ -8,7 +8,7 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // The operations that state sync (log replay or snapshot transfer) needs from the core. ISyncHost and ICatchUpHost document them. A lineage
-// is the id of the bootstrap that started a log.
+// is the id of the bootstrap that started a log. An unloaded state machine has freed its data to receive a snapshot.
 internal sealed partial class RaftCore : ICatchUpHost
 {
     /// <inheritdoc cref="RaftLog.IsUnloaded"/>

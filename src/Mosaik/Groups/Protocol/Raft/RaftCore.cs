@@ -58,10 +58,10 @@ internal sealed partial class RaftCore
     private readonly RaftLog _log;
     private readonly QuorumPolicy _quorum;
     private readonly ElectionTimer _electionTimer;
-    private readonly EarlyElection _earlyElection;
+    private readonly EarlyElection _earlyElection; // skips the bootstrap delay once all expected members are connected
     private readonly PartitionTieBreak _tieBreak;
-    private readonly StaleCopyDetector _staleCopyDetector;
-    private readonly RestartBarrier _restartBarrier;
+    private readonly StaleCopyDetector _staleCopyDetector; // detects a start from an outdated copy of the data directory
+    private readonly RestartBarrier _restartBarrier; // in Available mode, makes a restarted member wait for its last known peers
     private readonly KnownMembers _knownMembers;
     private readonly DepartureTracker _departure;
     private readonly CarriedCalls _callsAcrossLeaderTransfer;

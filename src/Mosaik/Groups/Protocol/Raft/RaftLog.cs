@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
 /// A member's log and the state machine that its committed entries are applied to. It appends, commits and rolls back entries
-/// (docs/protocol/groups.md#rolling-back-entries). No other type changes the log store.
+/// (docs/protocol/groups.md#rolling-back-entries). No other type changes the log store. On a member with a disk, <see cref="PendingWrite"/>
+/// collects the changes for the next disk write.
 /// </summary>
 internal sealed partial class RaftLog
 {
@@ -174,7 +175,7 @@ internal sealed partial class RaftLog
         _pendingCalls.OnSnapshotInstalled(snapshotCursor.Index, _step.Effects);
         var previousIndex = Committed.Index;
         Committed = snapshotCursor;
-        IsUnloaded = false;
+        IsUnloaded = false; // the state machine may have freed its data to make room for the snapshot
         if (_settings.IsMajorityMode && _store.TermAt(snapshotCursor.Index) == snapshotCursor.Term)
         {
             // Keep the entries after the snapshot: this member may have acknowledged them, and the leader relies on that.

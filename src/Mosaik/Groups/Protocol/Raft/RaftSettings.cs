@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>The fixed configuration of a <see cref="RaftCore"/>. The code that creates it must validate it.</summary>
-/// <remarks>The settable properties depend on the disk's contents. They are set before the core starts, and never afterwards.</remarks>
+/// <remarks>The properties with a <c>set</c> accessor depend on the disk's contents. They are set only before the core starts.</remarks>
 internal sealed record RaftSettings
 {
     public required PeerId LocalId { get; init; }

@@ -9,8 +9,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Quotas.Driver;
 
 /// <summary>
-/// Records one group's memory and disk usage in the node's budget, and suspends the group on this node if the group's data does not fit
-/// within the node's quotas. The methods in this file run on the group's event loop.
+/// Records one group's memory and disk usage in the node's budget, and suspends the group on this node (disconnects it from the other
+/// members) if its data exceeds the node's quotas. The methods in this file run on the group's event loop.
 /// </summary>
 /// <param name="context">The group's context.</param>
 /// <param name="machine">

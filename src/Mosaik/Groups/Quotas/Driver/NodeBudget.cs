@@ -11,7 +11,7 @@ internal sealed class NodeBudget
     private readonly QuotaSetting _diskSetting;
     private long _inFlightBytes, _memoryLimit, _untrackedHeapBytes, _diskLimit, _fileBytes, _freeDiskBytes;
 
-    /// <summary>Creates the budget. A null quota setting selects the default quota.</summary>
+    /// <summary>A null quota setting selects the default quota. The optional probe measures the heap and the disk.</summary>
     public NodeBudget(QuotaSetting? memory, QuotaSetting? disk, IResourceProbe? probe)
     {
         (Probe, _diskSetting, HasExplicitQuota) = (probe, disk ?? new(null, 100), memory is { IsOff: false } || disk is { IsOff: false });

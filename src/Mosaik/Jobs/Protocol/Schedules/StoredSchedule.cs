@@ -29,7 +29,7 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
 
     public bool IsPaused { get; init; }
 
-    /// <summary>The time at which a release stopped declaring the schedule, or zero. The record is kept for a rollback.</summary>
+    /// <summary>When a release stopped declaring the schedule, or zero. The record is kept in case that release is rolled back.</summary>
     public long RetiredAt { get; init; }
 
     public bool IsValid() => Name.Length is > 0 and <= JobLimits.MaxNameLength && Rule.IsValid() && PendingTriggerCount >= 0 && Job?.IsValid() != false

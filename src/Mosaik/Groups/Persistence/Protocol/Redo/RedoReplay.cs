@@ -2,7 +2,10 @@ using Mosaik.FileSystem;
 
 namespace Mosaik.Groups.Persistence.Protocol.Redo;
 
-/// <summary>Copies the records of the <see cref="RedoLog"/> into the journals. Repeating an interrupted replay is harmless.</summary>
+/// <summary>
+/// Copies the records of the node's shared <see cref="RedoLog"/>, which holds the latest writes of all groups, into each group's own
+/// journal (write-ahead log). Repeating an interrupted replay is harmless.
+/// </summary>
 internal static class RedoReplay
 {
     /// <summary>Completes the journals after a crash, and deletes the redo log. The caller must hold the directory's lock.</summary>
@@ -45,7 +48,7 @@ internal static class RedoReplay
     }
 
     /// <summary>Returns each group's directory with its records. Omits the groups whose directories have been deleted.</summary>
-    public static IEnumerable<(IDisk Folder, IEnumerable<RedoRecord> Records)> GroupByDirectory(IDisk groupsDirectory, IEnumerable<RedoRecord> records)
+    public static IEnumerable<(IDisk Directory, IEnumerable<RedoRecord> Records)> GroupByDirectory(IDisk groupsDirectory, IEnumerable<RedoRecord> records)
     {
         var existing = groupsDirectory.ListDirectories().ToHashSet(StringComparer.Ordinal);
         return records.GroupBy(static record => record.Group).Where(group => existing.Contains($"{group.Key}"))

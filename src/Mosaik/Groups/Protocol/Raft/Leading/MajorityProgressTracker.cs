@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Computes the leader's quorums in Majority mode, from the responses received in the current term. Members outside the voter set are
-/// tracked too, so that their progress counts as soon as they become voters.
+/// Computes the leader's quorums in Majority mode, from the responses received in the current term. Standbys (members with the voter role
+/// outside the voter set) are tracked too, so that their progress counts as soon as they join the set.
 /// </summary>
 internal sealed class MajorityProgressTracker : ProgressTracker
 {

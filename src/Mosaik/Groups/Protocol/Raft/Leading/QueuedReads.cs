@@ -17,7 +17,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     /// </summary>
     public static readonly TimeSpan ProbeTimeout = TimeSpan.FromMilliseconds(10);
 
-    // Ordered by arrival, so reads with an assigned round precede unassigned reads.
+    // Ordered by arrival, so reads that have been assigned a heartbeat round precede unassigned reads (round 0).
     private readonly List<QueuedRead> _reads = [];
 
     public int Count => _reads.Count;

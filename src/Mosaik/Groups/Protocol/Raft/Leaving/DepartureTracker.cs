@@ -107,7 +107,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     {
         if (!bond.AnnouncesDeparture || message is not [_, <= (byte)LeavingStep.Released and var phase, ..])
             return false;
-        bond.IsDepartureUrgent |= message is [_, _, 1, ..];
+        bond.IsDepartureUrgent |= message is [_, _, 1, ..]; // the bytes are the message kind, the phase and an optional urgent flag
         if ((LeavingStep)phase == LeavingStep.Final)
             bond.Departure = DeparturePhase.Final;
         else if ((LeavingStep)phase == LeavingStep.Announced && bond.Departure == DeparturePhase.None)
@@ -137,7 +137,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             _graceDeadline = null;
         else if (!isNeeded && !canLeaderRelease)
             MarkFinal();
-        else if (!isNeeded || (leader is not null && !canLeaderRelease && IsNextToLeave(voterSet!))) // isNeeded implies a voter set
+        else if (!isNeeded || (leader is not null && !canLeaderRelease && IsNextToLeave(voterSet!))) // a needed vote implies a voter set
             MarkFinalAfterGracePeriod();
         else
             _graceDeadline = null;
