@@ -58,7 +58,10 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             _registration = Token.UnsafeRegister(CancellationCallback, this);
     }
 
-    /// <summary>Completes the wait with a result. The owner must complete or <see cref="Fail"/> each wait exactly once.</summary>
+    /// <summary>
+    /// Completes the wait with a result. The owner must complete or <see cref="Fail"/> each wait exactly once. The awaiter is queued,
+    /// unless it is internal work and this thread has offered to run it next (<see cref="ContinuationChain.BeginHandOff"/>).
+    /// </summary>
     internal void Succeed(T result)
     {
         if (SetResult(result) && !(_isNodeWork && ContinuationChain.TryHandOff(this)))

@@ -260,6 +260,7 @@ public sealed class NetworkGroups
         options = ApplyNodeConstraints(Context.Policy.PrepareGroup?.Invoke(options, machine is NoOp ? null : machine.StateSync) ?? options);
         OptionCheck.Require(options.Secret is null || !key.IsSecret, nameof(options.Secret), "must not be set for a group that has its own key");
         var originalKey = key;
+        // In these cases key.Secret holds only a name, from which the real key is derived.
         if (options.Secret is not null || options.Collection is not null)
             (options, key) = (options with { KeyName = (StoreId)key.Secret }, GroupKey.FromName(key.Secret, options.Secret));
         if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
@@ -343,8 +344,8 @@ public sealed class NetworkGroups
     private T RegisterAndCreate<T>(GroupDefinition definition, GroupOptions options, Func<OpenGroupRegistration, T> create)
         where T : GroupInstance
     {
-        var first = DefinitionDriver.CreateInitialAnnouncement(definition, options, isStored: options.IsStored != false && Context.DataDirectory is not null);
-        var registration = Context.Definitions.Add(definition, first);
+        var announcement = DefinitionDriver.CreateInitialAnnouncement(definition, options, isStored: options.IsStored != false && Context.DataDirectory is not null);
+        var registration = Context.Definitions.Add(definition, announcement);
         try
         {
             var instance = create(registration);

@@ -29,7 +29,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
 
     public bool HasRequestsToSend => _sendQueue.Count > 0;
 
-    /// <summary>Starts a lookup, or returns the pending lookup for the key.</summary>
+    /// <summary>Starts a lookup, or returns the pending lookup for the key. <paramref name="tick"/> counts periodic timer ticks.</summary>
     public Lookup Start(byte[] key, bool hasFactory, long tick, TimeSpan now)
     {
         var lookupsByKey = hasFactory ? _claimsByKey : _readsByKey;
@@ -91,8 +91,8 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
     }
 
     /// <summary>
-    /// Records that a member has declined or is busy. If the response had a usable value, <see cref="OnEntry"/> has already completed the
-    /// lookup.
+    /// Records that a member is busy, or has declined (it offers no value and does not object). If the response had a usable value,
+    /// <see cref="OnEntry"/> has already completed the lookup.
     /// </summary>
     public void OnResponse(ulong senderId, long id, bool isBusy, TimeSpan now)
     {

@@ -18,6 +18,7 @@ internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] 
     /// </summary>
     public JsonView?[]? FindOrigins()
     {
+        // Match by id if possible, and otherwise by fingerprint, a canonical string of the properties that this version knows.
         if (HaveUniqueIds(storedElements) && HaveUniqueIds(updatedElements))
             return TryPairByKey(static element => element.Id) ? _origins : null;
         if (!TryPairByKey(static element => element.Fingerprint))
@@ -61,6 +62,7 @@ internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] 
 
     private int CountEqualProperties(int i, int j) => storedElements[i].KnownProperties.Count(member => member.Value.Fingerprint == updatedElements[j].KnownProperties.GetValueOrDefault(member.Key)?.Fingerprint);
 
+    // The first declared property usually identifies an object that has no id.
     private bool HasSameFirstProperty(int i, int j) => storedElements[i].HasSameType(updatedElements[j]) && storedElements[i].FirstPropertyFingerprint == updatedElements[j].FirstPropertyFingerprint;
 
     private bool IsEditedInPlace(int i) => _unmatchedUpdated.Contains(i) && HasSameFirstProperty(i, i)

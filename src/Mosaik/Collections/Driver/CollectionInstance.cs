@@ -70,7 +70,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     public CollectionMetrics Metrics { get; set; } = null!; // set before the instance is shared
 
-    public Merger Merger { get; set; } = null!; // set before the instance is shared
+    public Merger Merger { get; set; } = null!; // reapplies writes that were rolled back after a partition; set before sharing
 
     public OfflineWarnings Warnings { get; set; } = null!; // set before the instance is shared
 
@@ -129,7 +129,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
             throw CollectionClosedException.FromFailure(StoreId, failure);
     }
 
-    /// <summary>Runs on the group's loop.</summary>
+    /// <summary>Makes a new state visible to readers. Runs on the group's event loop.</summary>
     public void Publish(CollectionState state)
     {
         Volatile.Write(ref _state, state);

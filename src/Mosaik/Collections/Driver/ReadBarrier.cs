@@ -28,9 +28,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
 
     private ObservedValue<GroupStatus> Status => instance.Group.When.Status;
 
-    /// <summary>Waits until the local state is current.</summary>
-    /// <param name="timeout">How long to wait. If the group is online, the wait is at least the group's query timeout.</param>
-    /// <param name="cancellationToken">Cancels this caller's wait only.</param>
+    /// <summary>Waits until the local state is current. If the group is online, the timeout is at least the group's query timeout.</summary>
     public async ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         var (group, startedAt) = (instance.Group, context.Now);

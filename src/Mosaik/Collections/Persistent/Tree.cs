@@ -30,7 +30,7 @@ internal readonly struct Tree<T>(TreeNode root)
         }
     }
 
-    /// <summary>Finds an item in a sorted tree.</summary>
+    /// <summary>Finds the item that matches a probe (a search key) in a sorted tree.</summary>
     [SkipLocalsInit]
     public bool TryFind<TProbe>(scoped in TProbe probe, [MaybeNullWhen(false)] out T item)
         where TProbe : struct, ITreeProbe<T>, allows ref struct

@@ -10,7 +10,7 @@ namespace Mosaik.Collections.Persistent;
 internal sealed class TreeBuilder<T>
     where T : class
 {
-    private readonly object _owner = new();
+    private readonly object _owner = new(); // copy-on-write token: only the owner of a node may modify it in place
 
     // The rightmost node of every level above the leaves, lowest level first.
     private readonly List<InnerNode> _rightEdge = [];

@@ -22,7 +22,7 @@ internal sealed class ItemRange
     private readonly List<StoredItem> _segments = [];
     private readonly StoredItem[] _readAheadBuffer = new StoredItem[ReadAheadCount + TreeNode.Capacity];
 
-    /// <summary>The items in order. Each element is either one item or the <see cref="PackedItems"/> of a whole tree leaf.</summary>
+    /// <summary>The items in order. Each element is one item, or a packed tree leaf, whose items are still serialized in one block.</summary>
     public ReadOnlySpan<StoredItem> Segments => CollectionsMarshal.AsSpan(_segments);
 
     public int Count { get; private set; }

@@ -4,9 +4,9 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// The deterministic state machine of a priority queue. It indexes entries by key and by priority, and evicts the lowest entry when the
-/// capacity is exceeded. A stored item has three parts: the priority (0), the key (1) and the value (2). Each index is sorted by a 64-bit
-/// rank (<c>KeyRank</c> for the key, <c>Rank</c> for the priority) and searched with a probe (a search key).
+/// The deterministic state machine of a priority queue. It indexes entries by key (<c>Items</c>) and by priority, and evicts the lowest
+/// entry when the capacity is exceeded. A stored item has three parts: the priority (0), the key (1) and the value (2). Each index is
+/// sorted by a 64-bit rank (<c>KeyRank</c> for the key, <c>Rank</c> for the priority) and searched with a probe (a search key).
 /// </summary>
 internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer, ulong capacity) : CollectionCore
 {
@@ -116,6 +116,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         });
     }
 
+    // Also used to validate a command without applying it. ShouldApply is false in that case, and for a malformed command.
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)

@@ -78,7 +78,7 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     /// Counts the elements that both collections contain, and reports whether <paramref name="other"/> has additional elements. Elements
     /// are looked up in this set, by their encoded bytes, because <paramref name="other"/> may define equality differently.
     /// </summary>
-    private (int Common, bool HasMore) Compare(IEnumerable<T> other)
+    private (int Common, bool HasExtraElements) Compare(IEnumerable<T> other)
     {
         var (common, hasExtraElements) = (new HashSet<StoredItem>(ReferenceEqualityComparer.Instance), false);
         foreach (var element in RequireNotNull(other))

@@ -5,8 +5,8 @@ using PolyType;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Snapshots (docs/protocol/jobs.md#snapshots): the sessions, then SavedChunks, then SavedExtensions with the state that feature level 2
-// adds.
+// Snapshots (docs/protocol/jobs.md#snapshots): the client processes' sessions, then SavedChunks, then SavedExtensions with the state that
+// feature level 2 (the newer command format) adds. _ids holds the job ids that the application has supplied for deduplication.
 internal sealed partial class QueueReplicaCore
 {
     private const int TargetChunkBytes = 256 * 1024;

@@ -105,7 +105,7 @@ internal static class RowTreeExtensions
         return true;
     }
 
-    /// <summary>The rows that a condition covers and whose time to live has passed.</summary>
+    /// <summary>The rows that a condition covers and whose time to live has passed at <paramref name="time"/> (Unix milliseconds).</summary>
     public static IEnumerable<TableItem> GetOverdueRows(this Tree<StoredItem> rows, ReadCondition condition, long time)
     {
         var (start, count) = rows.LocateRange(condition);

@@ -8,7 +8,8 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// An entry of a table's log (docs/protocol/tables.md#commands). The tags and the field order are part of the wire and storage formats. A
-/// feature level is a version of the command set.
+/// feature level is a version of the command set. An ephemeral row lives only as long as the lease of the process that owns it. The outbox
+/// holds jobs that were committed with a transaction, until they reach their work queue.
 /// </summary>
 [GenerateShape]
 [DerivedTypeShape(typeof(Batch), Tag = BatchTag)]
@@ -78,7 +79,6 @@ internal abstract partial record TableCommand
     /// <summary>Adds a row for a migration.</summary>
     internal sealed record Copy(RowWrite Write) : TableCommand;
 
-    /// <summary>Removes all rows.</summary>
     internal sealed record Clear : TableCommand;
 
     /// <summary>

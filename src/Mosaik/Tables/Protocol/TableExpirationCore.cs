@@ -29,7 +29,7 @@ internal sealed class TableExpirationCore
     /// <summary>The command that the leader should execute now, or null.</summary>
     /// <param name="table">The leader's replica.</param>
     /// <param name="term">The leader's term.</param>
-    /// <param name="timestamp">The timestamp that the leader would assign to a command now.</param>
+    /// <param name="timestamp">The Unix milliseconds that the leader would assign to a command now, flagged if the clock must rewind.</param>
     /// <param name="now">The leader's monotonic time.</param>
     /// <param name="nextCheckAt">When to call this method again if the table does not change.</param>
     public TableCommand? GetNextCommand(TableCore table, ulong term, long timestamp, TimeSpan now, out TimeSpan nextCheckAt)

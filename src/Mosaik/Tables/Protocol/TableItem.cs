@@ -5,10 +5,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>A table row, or the tombstone of a removed row. <c>GetPart(0)</c> is the encoded key, and <c>GetPart(1)</c> the value.</summary>
+/// <summary>A table row, or the tombstone of a removed row. <see cref="SavedRow"/> describes the fields.</summary>
 /// <remarks>
-/// A single array holds the sort key's length, the sort key, the key and the value. To save memory, the expiration time, owner and change
-/// kind are stored in a subclass, which most rows do not need.
+/// A single array holds the sort key's length, the sort key, the key (<c>GetPart(0)</c>) and the value (<c>GetPart(1)</c>). To save memory,
+/// the expiration time, owner and change kind are stored in a subclass, which most rows do not need.
 /// </remarks>
 internal class TableItem : StoredItem
 {
@@ -32,7 +32,7 @@ internal class TableItem : StoredItem
 
     public sealed override ReadOnlySpan<byte> Bytes => _data.AsSpan(sizeof(ushort) + SortKeyLength);
 
-    /// <summary>The sort key.</summary>
+    /// <summary>The sort key, which is the key in an order-preserving encoding.</summary>
     public sealed override ReadOnlySpan<byte> KeyBytes => _data.AsSpan(sizeof(ushort), SortKeyLength);
 
     private int SortKeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_data);

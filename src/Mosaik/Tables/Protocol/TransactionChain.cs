@@ -34,7 +34,10 @@ internal sealed class TransactionChain
         _pendingRows.Tree.Reset(committedState.Items);
     }
 
-    /// <summary>The sort key of the temporary row that stops a chain if another writer has removed the hot row. No real key has this encoding.</summary>
+    /// <summary>
+    /// The sort key of the guard, a temporary row that is written only if another writer has removed the hot row. It stops later links from
+    /// mistaking that removal for their predecessor's. No real key has this encoding.
+    /// </summary>
     public static byte[] GuardKey { get; } = [0xff];
 
     /// <summary>Whether a caller has canceled its transaction, so that the chain must not be sent or resent.</summary>
@@ -111,7 +114,7 @@ internal sealed class TransactionChain
         var mayExpireImmediately = Array.Exists(link.Writes, static write =>
             write is { Kind: WriteKind.Set } and ({ Lifetime: LifetimeKind.Until } or { Lifetime: LifetimeKind.Duration, Milliseconds: 0 }));
 
-        // Only the first transaction activates the feature level of the outbox.
+        // Enqueuing jobs needs a newer command format (feature level), which only the first transaction can activate.
         var needsActivation = _links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs();
 
         // A range read returns a snapshot that the caller may keep, and that snapshot would show wrong revisions and lifetimes for

@@ -53,7 +53,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             return [];
 
         // Simulate the command on both states, because it may change only one of them. Removing a key whose insertion is pending changes
-        // only the preview. Writing to a Once whose value is pending changes only the committed state.
+        // only the preview. Writing to a write-once cell whose value is pending changes only the committed state.
         var batch = new Batch();
         foreach (var key in Simulate(command, GetPreview(0)).Concat(Simulate(command, state)).Select(static change => change.LatestItem))
         {

@@ -67,6 +67,7 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
     {
         var command = entry.Bytes.ToArray();
         var before = core.FreezeItems();
+        // A marker (an entry that coordinates a merge) is encoded as a snapshot request, which Apply returns.
         var marker = core.Apply(command) is { } request ? MergeMarker.FromSnapshotRequest(request, command) : null;
         return new AppliedEntry(EntryId.Create(entry.Term, index, lineage), command, before, core.FreezeItems(), MergeMarker.HasMergeTag(core, command), marker);
     }

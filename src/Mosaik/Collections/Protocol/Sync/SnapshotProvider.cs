@@ -11,8 +11,8 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>
 /// Serves a collection's state to lagging members. If possible, the leader resends only the missing log entries. Otherwise, it appends the
 /// member's request to the log, so that every member takes a snapshot at the same index and offers it. Only .NET members support the
-/// protocol extensions; Rust members do not. A bond is the connection to a member. <c>replica.History</c> tracks what is needed to merge
-/// writes after a network partition, and is null if the collection never merges.
+/// protocol extensions; Rust members do not. A bond is the connection to a member. <c>replica.MergeHistory</c> tracks what is needed to
+/// merge writes after a network partition, and is null if the collection never merges.
 /// </summary>
 internal sealed class SnapshotProvider(ISyncHost host, Replica replica, SnapshotSyncOptions options) : SyncProvider
 {

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Backups.Driver;
 /// <summary>
 /// Returns a running group to a point in its backup (docs/protocol/cluster.md#point-in-time-restore). The leader discards its own copy and
 /// loads the point, while the other voters keep serving. This starts a new history (an independent Raft log), which replaces the history of
-/// the other members. Methods that are not asynchronous run on the group's event loop.
+/// the other members. Synchronous methods run on the group's event loop. <c>group</c> is the group's backup driver.
 /// </summary>
 internal sealed partial class GroupRollback(GroupBackup group)
 {
@@ -82,7 +82,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
             group.Restore.Start(GetReader(), request.Point);
     }
 
-    /// <summary>Ends the rollback, if one is active, and adjusts the restored history so that it replaces a history that is still serving.</summary>
+    /// <summary>Ends an active rollback, and marks the restored history as confirmed, so that it replaces a history that still serves.</summary>
     public GroupHistory Complete(GroupHistory restoredHistory)
     {
         if (_request is not { } request)

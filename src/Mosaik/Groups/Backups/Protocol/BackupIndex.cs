@@ -87,7 +87,7 @@ internal sealed class BackupIndex
         if (isStateless)
             return latestHistory.Id != history.Id;
 
-        // Two histories supersede each other if an operator has kept the original history instead of a restored copy.
+        // Two histories supersede each other if an operator has kept the original history instead of confirming a restored copy.
         if (history.Supersedes(latestHistory.Id))
             return latestHistory.IsUnconfirmedRestore || !latestHistory.Supersedes(history.Id);
         if (FindEpoch(history) is not null || latestHistory.Supersedes(history.Id))

@@ -76,7 +76,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
             return;
         var last = new LogCursor(term, new LogIndex(AppliedPosition.Index.Value + (ulong)_batch.Count));
         machine.ApplyBatch(CollectionsMarshal.AsSpan(_batch), new RaftApplyContext(AppliedPosition, last, term, null, RecoveryEntry.Level));
-        machine.LargeState?.CopiedValues.Clear();
+        machine.LargeState?.CopiedValues.Clear(); // collected for sharing with log entries, which are not kept here
         _batch.Clear();
         AppliedPosition = last;
     }

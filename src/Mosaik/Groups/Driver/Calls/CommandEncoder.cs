@@ -38,9 +38,9 @@ internal static class CommandEncoder
                 writer.Write(TimestampPlaceholder);
             if (options.RepeatableCalls)
                 CallEnvelope.Write(deduplicationId, writer);
-            var command = writer.WrittenCount; // the offset of the command's payload
+            var payloadStart = writer.WrittenCount;
             Encode(codec, commands[i], writer);
-            ThrowIfTooLarge(writer.WrittenCount - command, options.MaxCommandBytes);
+            ThrowIfTooLarge(writer.WrittenCount - payloadStart, options.MaxCommandBytes);
             encodedCommands[i] = writer.WrittenMemory[start..]; // records the length; MoveToBlock sets the final location
             totalBytes += encodedCommands[i].Length;
             if (i < commands.Length - 1 && writer.WrittenCount < BlockBytes)

@@ -64,8 +64,8 @@ internal sealed class BootstrapGuard(GroupContext context)
         if (backup is not null && elapsed >= PeerEntryRenewalTimeout)
             check = check with { PeerGroups = [.. check.PeerGroups.Where(s => s.Peer is not { } peer || bondedVoters.Contains(peer) || !IsPeerEntryOlderThanProcess(peer))] };
         var decision = check.Evaluate();
-        if (decision.ShouldRestore && FindReasonToWait(peerGroups, bonds) is { } silenceDescription)
-            decision = decision with { ShouldRestore = false, Reason = silenceDescription };
+        if (decision.ShouldRestore && FindReasonToWait(peerGroups, bonds) is { } restoreWaitReason)
+            decision = decision with { ShouldRestore = false, Reason = restoreWaitReason };
         // Both of these permits allow a bootstrap.
         if (decision.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous && context.Options.AllowBootstrap && FindReasonToWait(peerGroups, bonds) is { } waitReason)
             decision = new BootstrapDecision(BootstrapPermit.Wait, waitReason);
@@ -76,6 +76,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         return decision;
     }
 
+    // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.
     private bool IsPeerEntryOlderThanProcess(PeerId peer) =>
         context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry) && entry.Version.Update < context.Discovery.Driver.Local.ProcessStartMs;
 

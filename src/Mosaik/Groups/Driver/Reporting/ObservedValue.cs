@@ -3,10 +3,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>
-/// A value with one publisher, which any thread can read or wait on. Every waiter sees every value that is published while it waits.
-/// Thread-safe.
+/// An immutable value with one publisher, which any thread can read or wait on. Every waiter sees every value that is published while it
+/// waits. Thread-safe.
 /// </summary>
-/// <typeparam name="T">An immutable type.</typeparam>
 internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler)
     where T : class
 {

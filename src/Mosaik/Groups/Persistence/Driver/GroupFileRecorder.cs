@@ -16,14 +16,10 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// A failed write is retried and does not stop the group, because the file keeps its previous content. Such failures are expected on
 /// Windows while a backup tool or a virus scanner is reading the file. Real disk failures are detected by the journal.
 /// </remarks>
-/// <param name="context">The group's context.</param>
-/// <param name="jobs">Runs the writes.</param>
-/// <param name="directory">The directory.</param>
-/// <param name="storedLayout">The layout that is currently in the file, or null if type checking is disabled.</param>
 internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker jobs, GroupDirectory directory, LayoutRecord? storedLayout)
 {
-    private readonly RejoinTimer _retryTimer = new(context);
-    private (LayoutRecord? Layout, GroupHistory? History) _storedContent = (storedLayout, null);
+    private readonly RejoinTimer _retryTimer = new(context); // used only for its exponential backoff
+    private (LayoutRecord? Layout, GroupHistory? History) _storedContent = (storedLayout, null); // Layout is null without type checking
     private (DiskJob Job, (LayoutRecord?, GroupHistory?) Content)? _pendingWrite;
     private LogCursor? _lastEntryAtOpen;
     private bool _hasWriteFailed;

@@ -13,8 +13,8 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// only the <see cref="RedoLog"/> (docs/protocol/storage.md#redo-log). Thread-safe.
 /// </summary>
 /// <remarks>
-/// In Shared mode, the batches of one round share one fsync. While the redo log is being created or emptied (Preparing), or is unused or
-/// has failed (Direct), each group fsyncs its own segment. Batches therefore do not queue behind work on the redo log.
+/// In Shared mode, all queued batches (a round) share one fsync. While the redo log is being created or emptied (Preparing), or is unused
+/// or has failed (Direct), each group fsyncs its own segment. Batches therefore do not queue behind work on the redo log.
 /// </remarks>
 internal sealed class SharedFlusher(
     IDisk root, JournalLimits limits, Action<DiskJob, Action<DiskJob>> startDiskJob, TimeProvider time, RandomSource random, ILogger logger)
@@ -56,7 +56,6 @@ internal sealed class SharedFlusher(
 
     private TimeSpan Now => time.GetElapsedTime(_createdAt);
 
-    /// <summary>Starts writing a batch.</summary>
     public void Start(BatchRequest request)
     {
         if (request.Batch is not JournalJob.Append || request.MaxBytes > Math.Min(request.Writer.AppendableBytes, limits.MaxSharedBatchBytes))
@@ -119,9 +118,8 @@ internal sealed class SharedFlusher(
     }
 
     /// <summary>
-    /// Stops, and retries later on failure. Otherwise, an idle node would keep its redo log, and older releases would refuse
-    /// the data directory. The caller must hold <see cref="_logLock"/>, so that the
-    /// <see cref="Stop"/> of a closing group cancels the retry.
+    /// Calls <see cref="Stop"/>, and retries later on failure. Otherwise, an idle node would keep its redo log, and older releases would
+    /// refuse the data directory. The caller must hold <see cref="_logLock"/>, so that a closing group cancels the retry.
     /// </summary>
     private void StopOrScheduleRetry()
     {

@@ -123,10 +123,7 @@ internal sealed partial class JournalCore
             StartBatch(CreateAppendJob(), now);
     }
 
-    /// <summary>Handles the outcome of a job.</summary>
-    /// <param name="job">The job.</param>
-    /// <param name="error">The exception that the job threw, if any.</param>
-    /// <param name="usage">The writer's current <see cref="JournalWriter.Usage"/>.</param>
+    /// <summary>Handles the outcome of a job. <paramref name="usage"/> is the writer's current <see cref="JournalWriter.Usage"/>.</summary>
     /// <returns>The durable index to pass to Raft, if the job was a batch.</returns>
     /// <exception cref="IOException">A batch has failed.</exception>
     public LogIndex? Complete(JournalJob job, Exception? error, JournalUsage usage)
@@ -136,7 +133,7 @@ internal sealed partial class JournalCore
         if (job is JournalJob.Snapshot)
             _snapshotSaver?.OnCompleted(error);
         if (job is JournalJob.DeleteObsolete)
-            (_isDeleting, _snapshotError) = (false, error); // files that were not deleted are retried after the next checkpoint
+            (_isDeleting, _snapshotError) = (false, error); // reported like a snapshot error, and retried after the next checkpoint
         if (job is not JournalJob.Batch batch)
             return null;
         if (error is not null)

@@ -43,7 +43,7 @@ internal sealed partial class JournalFiles : IDisposable
 
     public IDisk Disk => _disk;
 
-    /// <summary>The incarnation of the member that this journal belongs to.</summary>
+    /// <summary>The incarnation of this journal's member, which distinguishes it from earlier members with the same peer id.</summary>
     public Incarnation Incarnation { get; private set; }
 
     /// <summary>The number of the current segment, or 0 before the first batch.</summary>

@@ -226,7 +226,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             return false;
         }
 
-        // Finding identical bytes in the log does not prove success, because they may be an older command from another member.
+        // A cumulative command (such as a list append) would take effect twice if both sides of a partition applied it. Finding identical
+        // bytes in the log does not prove success, because they may be an older command from another member.
         if ((call.IsCumulative && !isCommitFinal) || survivingEntries?.IsAbsent(new LogIndex(call.IndexLowerBound), call.Payload[0]) != true)
         {
             Complete(call, call.Failure, effects);

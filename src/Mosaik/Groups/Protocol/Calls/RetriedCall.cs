@@ -2,11 +2,10 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Protocol.Calls;
 
-/// <summary>The state of one call in the <see cref="CallRetrier"/>.</summary>
-/// <param name="token">The object that identifies the call to the Raft core.</param>
-/// <param name="payload">The call's serialized commands, or its serialized query.</param>
-/// <param name="calledAt">When the application made the call.</param>
-/// <param name="settings">The call's retry settings.</param>
+/// <summary>
+/// The state of one call in the <see cref="CallRetrier"/>. The token identifies the call to the Raft core, and the payload holds its
+/// serialized commands or query.
+/// </summary>
 internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload, TimeSpan calledAt, RetrySettings settings)
 {
     private readonly TimeSpan _timeout = settings.Timeout;
@@ -83,7 +82,6 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     }
 }
 
-/// <summary>The phase of a <see cref="RetriedCall"/>.</summary>
 internal enum RetryPhase : byte
 {
     /// <summary>The call waits for a leader.</summary>

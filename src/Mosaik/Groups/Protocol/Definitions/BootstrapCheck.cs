@@ -58,7 +58,8 @@ internal sealed record BootstrapCheck
         if (ConnectedVoters.Count + 1 < RequiredVoters)
             return new(waitPermit, null);
         var expectedVoters = members.Select(static s => s.Peer).OfType<PeerId>().Union(ConnectedVoters).Union(AwaitedPeers).ToList();
-        // Above the bound of 2n - 1 voters, two disjoint sets of n voters could each bootstrap the group.
+        // With at most 2n - 1 voters, any n = RequiredVoters of them may bootstrap the group (Bounded). With more, two disjoint sets of n
+        // could each do so, so all voters must agree (Unanimous).
         var needsAllVoters = isSeeded || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
         if ((DescribeBusyPeer() ?? (needsAllVoters ? DescribeMissingVoters(expectedVoters, isSeeded) : null)) is { } waitReason)
             return new(waitPermit, waitReason);

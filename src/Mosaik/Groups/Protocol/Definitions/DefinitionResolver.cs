@@ -24,7 +24,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         var (id, safety) = progress == LocalProgress.HasEntries ? (Current.Id, Current.Safety) : ChooseGroup(diskGroups, peerGroups);
         var existsLocally = (id == Current.Id && progress != LocalProgress.None) || diskGroups.Any(candidate => candidate.Id == id && candidate.HasFlags(GroupStateFlags.Bootstrapped));
         var storedGroups = diskGroups.Where(candidate => candidate.Id != id && candidate.HasFlags(GroupStateFlags.Stored) && !localGroups.IsOpen(candidate.Id)).ToList();
-        // BaseId is the group's id in Available mode. A stored group with that id can seed the Majority group with its data.
+        // IdWithoutSafety is the group's id in Available mode. A stored group with that id can seed the Majority group with its data.
         var seed = safety is Safety.MajorityProfile ? storedGroups.Find(candidate => candidate.Id == definition.IdWithoutSafety) : null;
         var conflict = definition.AllowsEmptyStart
             ? null
@@ -90,6 +90,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     /// </summary>
     private bool ShouldYield(ConflictingGroup conflict, Safety safety, int memberCount)
     {
+        // An Inferred group is known only by its id, because its peer announces no settings.
         if (safety.VoterCount > 1 || conflict.Group.HasFlags(GroupStateFlags.AllowsEmptyStart) || conflict.Group.HasFlags(GroupStateFlags.Inferred))
             return false;
         return conflict.MemberCount > memberCount || (conflict.MemberCount == memberCount && safety.VoterCount == 0 && definition.MatchesIgnoringSafety(conflict.Group));

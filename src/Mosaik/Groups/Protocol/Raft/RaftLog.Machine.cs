@@ -45,7 +45,6 @@ internal sealed partial class RaftLog
         _onCommitted();
     }
 
-    /// <summary>Whether a command from another member may be appended.</summary>
     public bool IsValidCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
     public bool AreSupportedByFeatureLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int featureLevel)

@@ -2,9 +2,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-// Chooses sources and sends requests. While _probeIndex is above 0, only that entry is requested, to find the prefix that the local log
-// shares with the leader's log. A legacy peer lacks the .NET protocol extensions (a Rust node). The start of a follower's offer (the range
-// that it can serve) is exclusive.
+// Chooses sources and sends requests for the missing index ranges [start, end), which _ranges tracks. While _probeIndex is above 0, only
+// that entry is requested, to find the prefix that the local log shares with the leader's log. A legacy peer lacks the .NET protocol
+// extensions (a Rust node). The start of a follower's offer (the range that it can serve) is exclusive.
 internal sealed partial class LogReplayCatchUp
 {
     private void SendRequests()

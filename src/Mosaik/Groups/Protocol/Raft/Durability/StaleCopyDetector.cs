@@ -29,7 +29,7 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
     /// <summary>The highest watermarks of the other voters, ordered by member. The list is replaced when it changes.</summary>
     public IReadOnlyList<DurableWatermark> Watermarks => _cachedWatermarkList ??= [.. _watermarks.Values];
 
-    private bool IsEnabled => settings.IsDurable;
+    private bool IsEnabled => settings.IsDurable; // a durable member persists its log on a disk
 
     public bool HasDisk(GroupMember member) => member == settings.Member
         ? IsEnabled

@@ -116,7 +116,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
 
     public virtual void OnBondUp(BondView bond)
     {
-        // Only a fixed voter set tracks absences.
+        // Only a fixed voter set tracks which members have a bond (a connection to this node).
     }
 
     public virtual void OnBondDown(GroupMember member, bool hasDeparted)
