@@ -36,6 +36,7 @@ internal sealed partial class LockSessionCore
         {
             if (throttledClaims?.Contains(claim) == true)
                 continue;
+            // Only claims on a semaphore or a reader-writer lock have an AccessRequest.
             if (claim is { CanWait: false, WasSent: false, AccessRequest: { } access } && !_accessQueues.TryReserve(access, plannedCounts))
             {
                 // The local table shows the resource as held, but may be stale. Defer the request once: after this batch is applied, the

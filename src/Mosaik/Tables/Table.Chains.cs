@@ -5,7 +5,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections;
 
-/// <content>Commits the transactions that wait for a hot key together, as a <see cref="TransactionChain"/>.</content>
+// Transactions that conflict on a hot (contended) key wait in a local queue. The head of the queue runs the waiting transactions, each on
+// the uncommitted result of the one before, and commits them together as a TransactionChain.
 public sealed partial class Table<TKey, TValue>
 {
     /// <summary>

@@ -5,7 +5,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections;
 
-/// <content>Optimistic transactions.</content>
+// Optimistic transactions. Each attempt yields a proposal: its writes, and the reads that must still be valid at commit. After a conflict,
+// or if a key is known to be contended, the transaction waits for its turn in a local queue for that key.
 public sealed partial class Table<TKey, TValue>
 {
     /// <summary>

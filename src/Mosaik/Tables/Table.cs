@@ -248,8 +248,9 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
         CommitAsync(proposal, chain: null, timeout, _driver.HistoryDiscarded, cancellationToken);
 
-    // The token "discarded" is canceled when the history of the table is replaced, which invalidates the revisions read earlier.
-    private ValueTask<ulong?> CommitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
+    // Returns the revision, 0 if nothing changed, or null after a conflict. historyDiscarded is canceled when the history of the table is
+    // replaced, which invalidates the revisions read earlier.
+    private ValueTask<ulong?> CommitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
@@ -257,8 +258,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 
         ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
             TableCore.EstimateGrowth(proposal),
-            (Table: this, proposal, chain, timeout, discarded, cancellationToken),
-            static call => call.Table._driver.Writer.SubmitAsync(call.proposal, call.chain, call.timeout, call.discarded, call.cancellationToken),
+            (Table: this, proposal, chain, timeout, historyDiscarded, cancellationToken),
+            static call => call.Table._driver.Writer.SubmitAsync(call.proposal, call.chain, call.timeout, call.historyDiscarded, call.cancellationToken),
             static call => TableCore.EstimateGrowth(call.proposal, call.Table.Instance.PublishedState.Items));
     }
 

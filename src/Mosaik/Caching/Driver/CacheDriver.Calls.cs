@@ -7,7 +7,7 @@ namespace Mosaik.Caching.Driver;
 /// <content>The operations that cache handles call, and the state of pending calls.</content>
 internal sealed partial class CacheDriver
 {
-    private readonly Queue<(long Number, PendingWrite Delivered, bool IsLarge)> _pendingWrites = [], _pendingLargeWrites = [];
+    private readonly Queue<(long Sequence, PendingWrite Completion, bool IsLarge)> _pendingWrites = [], _pendingLargeWrites = [];
     private readonly Dictionary<Lookup, LookupWaiters> _waiters = [];
     private (int Count, PeerId Peer) _unconfirmedWrites;
 
@@ -213,16 +213,16 @@ internal sealed partial class CacheDriver
     /// </summary>
     private void CompleteWrites()
     {
-        while (_pendingWrites.TryPeek(out var write) && write.Number <= _core.AckedWriteCount)
+        while (_pendingWrites.TryPeek(out var write) && write.Sequence <= _core.AckedWriteCount)
         {
             if (_pendingWrites.Dequeue().IsLarge)
                 _pendingLargeWrites.Enqueue(write);
             else
-                CompleteWrite(write.Number, write.Delivered);
+                CompleteWrite(write.Sequence, write.Completion);
         }
 
-        while (_pendingLargeWrites.TryPeek(out var write) && write.Number < _core.OldestTransferringWrite)
-            CompleteWrite(write.Number, _pendingLargeWrites.Dequeue().Delivered);
+        while (_pendingLargeWrites.TryPeek(out var write) && write.Sequence < _core.OldestTransferringWrite)
+            CompleteWrite(write.Sequence, _pendingLargeWrites.Dequeue().Completion);
     }
 
     private void CompleteWrite(long sequenceNumber, PendingWrite completion)
@@ -254,7 +254,7 @@ internal sealed partial class CacheDriver
         foreach (var waiters in _waiters.Values)
             waiters.Result.TrySetException(CreateClosedException());
         while (_pendingWrites.TryDequeue(out var write) || _pendingLargeWrites.TryDequeue(out write))
-            write.Delivered.CompleteWrite(CreateClosedException());
+            write.Completion.CompleteWrite(CreateClosedException());
     }
 
     private void ThrowIfClosed()

@@ -1,7 +1,10 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <content>Builds outgoing messages. Messages are not queued: each is built from the current cache entries just before it is sent.</content>
-/// <remarks>A writer is the cache on another node. Extensions are message fields that early releases do not support.</remarks>
+/// <remarks>
+/// A writer is the cache on another node. A watermark is a position in one node's sequence of writes. A refill copies another node's
+/// entries, page by page. Extensions are message fields that early releases do not support.
+/// </remarks>
 internal sealed partial class CacheCore
 {
     /// <summary>Only this many of the latest writes are resent with their values. Older ones only invalidate their keys.</summary>
@@ -78,7 +81,7 @@ internal sealed partial class CacheCore
         }
         else
         {
-            recipient = _replyQueue.TryDequeue(out var next) ? next : _refillServer.NextRecipient!; // without a queued reply, a node that refills (copies this cache) is waiting for a page
+            recipient = _replyQueue.TryDequeue(out var next) ? next : _refillServer.NextRecipient!; // without a queued reply, a refill is waiting for a page
             (recipient.IsReplyQueued, recipient.NeedsAck) = (false, false);
             AddLookupResponses(message, recipient, now);
             message.Page = _refillServer.BuildRequestedPage(recipient, now);
@@ -183,7 +186,7 @@ internal sealed partial class CacheCore
     {
         for (var bytes = 0; bytes < _settings.TargetMessageBytes && recipient.PendingLookupRequests.TryDequeue(out var request); bytes += CacheRecord.OverheadBytes)
         {
-            var (id, key, claimTimestamp) = request;
+            var (id, key, claimTimestamp) = request; // competing claims decide which node runs the value factory
             (_lookupRequestCount, _lookupRequestBytes) = (_lookupRequestCount - 1, _lookupRequestBytes - key.Length);
             CacheRecord? record = null;
             if (Table.Find(key) is { } entry && Table.CanServe(entry, now))

@@ -11,7 +11,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     private readonly Queue<Transfer> _queue = [];
     private readonly HashSet<(RemoteWriter? To, CacheVersion Version)> _queuedVersions = [];
     private readonly Queue<long> _writeSequences = [];
-    private readonly Queue<(RemoteWriter? To, long Clock, long Tick)> _inFlightChunks = []; // Clock: the timestamp to acknowledge; Tick: for timeouts
+    private readonly Queue<(RemoteWriter? To, long Timestamp, long Tick)> _inFlightChunks = []; // acknowledgements echo Timestamp; Tick is for timeouts
     private int _offset;
 
     public bool IsIdle => _queue.Count == 0;
@@ -29,11 +29,10 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     /// <summary>Whether a value is already queued for a recipient, either individually or as a broadcast.</summary>
     public bool Contains(RemoteWriter recipient, CacheVersion version) => _queuedVersions.Contains((null, version)) || _queuedVersions.Contains((recipient, version));
 
-    /// <summary>Queues the value of an entry.</summary>
-    /// <param name="recipient">The recipient, or null for all nodes.</param>
-    /// <param name="entry">The entry, which must have a value.</param>
-    /// <param name="writeSequence">The sequence number of the write that stored the value, or 0 if no write waits for the transfer.</param>
-    /// <param name="lookupId">The id of the lookup that requested the value, or 0 if there is none.</param>
+    /// <summary>
+    /// Queues an entry's value for <paramref name="recipient"/>, or for all nodes if that is null. <paramref name="writeSequence"/> and
+    /// <paramref name="lookupId"/> identify the write or lookup that waits for the transfer, and are 0 if there is none.
+    /// </summary>
     /// <returns>False if the queue is full.</returns>
     public bool TryAdd(RemoteWriter? recipient, CacheEntry entry, long writeSequence = 0, long lookupId = 0)
     {
@@ -75,7 +74,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     /// <summary>Removes acknowledged chunks from the window, and starts the next value once the current value is fully acknowledged.</summary>
     public void AdvanceWindow()
     {
-        while (_inFlightChunks.TryPeek(out var chunk) && !GetMembersWithoutAck(chunk.To, chunk.Clock).Any())
+        while (_inFlightChunks.TryPeek(out var chunk) && !GetMembersWithoutAck(chunk.To, chunk.Timestamp).Any())
             _inFlightChunks.Dequeue();
         if (_inFlightChunks.Count > 0 || !_queue.TryPeek(out var transfer) || _offset < transfer.Length)
             return;
@@ -92,7 +91,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     {
         if (!_inFlightChunks.TryPeek(out var chunk) || tick - chunk.Tick <= settings.ResponseTimeoutTicks)
             return;
-        foreach (var writer in GetMembersWithoutAck(chunk.To, chunk.Clock))
+        foreach (var writer in GetMembersWithoutAck(chunk.To, chunk.Timestamp))
             writer.DisconnectIfStalled(tick, settings.ResponseTimeoutTicks);
     }
 

@@ -43,7 +43,6 @@ internal abstract class JsonTranscoder
         }
     }
 
-    /// <summary>Encodes a value.</summary>
     /// <exception cref="FormatException">The JSON is not a value of the type.</exception>
     public abstract byte[] FromJson(JsonElement json);
 

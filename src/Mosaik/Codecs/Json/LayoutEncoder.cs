@@ -18,7 +18,6 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
     private readonly List<string> _path = [];
     private int _depth;
 
-    /// <summary>Encodes the value.</summary>
     /// <exception cref="FormatException">The JSON is not a value of the type. The message names the invalid field.</exception>
     public byte[] Encode(JsonElement json, int typeIndex)
     {
@@ -61,6 +60,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
 
     private static void EncodeInteger(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
+        // An integer node's Size is its width in bits. The shifts check that the number fits.
         if (node.Kind == NodeKind.Signed && ScalarText.TryParseInteger(json, out Int128 signed)
             && (signed < 0 ? ~signed : signed) >> (node.Size - 1) == 0)
             writer.WriteInt128(signed);
@@ -167,14 +167,14 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
 
     private void EncodeMap(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
-        var (keyType, value) = (node.Members[0].Type, node.Members[1].Type);
+        var (keyType, valueType) = (node.Members[0].Type, node.Members[1].Type);
         if (LayoutDecoder.IsScalar(layout.Nodes[keyType], "string"))
         {
             writer.WriteCount(RequireKind(JsonValueKind.Object, json).GetPropertyCount());
             foreach (var entry in json.EnumerateObject())
             {
                 writer.WriteString(entry.Name);
-                EncodeElement(entry.Value, value, ref writer);
+                EncodeElement(entry.Value, valueType, ref writer);
             }
 
             return;
@@ -186,7 +186,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
             if (pair.ValueKind != JsonValueKind.Array || pair.GetArrayLength() != 2)
                 throw CreateInvalidValueException("pair of a key and a value", pair);
             Encode(pair[0], keyType, ref writer);
-            EncodeElement(pair[1], value, ref writer);
+            EncodeElement(pair[1], valueType, ref writer);
         }
     }
 

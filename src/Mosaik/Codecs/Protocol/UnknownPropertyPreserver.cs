@@ -23,7 +23,8 @@ internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
             throw CreateCannotPreserveException(stored, "the ids of ReferenceHandler.Preserve change with every write");
         Match(stored, replacement);
 
-        // Detect moved objects: match each new object in the replacement against the objects that were removed elsewhere.
+        // Detect moved objects: match each new object in the replacement against the objects that were removed elsewhere. Candidates have
+        // the same Id property or, without one, the same first property. A fingerprint is a canonical string of the known content.
         var matchedNodes = _origins.Values.ToHashSet();
         var removedObjects = FindRemovedObjects(stored, matchedNodes).Where(static node => node.HasUnknownProperties)
             .ToLookup(static node => (node.TypeInfo, node.Id ?? node.FirstPropertyFingerprint));

@@ -31,7 +31,6 @@ internal abstract class ValueCodec(DatumFormat format)
     public virtual Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) =>
         Layout.CreateForCompositeTypes(Converter is { } converter ? [.. keys, ("value", LayoutUse.Value, converter)] : keys);
 
-    /// <summary>Creates the codec of a collection or cache.</summary>
     /// <exception cref="NotSupportedException">The format cannot serialize the type.</exception>
     public static ValueCodec<T> Create<T>(DatumFormat format, StoreId store) => format.GetCodec<T>() switch
     {
@@ -72,11 +71,9 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
 
     public abstract bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value);
 
-    /// <summary>Decodes a value into a new object.</summary>
     /// <exception cref="CollectionDecodingException">The bytes cannot be decoded as the value type.</exception>
     public T Decode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, null);
 
-    /// <summary>Decodes the value of a key into a new object.</summary>
     /// <exception cref="CollectionDecodingException">The bytes cannot be decoded as the value type.</exception>
     public T Decode<TKey>(ReadOnlySpan<byte> bytes, TKey key) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, key);
 

@@ -36,7 +36,6 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
         return slotIndex;
     }
 
-    /// <summary>Returns the number of items in the children before a slot.</summary>
     public int CountBefore(int slotIndex)
     {
         var count = 0;

@@ -60,7 +60,7 @@ internal ref struct CommandReader
     /// <summary>Records that a condition did not hold, so that part of the command had no effect.</summary>
     public void FailCondition() => HasFailedCondition = true;
 
-    // The marker ends a compare-exchange command whose writer has not dropped unknown trailing fields from the expected value.
+    // A compare-exchange command ends with this marker byte if its expected value is complete, including any unknown trailing fields.
     public readonly bool IsAtCompleteValueMarker => _bytes[Position..] is [ValueComparison.CompleteValueMarker, ..];
 
     /// <summary>Reads a length-prefixed value. The value is not validated, because another application version may have written it.</summary>
@@ -85,7 +85,6 @@ internal ref struct CommandReader
         return canonical;
     }
 
-    /// <summary>Reads an option tag, and returns whether a value follows.</summary>
     public bool ReadOptionTag() => IsValid && _reader.TryReadOption(out var isSome) && isSome;
 
     public ulong ReadVarint() => IsValid && _reader.TryReadUInt64(out var number) ? number : 0;

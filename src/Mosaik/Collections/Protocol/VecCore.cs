@@ -32,7 +32,6 @@ internal sealed class VecCore : CollectionCore
 
         PushBackMany = 9,
 
-        /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>
         TakeSnapshot = 10,
     }
 

@@ -64,7 +64,7 @@ internal sealed partial class GroupDriver
             using var deadline = new Deadline(_context.TimeProvider, DepartureTimeout, "Leaving a group");
             Task? departureTask = null;
             if (await _loop.InvokeAsync(() => (departureTask = _bonds.DepartAsync(deadline.Token)) is not null).ConfigureAwait(false))
-                await departureTask!.ConfigureAwait(false); // assigned by the callback above
+                await departureTask!.ConfigureAwait(false); // InvokeAsync returned true, so the callback above has run
         }
 
         // The loop keeps running until every bond (connection to another member) has reported that it is closed.

@@ -21,6 +21,7 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
 
     public override bool HasReplies => true;
 
+    // In place means that the state machine reads the encoded commands directly from the log's memory.
     private protected override bool AppliesInPlace { get; } = machine is IInPlaceMachine<TReply>;
 
     public override void DeliverReplies(object call, LogRange assignedRange)

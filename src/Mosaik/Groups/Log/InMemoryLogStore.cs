@@ -21,7 +21,6 @@ public sealed class InMemoryLogStore : ILogStore
     private LogCursor _lastPruned;
     private ulong _lastIndex;
 
-    /// <summary>The total size of the stored entries in bytes.</summary>
     internal long Size { get; private set; }
 
     /// <inheritdoc/>

@@ -23,7 +23,7 @@ internal sealed partial class JobDriver
             _session.NodeName = JobText.Truncate(Context.LocalName, JobLimits.MaxNameLength - suffix.Length) + suffix;
     }
 
-    /// <summary>Whether this node has a worker in a consumer group whose handlers may run indefinitely.</summary>
+    /// <summary>Whether this node has a worker in the given consumer group that runs its handlers without a timeout.</summary>
     public bool HasWorkerWithoutTimeout(string group) =>
         Read(_ => _session.Workers.Cast<JobWorker>().Any(worker => worker.Offer.Group == group && worker.Options.Timeout is null));
 

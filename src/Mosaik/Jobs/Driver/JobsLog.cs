@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>Log messages for work queues (event ids 55xx).</summary>
+/// <summary>Log messages for work queues (event ids 55xx and 91xx).</summary>
 internal static partial class JobsLog
 {
     [LoggerMessage(9100, LogLevel.Warning,

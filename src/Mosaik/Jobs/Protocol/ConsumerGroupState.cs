@@ -37,7 +37,7 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 
     public int WaitingCount => this[JobListKind.Ready].Count + this[JobListKind.Blocked].Count + this[JobListKind.Interrupted].Count + _unloadedWaitingCount;
 
-    public int Delayed => this[JobListKind.Delayed].Count + this[JobListKind.Successor].Count + _unloadedDelayedCount;
+    public int Delayed => this[JobListKind.Delayed].Count + this[JobListKind.Successor].Count + _unloadedDelayedCount; // a job count
 
     public long NextDueAt => GetEarliestDueTime(JobListKind.Delayed);
 
@@ -64,7 +64,7 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 
     public void Add(StoredJob job, long now)
     {
-        // Promotion is limited per command, so due jobs may remain in the delayed list. A new job must not overtake them.
+        // PromoteDueJobs moves a limited number per command, so due jobs may remain in the delayed list. A new job must not overtake them.
         if (job.DueAt > now || NextDueAt <= now)
             AddToList(JobListKind.Delayed, job);
         else

@@ -32,10 +32,9 @@ internal readonly ref struct EncodedProposal
         PriorConflictCount = reader.ReadUInt32();
     }
 
-    /// <summary>The concatenated encodings of the conditions.</summary>
+    /// <summary>The concatenated encodings of the conditions: the keys and ranges that the transaction read, which must be unchanged.</summary>
     public ReadOnlySpan<byte> Conditions { get; }
 
-    /// <summary>The concatenated encodings of the writes.</summary>
     public ReadOnlySpan<byte> Writes { get; }
 
     public uint PriorConflictCount { get; }
@@ -115,7 +114,7 @@ internal readonly ref struct EncodedWrite
 
     public LifetimeKind Lifetime { get; }
 
-    public long LifetimeMilliseconds { get; }
+    public long LifetimeMilliseconds { get; } // a time to live or a Unix time, depending on Lifetime
 
     public bool IsValid()
     {

@@ -52,7 +52,6 @@ internal sealed class TableKeyEncoder
         return EncoderCache<T>.Instance = new(layout, layout.Roles[0].Type, builder.Converters);
     }
 
-    /// <summary>Creates the encoder for the first type that a layout describes.</summary>
     public static TableKeyEncoder Create(Layout layout) => new(layout, layout.Roles[0].Type);
 
     /// <exception cref="ArgumentException">The bytes are not a key of the type.</exception>

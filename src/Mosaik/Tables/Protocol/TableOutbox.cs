@@ -24,7 +24,8 @@ internal sealed class TableOutbox
 
     private readonly SortedDictionary<string, (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)> _queues = new(StringComparer.Ordinal);
 
-    // The cursor at which the last restore was detected, for each queue. It only causes a warning, and is not part of the replicated state.
+    // Per queue, the cursor at which an acknowledgement last revealed a restore from backup. It only causes a warning, and is not
+    // replicated.
     private readonly Dictionary<string, OutboxCursor> _cursorsAtDetectedRestore = new(StringComparer.Ordinal);
 
     public long HeapBytes { get; private set; }

@@ -76,6 +76,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
             return null;
         }
 
+        // Leave the copy to a later attempt, when the source has been sealed.
         if (!isSealed && MigrationSource.CanBeSealed(source))
             return null;
         var commands = Convert(source);

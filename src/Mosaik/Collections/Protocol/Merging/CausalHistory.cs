@@ -19,7 +19,7 @@ internal sealed class CausalHistory(TermHistory terms)
     /// <summary>The entries of other logs that have been merged completely.</summary>
     public VersionVector MergedEntries { get; private set; } = new();
 
-    /// <summary>The entries of other logs that a member has started to merge.</summary>
+    /// <summary>The entries of other logs that a member has started to merge, as announced by a Claim or Takeover marker.</summary>
     public VersionVector ClaimedEntries { get; private set; } = new();
 
     /// <summary>The index of the last <see cref="MergeMarker"/> (an entry that coordinates a merge), or 0 if there is none.</summary>

@@ -5,9 +5,9 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// A network partition can split a collection's log into two logs that must later be merged. For one such log, this class tracks the
-/// version of each key that has changed since the split. A version lists the last write to the key in each term, and its final element
-/// identifies the write that produced the value. A version <i>covers</i> a write if it lists that write or a later write of the same term
-/// (docs/protocol/collections.md#versions).
+/// version of each key that has changed since the split. A version lists the last write to the key in each term. Its final element is the
+/// <i>origin</i>, the write that produced the value. A version <i>covers</i> a write if it lists that write or a later write of the same
+/// term (docs/protocol/collections.md#versions).
 /// </summary>
 internal sealed class KeyVersions
 {
@@ -28,8 +28,8 @@ internal sealed class KeyVersions
     public KeyState? Find(ulong keyHash) => _statesByKeyHash.GetValueOrDefault(keyHash);
 
     /// <summary>
-    /// Returns the version that was announced for a merge command's key, and whether this log already had a newer write. Returns null if
-    /// the entry is a new write.
+    /// Returns the version that was announced for a merge command's key, or null if the entry is a new write. <c>IsStale</c> means that
+    /// this log already had a newer write.
     /// </summary>
     public (EntryId[] Writes, bool IsStale)? FindAnnouncedVersion(AppliedEntry entry, ulong keyHash) =>
         entry.IsMergeCommand && _announcedVersions.TryGetValue(keyHash, out var version) ? version : null;

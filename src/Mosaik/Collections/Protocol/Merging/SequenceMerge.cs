@@ -6,9 +6,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Merges a <c>Vec</c> after a network partition, by appending the elements from the rolled-back local log to the winning log. Appends are
-/// not idempotent, so only one member at a time may act as the proposer, which submits the appends. Members claim that role with
-/// <see cref="MergeMarker"/> log entries. Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.
+/// Merges a <c>Vec</c> after a network partition, by appending the elements from the rolled-back local log to the winning (remote) log.
+/// Appends are not idempotent, so only one member at a time may act as the proposer, which submits the appends. Members claim that role
+/// with <see cref="MergeMarker"/> log entries. The scope says which entries need merging, and the replay rebuilds past states of both logs.
+/// Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.
 /// </summary>
 internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
 {
@@ -38,6 +39,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
             yield return cost;
         var baseItems = Replay.BaseItems; // the list at the fork point, plus any local entries that are already merged
         var firstAppendedIndex = FindFirstDifference(baseItems, local.Items);
+        // Only appends can be merged. Report the local state if existing elements were changed or removed.
         if (firstAppendedIndex < baseItems.Count || FindFirstDifference(Replay.ForkItems, baseItems) < Replay.ForkItems.Count)
             Report.UnmergeableVecState = local;
         foreach (var (position, isNew) in EnumerateTail(baseItems, local.Items))
@@ -46,6 +48,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
             yield return 1;
         }
 
+        // Take over the elements of an earlier, unfinished merge, unless the remote log already has that merge's entries.
         var inheritedElements = unfinishedMerge is SequenceMerge earlierMerge && !Scope.RemoteEntries.Covers(earlierMerge.Scope.MissingEntries) ? earlierMerge.GetUncommittedElements() : [];
         foreach (var element in inheritedElements.Concat(Enumerable.Range(firstAppendedIndex, local.Items.Count - firstAppendedIndex).Select(i => local.Items[i])))
         {

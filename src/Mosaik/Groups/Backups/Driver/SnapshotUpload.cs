@@ -7,7 +7,7 @@ namespace Mosaik.Groups.Backups.Driver;
 /// Uploads one snapshot while the group keeps running. Only one chunk is in memory at a time. If the state machine does not support
 /// snapshots, the chunks hold all log entries up to the snapshot's index instead.
 /// </summary>
-/// <param name="group">The group. The upload must be created on its event loop.</param>
+/// <param name="group">The group's backup component. The upload must be created on the group's event loop.</param>
 /// <param name="name">The name of the snapshot, which is taken at the group's commit index.</param>
 /// <param name="manifest">The manifest, without the number and size of the chunks.</param>
 /// <param name="isCurrent">Whether the member still has the Raft log that the snapshot was taken from. Called on the loop.</param>

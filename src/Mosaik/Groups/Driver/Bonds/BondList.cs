@@ -12,7 +12,6 @@ internal sealed class BondList(GroupContext context)
     private readonly List<BondConnection> _closedBonds = [];
     private BondConnection[] _snapshot = [];
 
-    /// <summary>The bonds as the application sees them.</summary>
     public GroupBonds PublicView { get; } = new(context.Scheduler, context.TimeProvider);
 
     /// <summary>An immutable snapshot of all bonds, ordered by peer id.</summary>

@@ -7,9 +7,10 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Determines which group this node joins for a definition (a group's name and configuration). Passes the groups with the same name (a
-/// family of siblings) on disk and on peers to the <see cref="DefinitionResolver"/>, and announces the result in the local peer entry. Used
-/// only on the group's event loop.
+/// Determines which group this node joins for a definition (a group's name and configuration). Groups with the same name are siblings, and
+/// form a family. This class passes the siblings found on disk and on peers to the <see cref="DefinitionResolver"/>, and announces the
+/// result in the local peer entry. A seed is a stored Available group whose data initializes a Majority group. Used only on the group's
+/// event loop.
 /// </summary>
 internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistration registration)
 {
@@ -17,7 +18,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     private readonly StoredGroupTracker _storedGroups = new(registration.Definition);
     private List<DiscoveredGroup> _peerGroups = [];
     private (long Peers, int Siblings, LocalProgress Progress)? _lastInputs;
-    private (bool IsListed, GroupStateFlags Facts, ResolvedGroup Group)? _lastAnnouncement;
+    private (bool IsListed, GroupStateFlags Flags, ResolvedGroup Group)? _lastAnnouncement;
     private GroupSuspension? _clusterMismatch;
     private BootstrapGuard? _bootstrapGuard;
 
@@ -35,7 +36,6 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     /// </summary>
     public BootstrapDecision? Bootstrap { get; private set; }
 
-    /// <summary>When <see cref="Advance"/> has to be called again.</summary>
     public TimeSpan NextDeadline => _bootstrapGuard?.NextDeadline ?? TimeSpan.MaxValue;
 
     /// <summary>The announcement that a node publishes as soon as it opens a group.</summary>
@@ -76,7 +76,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
         Bootstrap = (_bootstrapGuard ??= new BootstrapGuard(context)).Evaluate(Resolution, _peerGroups, Scan?.SeedMembers ?? [], bonds, restore?.GetDecision());
         if (progress == LocalProgress.HasEntries)
-            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the seed (data stored under Safety.Available), and this node is receiving it
+            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the seed, and this node is receiving it
     }
 
     /// <summary>
@@ -94,6 +94,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         var flags = (isBootstrapped ? GroupStateFlags.Bootstrapped : GroupStateFlags.None)
             | (isStored && hasEntries ? GroupStateFlags.Stored : GroupStateFlags.None)
             | (!context.RequiresQuorum || core.IsVoter ? GroupStateFlags.Voter : GroupStateFlags.None);
+        // Skip an unchanged announcement. The peer entry lists the group only while it is not suspended.
         if (_lastAnnouncement is var (wasListed, previous, group) && wasListed != context.IsSuspended && previous == flags && group == Resolution)
             return;
         _lastAnnouncement = (!context.IsSuspended, flags, Resolution);
@@ -133,6 +134,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (inputs == _lastInputs || context.Options.DisablesExtensions)
             return;
         _lastInputs = inputs;
+        // Inferred groups are matched by id, because their peers list them without a definition.
         _peerGroups = peers.Find(registration.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
         if (progress == LocalProgress.None && context.Options.Safety is Safety.MajorityProfile)
             _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups);

@@ -18,8 +18,8 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     // This queue is also the lock object, and the monitor on which idle threads wait.
-    private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _queue = new();
-    private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _queuedOpens = new();
+    private readonly Queue<(DiskJob Job, Action<DiskJob> OnCompleted)> _queue = new();
+    private readonly Queue<(DiskJob Job, Action<DiskJob> OnCompleted)> _queuedOpens = new();
     private int _runningOpenCount;
     private int _threadCount;
     private int _idleThreadCount;
@@ -78,7 +78,7 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
     private void DispatchOpenJob(DiskJob job, Action<DiskJob> onCompleted) => Dispatch(job, _ =>
     {
         onCompleted(job);
-        (DiskJob Job, Action<DiskJob> Done) next;
+        (DiskJob Job, Action<DiskJob> OnCompleted) next;
         lock (_queue)
         {
             if (!_queuedOpens.TryDequeue(out next))
@@ -88,7 +88,7 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
             }
         }
 
-        DispatchOpenJob(next.Job, next.Done);
+        DispatchOpenJob(next.Job, next.OnCompleted);
     });
 
     private void Dispatch(DiskJob job, Action<DiskJob> onCompleted)
@@ -113,6 +113,7 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
             _threadCount++;
         }
 
+        // The new thread must not inherit the caller's execution context.
         using (CallerContext.Leave())
             _ = Task.Factory.StartNew(RunWorkerLoop, CancellationToken.None, TaskCreationOptions.LongRunning, scheduler); // never fails
     }
@@ -122,11 +123,11 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
         while (WaitForJob(out var next))
         {
             next.Job.Run();
-            next.Done(next.Job);
+            next.OnCompleted(next.Job);
         }
     }
 
-    private bool WaitForJob(out (DiskJob Job, Action<DiskJob> Done) next)
+    private bool WaitForJob(out (DiskJob Job, Action<DiskJob> OnCompleted) next)
     {
         lock (_queue)
         {

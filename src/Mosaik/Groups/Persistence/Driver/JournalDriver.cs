@@ -37,11 +37,11 @@ internal sealed class JournalDriver
     private readonly NodeDataDirectory _dataDirectory;
     private readonly DiskJobTracker _jobs;
     private readonly GroupId _groupId;
-    private readonly (Task Free, Action Release) _reservation;
+    private readonly (Task Free, Action Release) _reservation; // Free completes once no earlier instance uses the directory
     private readonly StorageMetrics _metrics;
     private readonly RejoinTimer _retryTimer;
     private readonly ILogStore _log;
-    private readonly List<(JournalJob Job, DiskJob Work)> _runningJobs = [];
+    private readonly List<(JournalJob Job, DiskJob DiskJob)> _runningJobs = [];
     private GroupDirectory? _groupDirectory;
     private VoterRecorder? _voterRecorder;
     private (JournalCore Core, JournalWriter Writer)? _journal;
@@ -272,7 +272,7 @@ internal sealed class JournalDriver
 
     private OpenedJournal? Open(RaftSettings settings, GroupId? seedGroup, bool shouldConvert)
     {
-        _dataDirectory.Flusher.Detach(_groupId);
+        _dataDirectory.Flusher.Detach(_groupId); // makes the files independent of the redo log that the node's groups share
         var disk = _dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
         _dataDirectory.GroupsDirectory.FlushDirectory(); // a killed process may have created the directory without an fsync
         if (_context.Layouts is { } layouts && !(layouts.CheckCompatibility(disk) && (seedGroup is null || layouts.CheckCompatibility(_dataDirectory.GroupsDirectory.OpenDirectory($"{seedGroup}")))))

@@ -48,7 +48,6 @@ internal sealed record GroupFile(string Label, string Safety, string KeyFingerpr
     public static string RemoveCollectionId(string label) =>
         string.Join(' ', label.Split(' ').Where(static word => word.Length != 2 * UniqueId.Length || !word.All(char.IsAsciiHexDigit)));
 
-    /// <summary>Reads the file, or returns null if it does not exist.</summary>
     public static GroupFile? Read(IDisk disk)
     {
         if (TextFile.Read(disk, FileName, "label", "safety", "family", "condition") is not { } values)

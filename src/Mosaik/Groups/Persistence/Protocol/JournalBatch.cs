@@ -31,7 +31,7 @@ internal sealed partial class JournalBatch
         Lineage = 4, // the id of the bootstrap that started the log, and whether the group has had a legacy (Rust) peer
         SetKnownPeers = 5, // the peers that this node waits for after a restart in Available mode
         SetWatermarks = 6, // the durable term and commit index that each member has reported
-        Resized = 7,
+        Resized = 7, // this kind and the next have no content; they make earlier releases reject the journal
         FeatureLevel = 8,
     }
 

@@ -8,9 +8,9 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed partial class JournalCore
 {
     private SnapshotSaver? _snapshotSaver;
-    private SnapshotPoint _appliedPosition;
+    private SnapshotPoint _appliedPosition; // IsConsistent is false if the state machine has diverged or the group has stopped
     private LogCursor _lastSnapshot;
-    private (LogCursor At, int Checkpoints) _requestedCompaction;
+    private (LogCursor At, int Checkpoints) _requestedCompaction; // the position of the last request, and the checkpoints still to write
     private TimeSpan _snapshotRetryAt;
     private Exception? _snapshotError;
 
@@ -56,6 +56,7 @@ internal sealed partial class JournalCore
     {
         if (_snapshotSaver is { IsAbandonedAndDeleted: true } abandonedSaver)
         {
+            // Failing to save a required snapshot is a disk error, unless the log has since dropped entries that the snapshot covers.
             if (abandonedSaver.Error is { } error && _pendingLog.DependsOnUnsavedSnapshot && !abandonedSaver.CoversRemovedEntries)
                 ExceptionDispatchInfo.Throw(error);
             if (abandonedSaver.Error is not null)

@@ -86,7 +86,7 @@ internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
 
     private void EndBatch(long snapshotBytes)
     {
-        _files.UpdateNewestMarker();
+        _files.UpdateNewestMarker(); // a marker file names the newest segment, so that its loss can be detected
         Usage = _files.GetUsage(snapshotBytes);
     }
 

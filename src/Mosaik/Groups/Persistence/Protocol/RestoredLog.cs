@@ -32,7 +32,6 @@ internal sealed class RestoredLog : IJournalReplayTarget
     /// <summary>An upper bound for the index of the last configuration entry. Meaningful only in Majority mode.</summary>
     public LogIndex MaxConfigIndex { get; private set; }
 
-    /// <summary>Whether nothing was ever written.</summary>
     public bool IsEmpty => Snapshot is null && HardState.Term.IsZero && _log.Last.IsZero;
 
     /// <summary>Applies the term, vote and commit index of a batch header. The last header wins.</summary>

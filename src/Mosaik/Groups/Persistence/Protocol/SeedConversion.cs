@@ -13,7 +13,6 @@ internal static class SeedConversion
 {
     private const int BytesPerBatch = 4 << 20;
 
-    /// <summary>Reads and verifies the source journal.</summary>
     /// <exception cref="IOException">The directory is damaged, or a later release has written it.</exception>
     public static (ILogStore Log, RestoredLog Restored) Read(IDisk source, GroupId group, RandomSource random)
     {

@@ -32,7 +32,6 @@ internal sealed class HeartbeatCore(ConsensusOptions options, RandomSource rando
         Disconnect,
     }
 
-    /// <summary>When <see cref="Tick"/> must be called next.</summary>
     public TimeSpan NextTickAt { get; private set; } = createdAt;
 
     /// <summary>The number of missed heartbeats since data was last received.</summary>

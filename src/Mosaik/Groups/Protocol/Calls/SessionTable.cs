@@ -96,9 +96,7 @@ internal sealed class SessionTable(int capacity = 4096)
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CommandNumber(ulong Session, ulong Number, ulong After);
 
-/// <summary>The last command of a session.</summary>
 internal sealed record SessionEntry(ulong Session, ulong Number, ulong Position, byte[] Reply);
 
-/// <summary>A snapshot chunk of a <see cref="SessionTable"/>.</summary>
 [GenerateShape]
 internal sealed partial record SavedSessions(ulong Position, ulong Evicted, SessionEntry[] Entries, bool IsLast);

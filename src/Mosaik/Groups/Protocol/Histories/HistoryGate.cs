@@ -271,13 +271,13 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             (_history, _hasWrites) = (null, false);
         if (_history is null || !_hasWrites)
         {
-            var leader = FindLeader() is { IsHidden: false, IsBeingAdmitted: false } peer
+            var leaderHistory = FindLeader() is { IsHidden: false, IsBeingAdmitted: false } peer
                 && peer.Claim is { } claim && IsConnectable(HistoryRule.Compare(Claim, self, claim, peer.Member)) ? claim.History : null;
 
             // Only a member without committed entries adopts the leader's history here. Other members need a shared voter as proof (see
             // ApplyClaim).
-            _history ??= Claim.BelongsToHistory ? null : leader;
-            _hasWrites = _hasWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leader is not null);
+            _history ??= Claim.BelongsToHistory ? null : leaderHistory;
+            _hasWrites = _hasWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leaderHistory is not null);
         }
 
         var isBootstrapping = _history is null && core.Voters.Count == 0;

@@ -66,11 +66,9 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     public void OnResponseSent() => PendingResponse = null;
 
     /// <summary>
-    /// Classifies a response as required, or as a redundant repetition that the driver may drop. A required response is recorded as sent.
+    /// Classifies a response as required (and records it as sent), or as a repetition that the driver may drop. A repetition is required
+    /// again after <paramref name="maxSilence"/>, so that a slow fsync does not look like a failure.
     /// </summary>
-    /// <param name="response">The response, with the index that it reports.</param>
-    /// <param name="now">The current time.</param>
-    /// <param name="maxSilence">The time after which a repeated response is sent anyway, so that a slow fsync does not look like a failure.</param>
     public FrameKind ClassifyResponse(Response response, TimeSpan now, TimeSpan maxSilence)
     {
         if (!AwaitsResponse && response.Vote == Vote.Granted && response == _lastSentResponse.Response && now < _lastSentResponse.At + maxSilence)

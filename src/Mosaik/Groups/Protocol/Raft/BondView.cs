@@ -19,7 +19,9 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     /// <summary>Whether the peer supports the .NET protocol extensions (extra fields at the end of messages). False for Rust nodes.</summary>
     public bool SupportsExtensions { get; } = supportsExtensions;
 
-    /// <summary>In Majority mode, whether the peer announced the role Voter.</summary>
+    /// <summary>
+    /// In Majority mode, whether the peer announced the role Voter. Such a peer is a standby while it is outside the voter set.
+    /// </summary>
     public bool IsVoterOrStandby { get; } = isVoter;
 
     /// <inheritdoc cref="BondTraits.SupportsBootstrapQuorum"/>

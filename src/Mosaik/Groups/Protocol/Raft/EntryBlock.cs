@@ -30,10 +30,8 @@ internal readonly struct EntryBlock
 
     public int Count { get; }
 
-    /// <summary>The lowest term of any entry, or 0 if the block is empty.</summary>
     public Term MinTerm { get; }
 
-    /// <summary>The highest term of any entry, or 0 if the block is empty.</summary>
     public Term MaxTerm { get; }
 
     /// <summary>The encoded size of the entries, in bytes.</summary>

@@ -5,7 +5,8 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Handles calls: the commands and queries that the local application submits, or that a follower forwards over its bond (connection) to the
-// leader (docs/protocol/groups.md#calls). The message handlers return false on a protocol violation.
+// leader (docs/protocol/groups.md#calls). Calls pause during a leadership transfer, and commands fail while a migration has sealed the
+// group (made it read-only). The message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>When this follower last received a message from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>

@@ -17,7 +17,7 @@ internal sealed partial class RaftCore
     /// </summary>
     public BondTraits BootstrapTraits => _earlyElection.Traits;
 
-    /// <summary>Whether this node could skip the bootstrap delay and start an election once all known members are connected.</summary>
+    /// <summary>Whether this node could hold an early election, which skips the bootstrap delay once all known members are connected.</summary>
     public bool MayStartEarly => _earlyElection.IsPossible && MayCampaign;
 
     /// <summary>
@@ -25,6 +25,7 @@ internal sealed partial class RaftCore
     /// </summary>
     public bool CanReachQuorum => !_quorum.QuorumStatus.LacksQuorum || (HasLeaderContact && !HasTooFewVotersForWrites);
 
+    // A node is fenced during a split-brain conflict, and unloaded while its state machine has dropped its data to free memory.
     private bool MayLead => State == RaftState.Running && _isAuthorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
 
     private bool MayCampaign => MayLead && _quorum.IsWillingToCampaign && !_isIsolatedByConnectionLimit;
@@ -254,9 +255,9 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Schedules an early election in a term above <paramref name="requestedTerm"/> if there is no leader. A candidate outside the voter
-    /// set that cannot win can still use up the votes of outdated members. If it always timed out first, it would otherwise block elections
-    /// indefinitely.
+    /// If there is no leader, shortens the election timer to campaign in a term above <paramref name="requestedTerm"/>. A candidate outside
+    /// the voter set that cannot win can still use up the votes of outdated members. If it always timed out first, it would otherwise block
+    /// elections indefinitely.
     /// </summary>
     private void PreemptCandidate(Term requestedTerm)
     {

@@ -32,7 +32,7 @@ internal sealed partial class RaftLog
         _store.ResetTo(Committed);
         Configs.Reset(snapshotConfig?.Index.Value ?? 0, snapshotConfig?.Entry);
 
-        // Proceed as if the snapshot had just been installed, and the entries had arrived after it.
+        // Commit the snapshot's membership configuration first, as if the snapshot had just been installed and the entries arrived later.
         Configs.Commit(start.Value);
         _onCommitted();
         while (Last.Index < end.Index)

@@ -17,6 +17,7 @@ internal sealed partial class LogReplayCatchUp
         // Because of the overlap, two requests can start at the same index. Choose a request whose range contains the whole response.
         var range = _ranges.FindInFlight(
             sender.Peer, r => GetRequestStart(r.Start) == response.Range.Start.Value && response.Range.End.Value < r.End);
+        // Requests to legacy (Rust) peers are sized adaptively, because an oversized response closes the connection.
         if (!sender.SupportsExtensions)
             Host.LegacyBatchLimit.OnResponse(sender.Peer, response.Entries.Count, response.Entries.Size);
         if (response.Entries.Count == 0)

@@ -51,6 +51,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     public override TimeSpan NextDeadline => TimeMath.Min(_ranges.GetNextDeadline(Host.Now), _nextAvailabilityRequestAt);
 
+    // MessageBuffer holds the AppendEntries messages that arrive during the catch-up. The target is the entry that precedes them.
     private ulong TargetIndex => MessageBuffer.Target.Index.Value;
 
     public override void BufferMessage(in AppendEntries message)

@@ -69,10 +69,10 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
             _heldBytes -= GetEntrySize(_firstHeld++);
     }
 
-    /// <summary>Records a member's response on the leader. Returns whether held entries can be released now.</summary>
-    /// <param name="member">The member.</param>
-    /// <param name="lastIndex">The last log index that the member has reported.</param>
-    /// <param name="snapshotBytes">The number of snapshot bytes that the member has received, or null if it is not catching up.</param>
+    /// <summary>
+    /// Records a member's response on the leader, and returns whether held entries can be released now. <paramref name="snapshotBytes"/> is
+    /// how much of a snapshot the member has received, or null if it is not catching up.
+    /// </summary>
     public bool OnResponse(PeerId member, LogIndex lastIndex, ulong? snapshotBytes)
     {
         if (!_holds.TryGetValue(member, out var hold))

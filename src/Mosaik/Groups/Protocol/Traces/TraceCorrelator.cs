@@ -34,13 +34,12 @@ internal sealed class TraceCorrelator
 
     public bool IsEmpty => _head == _batches.Count && _records.Count == 0;
 
-    /// <summary>When the next batch or record expires.</summary>
     public TimeSpan NextDeadline
     {
         get
         {
-            var batch = _head < _batches.Count ? _batches[_head].ExpiresAt : TimeSpan.MaxValue;
-            return _records is [var (_, record), ..] && record < batch ? record : batch;
+            var batchExpiry = _head < _batches.Count ? _batches[_head].ExpiresAt : TimeSpan.MaxValue;
+            return _records is [var (_, recordExpiry), ..] && recordExpiry < batchExpiry ? recordExpiry : batchExpiry;
         }
     }
 
@@ -104,7 +103,6 @@ internal sealed class TraceCorrelator
         return i < _batches.Count && _batches[i].Batch.Range.Contains(index) ? _batches[i].Batch : null;
     }
 
-    /// <summary>Removes the expired batches and records.</summary>
     public void Advance(TimeSpan now)
     {
         var firstLiveBatch = _head;

@@ -52,8 +52,8 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     protected abstract TimeSpan NextBatchAt { get; }
 
     /// <summary>
-    /// Whether a batch may be sent. While the group is offline, requests stay in the session, so that a timeout can report them as
-    /// definitely not submitted. If the group has diverged, requests are sent anyway so that they fail immediately.
+    /// Whether a batch may be sent. While the group is offline or sealed (read-only), requests stay in the session, so that a timeout can
+    /// report them as definitely not submitted. If the group has diverged, requests are sent anyway so that they fail immediately.
     /// </summary>
     protected virtual bool CanSend => (Group.IsOnline && !Group.IsSealed) || Group.State == GroupState.Diverged;
 
@@ -88,7 +88,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
         var sendTask = Task.CompletedTask;
         while (!IsClosed)
         {
-            ContinuationChain.QueueSuccessor();
+            ContinuationChain.QueueSuccessor(); // if the hand-off below left a continuation waiting for this thread, move it to the pool
             var nextDeadline = Advance();
             bool isDue;
             lock (SyncRoot)
@@ -100,7 +100,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 
             if (isDue)
             {
-                using var handOff = ContinuationChain.BeginHandOff();
+                using var handOff = ContinuationChain.BeginHandOff(); // the work that the send wakes runs next on this thread
                 sendTask = SendBatchAsync();
             }
 
