@@ -129,7 +129,6 @@ internal static class ContinuationChain
         return work;
     }
 
-    /// <summary>Ends a hand-off when it is disposed.</summary>
     public readonly ref struct HandOffScope(bool wasHandingOff)
     {
         public void Dispose() => IsHandingOff = wasHandingOff;

@@ -54,7 +54,10 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
     /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
     public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? localSessionId : null;
 
-    /// <summary>Releases the claim's lock, or withdraws its request.</summary>
+    /// <summary>
+    /// Releases the claim's lock, or withdraws its request. A claim whose caller gives up waiting is abandoned. A later grant to it is
+    /// wasted, and is recorded as a sign of congestion.
+    /// </summary>
     public void Close(Claim claim)
     {
         if (claim.Phase is ClaimPhase.Releasing or ClaimPhase.Removed)

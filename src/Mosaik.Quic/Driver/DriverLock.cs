@@ -21,7 +21,6 @@ internal sealed class DriverLock(Action<EventLoopBudget> runPostedWork, Action s
     private int _isLocked;
     private int _turnRequested;
 
-    /// <summary>Whether work or a turn request is pending.</summary>
     public bool HasPendingWork => !_queue.IsEmpty || Volatile.Read(ref _turnRequested) != 0;
 
     public bool TryEnter() => Volatile.Read(ref _isLocked) == 0 && Interlocked.CompareExchange(ref _isLocked, 1, 0) == 0;

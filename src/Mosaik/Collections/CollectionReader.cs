@@ -192,8 +192,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             var currentState = Instance.PublishedState;
             if (currentState == CollectionState.Unloaded)
             {
-                // The state was unloaded to free memory. A table's change feed can resume from its checkpoint, so it releases the previous
-                // state as well. Other watches keep the previous state, because they report old values.
+                // The state was unloaded to free memory. A Table (which has a custom state machine) can resume its change feed from a
+                // checkpoint, so it releases the previous state as well. Other watches keep the previous state, because they report old
+                // values.
                 if (Instance.CustomStateMachine is not null)
                     yield return (previousState = null, currentState);
                 await nextUpdate.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -202,7 +203,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
             if (isMigrating || Instance.BlockingSuspension is not null)
             {
-                // A watch pauses during a suspension or migration, and continues afterwards.
+                // A watch pauses during a migration, and while this node is suspended from the group, as after a configuration conflict.
                 await GroupCondition.Create(Instance.Group.When.Status, s => s.Suspension is null && !Instance.IsMigrating)
                     .WaitAsync(cancellationToken).ConfigureAwait(false);
                 continue;

@@ -65,11 +65,10 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
     /// <inheritdoc/>
     public override int GetHashCode() => _isMet?.GetHashCode() ?? 0;
 
-    /// <summary>Creates a condition on an observed value.</summary>
-    /// <param name="value">The value.</param>
-    /// <param name="predicate">Tests whether the condition is met.</param>
-    /// <param name="selector">Selects the result of the wait.</param>
-    /// <param name="getFailure">Returns the exception for waiters if the condition can no longer be met, and otherwise null.</param>
+    /// <summary>
+    /// Creates a condition on an observed value. <paramref name="selector"/> selects the result of the wait. <paramref name="getFailure"/>
+    /// returns the exception for waiters if the condition can no longer be met, and otherwise null.
+    /// </summary>
     internal static GroupCondition<TValue> Create<T>(
         ObservedValue<T> value, Func<T, bool> predicate, Func<T, TValue> selector, Func<T, Exception?>? getFailure = null)
         where T : class => new(

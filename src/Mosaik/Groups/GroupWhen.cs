@@ -5,8 +5,9 @@ namespace Mosaik.Groups;
 
 /// <summary>
 /// The awaitable conditions of a group, as in <c>await group.When.Online()</c>. When the group stops, <see cref="Offline"/> is met and all
-/// other waits fail with <see cref="GroupTerminatedException"/>. If this node diverges from the group, waits for conditions that the node
-/// can no longer reach, such as being online, fail with <see cref="GroupDivergedException"/>.
+/// other waits fail with <see cref="GroupTerminatedException"/>. This node diverges if it must roll back committed entries and cannot
+/// rebuild its state machine. Waits for conditions that it can then no longer reach, such as being online, fail with
+/// <see cref="GroupDivergedException"/>.
 /// </summary>
 public sealed class GroupWhen
 {

@@ -14,8 +14,8 @@ public sealed class TableRow<TKey, TValue>
     private readonly ValueCodec<TValue> _codec;
     private readonly bool _bypassesDecodeCache;
 
-    // The decoded key and value. Without these fields, reading a property twice would count as two reads in the node's cache of decoded
-    // values, so a scan would mark every row as frequently used.
+    // The decoded key and value (parts 0 and 1 of the item). Without these fields, reading a property twice would count as two reads in the
+    // node's cache of decoded values, so a scan would mark every row as frequently used.
     private object? _key, _value;
 
     // A row that bypasses the node's shared cache decodes its own copy, so the caller may modify the value.

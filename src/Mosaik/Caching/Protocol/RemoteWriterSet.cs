@@ -5,7 +5,8 @@ namespace Mosaik.Caching.Protocol;
 /// <summary>
 /// Tracks the remote writers (the instances of the cache on other nodes). For each writer, it also tracks the latest write that this node
 /// has dropped without keeping a tombstone. An old value is accepted only from a sender that has processed all those writes. Otherwise, a
-/// node that missed a removal could restore the removed value after the tombstone has expired.
+/// node that missed a removal could restore the removed value after the tombstone has expired. A writer's announced watermark is its latest
+/// write; its known watermark is the last write processed here, which messages report as the writer's status.
 /// </summary>
 internal sealed class RemoteWriterSet(ulong localWriterId)
 {

@@ -12,7 +12,7 @@ namespace Mosaik.Codecs.Json;
 
 /// <summary>
 /// Converts a built-in scalar type, other than a varint, between postcard and JSON. The type's regular postcard converter validates every
-/// encoded value.
+/// value that comes from JSON.
 /// </summary>
 /// <param name="isJsonString">Whether the type is always represented as a JSON string.</param>
 internal abstract class JsonScalarConverter(bool isJsonString)
@@ -116,7 +116,7 @@ internal abstract class JsonScalarConverter(bool isJsonString)
         {
             if (!reader.TryReadString(out var text))
                 return false;
-            JsonText.Parse(text).Dispose();
+            JsonText.Parse(text).Dispose(); // parsed only to validate the text
             json.WriteRawValue(text, skipInputValidation: true);
             return true;
         }

@@ -2,16 +2,14 @@ namespace Mosaik.Collections.Persistent;
 
 /// <summary>
 /// Compares two versions of a copy-on-write tree. Shared subtrees are skipped, so the cost is proportional to the number of changed nodes.
+/// A cursor's head (its current element) is either an item, with height 0, or a whole subtree.
 /// </summary>
 internal static class TreeDifference
 {
-    /// <summary>Returns the differences between two sorted trees, in sort order.</summary>
-    /// <param name="oldTree">The old tree.</param>
-    /// <param name="newTree">The new tree.</param>
-    /// <param name="tieBreaker">
-    /// Orders items that have the same rank (64-bit sort key). An old and a new item that compare as equal are reported as one replacement.
-    /// </param>
-    /// <typeparam name="T">The items.</typeparam>
+    /// <summary>
+    /// Returns the differences between two sorted trees, in sort order. <paramref name="tieBreaker"/> orders items that have the same rank
+    /// (64-bit sort key). An old and a new item that compare as equal are reported as one replacement.
+    /// </summary>
     public static List<TreeChange<T>> GetChanges<T>(Tree<T> oldTree, Tree<T> newTree, Comparison<T> tieBreaker)
         where T : class => [.. EnumerateChanges(oldTree, newTree, tieBreaker)];
 

@@ -12,10 +12,8 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
     /// <summary>The command tags, which are part of the wire format.</summary>
     internal enum Command : uint
     {
-        /// <summary>Removes everything.</summary>
         Clear = 0,
 
-        /// <summary>Sets the value of a key.</summary>
         Set = 1,
 
         /// <summary>Compare-and-swap. Fields: the key, the optional expected value, and the optional new value.</summary>
@@ -24,7 +22,6 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         /// <summary>Removes a list of keys.</summary>
         Remove = 3,
 
-        /// <summary>Sets the values of several keys.</summary>
         SetMany = 4,
 
         /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>

@@ -37,7 +37,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The continuous backup, or null if neither a backup nor a restore is configured. Set before a group can be joined.</summary>
     public NodeBackup? Backup { get; set; }
 
-    public NodeBudget Budget { get; init; } = new(null, null, null);
+    public NodeBudget Budget { get; init; } = new(null, null, null); // the node's quotas for the heap and the disk
 
     /// <summary>The safety mode of groups and collections whose options do not specify one.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;

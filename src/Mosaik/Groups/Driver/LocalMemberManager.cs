@@ -57,7 +57,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     /// <summary>The group's continuous backup and restore, or null if the node has neither or the group is excluded.</summary>
     public GroupBackup? Backup { get; init; }
 
-    public SealHolders SealHolders { get; } = new();
+    public SealHolders SealHolders { get; } = new(); // counts the migrations that need the group to stay read-only
 
     /// <summary>The journal of the current member, or null if it has no open directory.</summary>
     public JournalDriver? Journal { get; private set; }

@@ -31,7 +31,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     // The current batch's commands without their headers (timestamp, deduplication id). Only for in-place state machines with headers.
     private readonly List<ReadOnlyMemory<byte>> _payloads = [];
     private GroupContext? _context;
-    private StateMachineUsage _usage;
+    private StateMachineUsage _usage; // detects an instance that is shared, or has state from an earlier group
     private TCommand[] _batch = [];
 
     public StateMachineAdapter(
@@ -181,6 +181,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         var firstIndex = context.Committed.Index.Value + 1;
         DateTimeOffset? startedAt = Tracing.IsEnabled ? Tracing.Now : null;
         var runStart = 0;
+        // The loop is skipped if there are neither commands to decode nor headers to process.
         for (int i = 0, end = AppliesInPlace && !HasHeaders ? 0 : commands.Length; i < end; i++)
         {
             var payload = commands[i].Span;
@@ -243,6 +244,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             Traces?.OnExecuted(trace, assignedRange);
     }
 
+    // A write stores application data. A keep-alive is sent even while the application is idle, and causes no backup upload.
     public bool IsWrite(ReadOnlySpan<byte> command) => !(Machine is IHousekeeping machine && TryStripHeaders(ref command, out _) && machine.IsHousekeeping(command));
 
     public bool IsKeepAlive(ReadOnlySpan<byte> command) =>

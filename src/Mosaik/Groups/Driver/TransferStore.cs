@@ -10,15 +10,10 @@ namespace Mosaik.Groups.Driver;
 /// <summary>
 /// The snapshot store for an <see cref="IStateTransfer"/> state machine. Instead of a full snapshot, a member sends only an offer:
 /// application-defined data that describes how to get the state. The receiving state machine then fetches the state itself.
+/// <paramref name="machine"/> is never replaced, because a state machine is rebuilt only in groups that retain their whole log.
+/// <paramref name="withGroupState"/> prepends the state that the group maintains (replicated clock and deduplication ids) to a snapshot,
+/// and <paramref name="fullStore"/> saves and loads full snapshots.
 /// </summary>
-/// <param name="machine">
-/// The state machine. The instance is never replaced, because a state machine is rebuilt only in groups that retain their whole log.
-/// </param>
-/// <param name="withGroupState">Prepends the state that the group maintains (replicated clock and deduplication ids) to a snapshot.</param>
-/// <param name="fullStore">The store that saves and loads full snapshots.</param>
-/// <param name="linkContext">Provides the clock, the scheduler and the shutdown token.</param>
-/// <param name="logger">The logger for failures.</param>
-/// <param name="group">The group id, for log messages.</param>
 internal sealed partial class TransferStore(
     IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withGroupState, IStateStore fullStore, LinkContext linkContext, ILogger logger, GroupId group)
     : IFetchingStore

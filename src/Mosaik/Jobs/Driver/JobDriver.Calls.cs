@@ -5,7 +5,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// Submits jobs and operations. A call returns the state machine's result (see JobReply); negative results become exceptions.
+// Submits jobs and administrative operations. A call returns the state machine's result (see JobReply); negative results become exceptions.
+// The property Group is the queue's Raft group, whereas the groups in JobReply are consumer groups.
 internal sealed partial class JobDriver
 {
     private Completion? _lastCall;

@@ -5,16 +5,16 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Queues this process's requests. Administrative requests and jobs that handlers enqueue bypass the publishers that are waiting for space,
-/// because only those requests can drain a full queue. An administrative request is an "operation" in the original command format (feature
-/// level 1), and a "control" in the newer format (level 2).
+/// Buffers this process's requests to a work queue. Administrative requests and jobs that handlers enqueue bypass the publishers that are
+/// waiting for space, because only those requests can drain a full work queue. An administrative request is an "operation" in the original
+/// command format (feature level 1), and a "control" in the newer format (level 2).
 /// </summary>
 internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, List<JobRequest> completedRequests)
 {
     public const int MaxBatchBytes = 256 * 1024;
 
     // No-op replacements for canceled requests. All releases ignore a recurring job that is not due yet, and a request to remove a dead
-    // letter that does not exist.
+    // letter that does not exist. A canceled control is replaced by JobControl.Barrier.
     private static readonly NewJob NoOpJob = new(JobBody.Encode([]), 0, new ScheduleOccurrence("", "", long.MaxValue));
     public static readonly QueueOperation NoOpOperation = new(Verb.Remove, "", -1, "");
 

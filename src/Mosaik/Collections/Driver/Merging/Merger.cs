@@ -11,7 +11,8 @@ namespace Mosaik.Collections.Driver.Merging;
 
 /// <summary>
 /// Runs a collection's merges, which reapply the local changes that were rolled back when a network partition healed. It submits each
-/// merge's commands to the group and publishes a report. A <see cref="Merge"/> is accessed only on the group's event loop.
+/// merge's commands to the group and publishes a report. One member proposes the commands; if it stalls, the others take over in peer id
+/// order. A <see cref="Merge"/> is accessed only on the group's event loop.
 /// </summary>
 internal sealed class Merger(CollectionInstance instance, GroupsContext context, ILogger logger)
 {

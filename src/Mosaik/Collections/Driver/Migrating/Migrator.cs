@@ -13,7 +13,8 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// Runs the migration of one collection on this node. It polls the old collection (source), the new collection (target) and the register
 /// that records progress, lets <see cref="MigrationRule"/> choose the next step, and executes that step. A <see cref="MigrationGate"/>
 /// blocks calls to the target meanwhile. Late writes are writes to the source after it was copied. To prevent them, the source is sealed
-/// (made read-only) if it supports that.
+/// (made read-only) if it supports that. An unaware writer is a peer that does not declare the migration, and an unbonded peer is not
+/// connected to the group. The progress handle is a <c>Register</c> only if it is writable.
 /// </summary>
 internal sealed class Migrator : IAsyncDisposable
 {

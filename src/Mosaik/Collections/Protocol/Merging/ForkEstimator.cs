@@ -125,6 +125,7 @@ internal sealed class ForkEstimator
         _replicatingPeers.Remove(bond.Peer);
         if (host.Bonds.Count == 0)
             _logEndAtIsolation ??= host.Log.Last;
+        // A member that has announced its departure was not lost to a partition.
         if (bond.HasDeparted)
             return;
         var lastReceivedAt = bond.LastReceivedAt ?? host.Now;

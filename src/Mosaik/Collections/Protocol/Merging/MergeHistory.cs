@@ -17,8 +17,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId localPeer, SnapshotSyncOptions options, Action<Merge> startMerge)
 {
     /// <summary>
-    /// The maximum number of overwritten values that are remembered after a <see cref="ValueMerge"/> has finished. Their hashes use about 3
-    /// MiB.
+    /// The maximum number of overwritten values that are remembered after a <see cref="ValueMerge"/>: the merge of a keyed collection whose
+    /// log had a Rust leader, so that only values can be compared. Their hashes use about 3 MiB.
     /// </summary>
     private const int MaxSupersededValues = 65_536;
 
@@ -27,9 +27,9 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     private Merge? _merge;
     private Term _lastSubmitTerm;
 
-    // The overwritten values that the last ValueMerge found, and its snapshot's index (Anchor). A member that diverged from the rolled-back
-    // log earlier may still hold them. If that member's log wins a later merge, they must be recognized as outdated.
-    private (HashSet<UInt128> Superseded, LogIndex Anchor) _lastValueMerge = ([], default);
+    // The overwritten values that the last ValueMerge found, and its snapshot's index. A member that diverged from the rolled-back log
+    // earlier may still hold them. If that member's log wins a later merge, they must be recognized as outdated.
+    private (HashSet<UInt128> Superseded, LogIndex SnapshotIndex) _lastValueMerge = ([], default);
 
     public CausalHistory CausalHistory { get; private set; } = CausalHistory.FromFirstEntry(LogCursor.Zero);
 
@@ -42,7 +42,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     /// <summary>The merge that still has changes to propose, if there is one.</summary>
     public Merge? ActiveMerge => _merge is { IsFinished: false } ? _merge : null;
 
-    /// <summary>Records a command that the replica's core has just applied. Merge markers are encoded as snapshot requests.</summary>
+    /// <summary>Records an applied command. Merge markers, the entries that coordinate a merge, are encoded as snapshot requests.</summary>
     public void OnCommandApplied(ReadOnlyMemory<byte> command, LogCursor entry, SnapshotRequest? request, CollectionCore core)
     {
         _appliedBytes += command.Length;
@@ -74,7 +74,6 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         Estimator.OnCommitted(host);
     }
 
-    /// <summary>Called when time advances.</summary>
     public void OnAdvance(ISyncHost host)
     {
         Estimator.OnAdvance(host);
@@ -159,7 +158,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
             var replay = new MergeReplay(createCore(), scope, Checkpoints.GetRetainedRanges(fork.Value, host.Log, _state), suffix ?? offer.Suffix);
             merge = Merge.Create(createCore(), localPeer, scope, replay);
             merge.Report.HasAllChanges = isExact || rollbackIndex is null;
-            (merge as KeyedMerge)?.SupersededValues.UnionWith(fork < _lastValueMerge.Anchor ? _lastValueMerge.Superseded : []);
+            (merge as KeyedMerge)?.SupersededValues.UnionWith(fork < _lastValueMerge.SnapshotIndex ? _lastValueMerge.Superseded : []);
         }
 
         return new PendingSnapshotInstall(items, merge?.ComputeChanges(_state, items, ActiveMerge) ?? [])

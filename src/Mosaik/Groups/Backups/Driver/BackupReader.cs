@@ -78,7 +78,7 @@ internal sealed partial class BackupReader(BackupClient client)
     {
         await foreach (var chunk in ReadChunksAsync(point, containsLogEntries: true, ObjectBodyBuffer.ReadEntries, cancellationToken).ConfigureAwait(false))
             yield return chunk.ConvertAll(static item => item.Entry);
-        var (next, term) = ((point.Snapshot?.Name.Index ?? 0) + 1, point.Snapshot?.Manifest.Term);
+        var (nextIndex, term) = ((point.Snapshot?.Name.Index ?? 0) + 1, point.Snapshot?.Manifest.Term);
         var objects = point.Logs.Select(log => (log, log.Format(point.Epoch.Name)));
         await foreach (var (log, exists, body) in ReadAheadAsync(objects, cancellationToken).ConfigureAwait(false))
         {
@@ -86,13 +86,13 @@ internal sealed partial class BackupReader(BackupClient client)
                 throw BackupException.Damaged(DescribeDamage(log.Format(point.Epoch.Name), exists), point.Index.GetUsableTimeBefore(log.FirstTime));
 
             // Clusters that run on copies of the same volumes share a history id, so only Raft's log matching distinguishes their entries.
-            var overlap = (int)(next - log.FirstIndex);
+            var overlap = (int)(nextIndex - log.FirstIndex);
             if (term != (overlap == 0 ? ObjectBodyBuffer.ReadPreviousTerm(body.Bytes.Span) : storedItems[overlap - 1].Entry.Term))
                 throw BackupException.Damaged($"the backup object {log.Format(point.Epoch.Name)} continues another log", point.Index.GetUsableTimeBefore(log.FirstTime));
             List<LogEntry> entries = [.. storedItems.Skip(overlap).TakeWhile(item => item.Time <= point.Time).Select(static item => item.Entry)];
-            (next, term) = (next + (ulong)entries.Count, storedItems[^1].Entry.Term);
+            (nextIndex, term) = (nextIndex + (ulong)entries.Count, storedItems[^1].Entry.Term);
             yield return entries;
-            if (next <= log.LastIndex)
+            if (nextIndex <= log.LastIndex)
                 yield break;
         }
     }
@@ -113,6 +113,7 @@ internal sealed partial class BackupReader(BackupClient client)
     public async Task CheckForSecondWriterAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
     {
         // The restored cluster may have started more epochs since, so any epoch before the last restore can belong to the original cluster.
+        // Restores that an operator has confirmed are not considered.
         var lastRestore = index.Epochs.FindLastIndex(other => other.Name.Number <= epoch.Name.Number && other.Record.History.IsUnconfirmedRestore);
         foreach (var replacedEpoch in index.Epochs.Take(lastRestore))
         {
@@ -167,13 +168,13 @@ internal sealed partial class BackupReader(BackupClient client)
                 throw BackupException.Damaged($"a snapshot below {laterEpoch.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(laterEpoch.Record.CreatedAt));
         }
 
-        var storedItems = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
-        var (point, end, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedItems, cancellationToken).ConfigureAwait(false);
+        var storedLogs = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
+        var (point, end, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedLogs, cancellationToken).ConfigureAwait(false);
         await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
         if (missingLogError is not null && maxTime > point.Time)
             throw missingLogError;
         LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => log.FirstTime <= maxTime)];
-        var isInGap = maxTime > point.Time && end < (index.FindNextInEpoch(snapshot)?.Index ?? storedItems.LastOrDefault()?.LastIndex);
+        var isInGap = maxTime > point.Time && end < (index.FindNextInEpoch(snapshot)?.Index ?? storedLogs.LastOrDefault()?.LastIndex);
         var time = Math.Min(maxTime, requiredLogs.Select(static log => log.LastTime).Append(snapshot.Time).Max());
         return point with { Time = time, Logs = requiredLogs, PrecedesGap = isInGap, LastWriteTime = lastWriteTime };
     }
@@ -191,7 +192,7 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>
     /// Returns the latest restore point that is based on a snapshot, its log index, and an error if later entries are missing.
     /// </summary>
-    private async Task<(RestorePoint Point, ulong End, BackupException? Hole)> PlanFromSnapshotAsync(
+    private async Task<(RestorePoint Point, ulong EndIndex, BackupException? MissingLogError)> PlanFromSnapshotAsync(
         BackupIndex index, SnapshotName snapshot, List<LogObjectName> logs, CancellationToken cancellationToken)
     {
         var (exists, body) = await client.ReadAsync(snapshot.ManifestName, cancellationToken).ConfigureAwait(false);

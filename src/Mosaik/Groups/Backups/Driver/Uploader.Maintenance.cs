@@ -3,9 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Backups.Driver;
 
-// Applies the backup retention period, and checks that the destination still has what was uploaded. An operator or a lifecycle rule may
-// have deleted objects, or a restored copy of the cluster may have taken the destination over. An epoch is the backup of one history: the
-// group's log from one bootstrap, restore or recovery until the next.
+// Applies the backup retention period, and checks that the destination (the backup store) still has what was uploaded. An operator or a
+// lifecycle rule may have deleted objects, or a restored copy of the cluster may have taken the destination over. An epoch is the backup of
+// one history: the group's log from one bootstrap, restore or recovery until the next.
 internal sealed partial class Uploader
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMinutes(1), RetentionInterval = TimeSpan.FromHours(1);

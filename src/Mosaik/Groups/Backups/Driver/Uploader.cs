@@ -65,7 +65,7 @@ internal sealed partial class Uploader
 
     private TimeSpan Now => _groupBackup.Context.Now;
 
-    /// <summary>Whether the member's state still belongs to the uploaded history. Read only on the loop.</summary>
+    /// <summary>Whether the local log, which the gate's claim describes, still belongs to the uploaded history. Read only on the loop.</summary>
     private bool IsHistoryCurrent => _groupBackup.Raft == _raft && _historyGate.Claim.Id == History.Id && _raft is { State: RaftState.Running, IsUnloaded: false };
 
     /// <summary>Copies entries that are being committed. Called on the loop.</summary>
@@ -106,13 +106,13 @@ internal sealed partial class Uploader
 
     private async Task RunAsync()
     {
-        using var stopToken = CancellationTokenSource.CreateLinkedTokenSource(_groupBackup.StopToken);
+        using var stopSource = CancellationTokenSource.CreateLinkedTokenSource(_groupBackup.StopToken);
         var backgroundTasks = new TaskSet(_groupBackup.Context.Scheduler);
         try
         {
-            var epoch = await OpenAsync(stopToken.Token).ConfigureAwait(false);
-            backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => MaintainAsync(epoch, stopToken.Token)));
-            await UploadAsync(epoch, backgroundTasks, stopToken.Token).ConfigureAwait(false);
+            var epoch = await OpenAsync(stopSource.Token).ConfigureAwait(false);
+            backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => MaintainAsync(epoch, stopSource.Token)));
+            await UploadAsync(epoch, backgroundTasks, stopSource.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException || (error is BackupException && _isClosed))
         {
@@ -122,11 +122,11 @@ internal sealed partial class Uploader
         {
             // The group starts another uploader after this one has exited, so the delay prevents a busy loop.
             HandleFailure(new BackupException(BackupProblem.Mismatch, $"the upload has failed with {error.GetType().Name}", error));
-            await _reader.Client.DelayAsync(RetryDelay, stopToken.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _reader.Client.DelayAsync(RetryDelay, stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         _isClosed = true;
-        stopToken.Cancel();
+        stopSource.Cancel();
         await backgroundTasks.WhenEmptyAsync().ConfigureAwait(false);
         lock (_lock)
         {

@@ -110,9 +110,8 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     /// <summary>
     /// Returns the next log object if it is due. The caller must upload it and call <see cref="EndUpload"/> before the next call.
+    /// <paramref name="isFinal"/> means that no more entries will be captured, so that waiting for more is pointless.
     /// </summary>
-    /// <param name="now">The current time.</param>
-    /// <param name="isFinal">Whether no more entries will be captured, so that waiting for more is pointless.</param>
     public (LogObjectName Name, ReadOnlyMemory<byte> Body)? BeginUpload(TimeSpan now, bool isFinal)
     {
         if (isFinal ? NextDeadline == TimeSpan.MaxValue : now < NextDeadline)

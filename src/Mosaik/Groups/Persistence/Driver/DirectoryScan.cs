@@ -33,7 +33,7 @@ internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingG
             return new DirectoryScan([], [], relatedIds);
         var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File));
 
-        // BaseId is the id that this group has in Available mode, and a variant is a group that differs only in its safety mode.
+        // IdWithoutSafety is the group's id in Available mode. That group is the seed only if no other safety mode has stored data.
         var seedIndex = groups.FindIndex(g => g.Id == definition.IdWithoutSafety && g.HasFlags(GroupStateFlags.Stored));
         if (definition.Safety is not Safety.MajorityProfile || seedIndex < 0 || groups.Exists(g => g.Id != definition.IdWithoutSafety && g.HasFlags(GroupStateFlags.Stored) && definition.MatchesIgnoringSafety(g)))
             return new DirectoryScan(groups, [], relatedIds);

@@ -30,7 +30,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     /// <summary>Whether entries that the snapshot covers have been removed from the log.</summary>
     public bool CoversRemovedEntries { get; private set; }
 
-    /// <summary>Whether all chunks are on the disk, so that a checkpoint can publish the snapshot.</summary>
+    /// <summary>Whether all chunks are on the disk, so that the journal can make this snapshot its current one.</summary>
     public bool IsComplete => !_isAbandoned && !_isJobRunning && _lastJob is JournalJob.WriteChunks { IsLast: true };
 
     /// <summary>Whether the snapshot was abandoned and its file has been deleted.</summary>

@@ -22,7 +22,7 @@ internal static class DefinitionCodec
     private const int IdPrefixBytes = 4;
     private const int ClusterIdBytes = 16;
     private const byte ConfirmedClusterFamilyKey = 0, UnconfirmedClusterFamilyKey = 1;
-    private const int AnnouncedFlagsMask = 63 | (int)GroupStateFlags.Closed;
+    private const int AnnouncedFlagsMask = 63 | (int)GroupStateFlags.Closed; // 63 covers the flags from Bootstrapped to Suspended
     private const int HasSeedFlag = 64; // a seed is a log from Available mode that can become the group's initial state
     private const int IsStrictFlag = 128;
     private const uint MaxVoters = 1 << 20;

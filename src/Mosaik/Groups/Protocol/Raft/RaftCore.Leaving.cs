@@ -4,7 +4,7 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Graceful departure: the node hands over its place in the voter set first, then leadership (docs/protocol/groups.md#leaving). A departure
-// is final once the node may stop. _carriedCalls keeps pending calls alive across a leadership transfer (handover).
+// is final once the node may stop. Pending calls survive a leadership transfer (handover). Quiescence suspends an idle group's heartbeats.
 internal sealed partial class RaftCore
 {
     public DeparturePhase Departure => _departure.Phase;

@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 // Pre-vote and crash detection (docs/protocol/groups.md#pre-vote). A member increments its term only after a quorum confirms that it has
 // lost contact with the leader. A member that was paused, isolated or restarted therefore does not depose a healthy leader. A successful
-// pre-vote is followed by an ordinary election.
+// pre-vote is followed by an ordinary election. A request that is ignored because the leader seems alive is saved, and is handled if the
+// leader turns out to have crashed. Quiescence is the state in which an idle group suspends its heartbeats.
 internal sealed partial class RaftCore
 {
     // The current pre-vote round. Votes is null once this node has withdrawn in favor of another member.

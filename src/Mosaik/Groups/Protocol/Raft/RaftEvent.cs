@@ -9,7 +9,6 @@ internal abstract record RaftEvent
     {
     }
 
-    /// <summary>This node has become a candidate.</summary>
     public sealed record ElectionStarted(Term Term) : RaftEvent;
 
     /// <summary>A new leader is known, which may be this node.</summary>

@@ -12,7 +12,6 @@ internal interface ISyncHost
 {
     RaftSettings Settings { get; }
 
-    /// <summary>The log, for reading only.</summary>
     ILogStore Log { get; }
 
     LogCursor Committed { get; }

@@ -41,7 +41,8 @@ internal sealed class StateCatchUp : CatchUp
     private IStateFetch? _fetch;
     private bool _hasInvalidEntry;
 
-    // An upper bound for the last entry shared with the leader's log, if the leader has reported a divergence.
+    // An upper bound for the last entry shared with the leader's log. If the logs have diverged, the leader sends it in an extra
+    // CompareResponse, with IsSame set, before the actual response.
     private LogCursor? _lastCommonEntry;
 
     public StateCatchUp(ICatchUpHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries firstMessage)

@@ -167,7 +167,6 @@ internal abstract record StateMessage
         public TermHistory? Terms { get; init; }
     }
 
-    /// <summary>Requests the next chunk of the snapshot.</summary>
     internal sealed record ChunkRequest(ulong TransferId) : StateMessage;
 
     /// <summary>One chunk of the snapshot, or the marker for its end.</summary>

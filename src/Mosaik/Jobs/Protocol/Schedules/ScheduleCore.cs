@@ -5,8 +5,8 @@ namespace Mosaik.Jobs.Protocol.Schedules;
 /// <summary>
 /// Decides which changes one node proposes to a queue's schedules (docs/protocol/schedules.md). The node enqueues the occurrences that are
 /// due, and reconciles the stored schedules with the schedules that its release declares. Every change is a compare-and-swap, so any number
-/// of nodes can propose the same change. The declarer is the node that stored a rule. A schedule that is no longer declared is retired
-/// (<c>RetiredAt</c> is not 0).
+/// of nodes can propose the same change. A rule defines when a schedule runs, and its declarer is the node that stored it. A schedule that
+/// is no longer declared is retired (<c>RetiredAt</c> is not 0). Wall times are Unix milliseconds.
 /// </summary>
 /// <param name="localNodeHash">The hash of this node's id.</param>
 /// <param name="startWallTime">

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
 /// The Raft leader's state and logic for one term (docs/protocol/groups.md#leading). A bond is the connection to another member, and a step
-/// is one iteration of the group's event loop.
+/// is one iteration of the group's event loop. A leaving member awaits its release: the leader's permission to stop.
 /// </summary>
 internal sealed class Leadership
 {

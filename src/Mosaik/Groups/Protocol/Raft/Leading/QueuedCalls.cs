@@ -37,31 +37,31 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
     /// <summary>Appends all queued calls, and replicates them in as few messages as the batch limits allow.</summary>
     public void Append(RaftLog log, Replicator replicator, Term term)
     {
-        var call = 0;
-        var command = 0;
-        while (call < _calls.Count)
+        var callIndex = 0;
+        var commandIndex = 0;
+        while (callIndex < _calls.Count)
         {
             var previous = log.Last;
             _batch.Clear();
             long bytes = 0;
-            var first = call;
+            var first = callIndex;
             do
             {
-                var queuedCall = _calls[call];
+                var queuedCall = _calls[callIndex];
                 for (var i = 0; i < queuedCall.Count; i++)
                 {
-                    var entry = new LogEntry(term, _commands[command++]);
+                    var entry = new LogEntry(term, _commands[commandIndex++]);
                     log.Append(entry);
                     _batch.Add(entry);
                 }
 
                 bytes += queuedCall.Bytes;
-                call++;
+                callIndex++;
             }
-            while (call < _calls.Count && bytes + _calls[call].Bytes <= settings.MaxBatchBytes
-                && _batch.Count + _calls[call].Count <= settings.MaxBatchCommands);
+            while (callIndex < _calls.Count && bytes + _calls[callIndex].Bytes <= settings.MaxBatchBytes
+                && _batch.Count + _calls[callIndex].Count <= settings.MaxBatchCommands);
             replicator.Send(previous, CollectionsMarshal.AsSpan(_batch));
-            OnAppended(first, call, previous.Index.Value, term);
+            OnAppended(first, callIndex, previous.Index.Value, term);
         }
 
         _batch.Clear();

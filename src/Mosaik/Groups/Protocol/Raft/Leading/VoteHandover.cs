@@ -53,8 +53,9 @@ internal sealed class VoteHandover(
     }
 
     /// <summary>
-    /// Whether voters may now be removed without replacement. That can block writes, so it is postponed while a standby exists or
-    /// <c>QuorumHoldTime</c> applies, unless a leaving member's shutdown timeout is about to expire.
+    /// Whether voters may now be removed without replacement. That can block writes, so it is postponed while a standby exists or voters
+    /// delay their shutdown to preserve the quorum, unless a shutdown timeout is about to expire. Without a leave request, only a set that
+    /// removals have already reduced below its target size may shrink.
     /// </summary>
     public bool MayShrinkVoterSet(VoterSet voterSet) => HasLeaveRequest ? departure.IsUrgent || !(departure.ShouldPreserveQuorum || HasStandby(voterSet)) : configs.IsReduced;
 

@@ -48,6 +48,7 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
+    // The lineage (the id of the bootstrap that started the log) is sent only with the candidate's side of a network partition.
     public static SharedFrame EncodeRequestVote(
         Term term, PeerId candidate, LogCursor last, bool isLeadershipTransfer = false, PartitionSide? side = null, UniqueId? lineage = null)
     {
@@ -146,6 +147,7 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
+    // Asks to seal the group (make it read-only), or to unseal it.
     public static SharedFrame EncodeSealRequest(bool isSealed)
     {
         var frame = SharedFrame.Rent(MaxFixedFieldBytes);
@@ -154,6 +156,7 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
+    // Asks an idle leader to resume its heartbeats.
     public static SharedFrame EncodeWake()
     {
         var frame = SharedFrame.Rent(MaxFixedFieldBytes);

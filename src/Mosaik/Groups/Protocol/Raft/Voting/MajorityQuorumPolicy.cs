@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
 /// The quorum rules of Majority mode: a quorum is a majority of the latest voter set in the log, including disconnected voters
-/// (docs/protocol/groups.md#quorums-and-votes).
+/// (docs/protocol/groups.md#quorums-and-votes). Until the first voter set is committed, the bootstrap rule can require more voters.
 /// </summary>
 internal sealed class MajorityQuorumPolicy(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, DepartureTracker departure)
@@ -68,8 +68,8 @@ internal sealed class MajorityQuorumPolicy(
                     restartedWithoutStateCount++;
             }
 
-            return configs.Last is { } last && last.IsBelowMajority() && presentCount >= voterSet.QuorumSize
-                ? new QuorumStatus(settings.GetTargetSize(voterSet), last.GetWriteQuorumSize(), presentCount, 0) { AwaitsStandbys = true }
+            return configs.Last is { } lastConfig && lastConfig.IsBelowMajority() && presentCount >= voterSet.QuorumSize
+                ? new QuorumStatus(settings.GetTargetSize(voterSet), lastConfig.GetWriteQuorumSize(), presentCount, 0) { AwaitsStandbys = true }
                 : new QuorumStatus(voterSet.Count, configs.QuorumSize, presentCount, restartedWithoutStateCount);
         }
     }
@@ -158,9 +158,9 @@ internal sealed class MajorityQuorumPolicy(
             step.RaiseEvent(new RaftEvent.WaitsForData());
         }
 
-        if (configs.Last is not { } last || step.Now < _nextNoQuorumReportAt)
+        if (configs.Last is not { } lastConfig || step.Now < _nextNoQuorumReportAt)
             return;
-        var (presentCount, quorumSize) = (last.VoterSet.Members.Count(IsPresent), last.GetWriteQuorumSize());
+        var (presentCount, quorumSize) = (lastConfig.VoterSet.Members.Count(IsPresent), lastConfig.GetWriteQuorumSize());
         if (presentCount >= quorumSize)
             return;
         _nextNoQuorumReportAt = step.Now + ReportInterval;
