@@ -76,7 +76,6 @@ internal sealed class MajorityQuorumPolicy(
 
     public BootstrapQuorum BootstrapRule => _bootstrapRule;
 
-    /// <summary>The graceful departures of this node and its peers.</summary>
     public DepartureTracker Departure => departure;
 
     public override bool HasLeaderStickiness => true;
