@@ -25,7 +25,6 @@ public static class NodeWork
     /// </summary>
     internal static List<Action>? CurrentDeferredRegistrations => DeferredRegistrations;
 
-    /// <summary>Whether the calling code is node work.</summary>
     internal static bool IsCurrent => Marker.Value is not null;
 
     /// <summary>Marks the calling code, and all async methods that it starts, as node work until the scope is disposed.</summary>
@@ -81,7 +80,6 @@ public static class NodeWork
             source.Cancel();
     }
 
-    /// <summary>Restores the marker when it is disposed.</summary>
     internal readonly struct Scope(object? previous) : IDisposable
     {
         public void Dispose() => Marker.Value = previous;

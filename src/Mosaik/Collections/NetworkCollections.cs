@@ -96,7 +96,7 @@ public sealed partial class NetworkCollections
         }
         finally
         {
-            DisposeInBackground(migrationHandles);
+            DisposeInBackground(migrationHandles); // null if a Migrator has taken ownership
         }
 
         CollectionInstance CreateInstance(GroupOptions groupOptions)

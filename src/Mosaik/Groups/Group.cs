@@ -309,7 +309,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         var call = CreateCall(encoded, totalBytes, mode);
         if (retry.Timeout != TimeSpan.Zero)
             call.EnableRetries(retry, _groups.Context.Now, deduplicatedCall, cancellationToken);
-        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands.ToArray());
+        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands.ToArray()); // checks that the members can still accept the commands
         if (GetUpgradePendingError(commands) is not { } upgradeError)
             return Submit(call);
         call.Fail(upgradeError);

@@ -149,11 +149,11 @@ internal sealed partial class CacheCore
                 continue;
             if (request.IsForPage)
             {
-                _refillServer.OnRequest(sender, request.Number, _tick);
+                _refillServer.OnRequest(sender, request.Number, _tick); // the sender is copying this cache page by page
                 continue;
             }
 
-            _log.Rewind(request.Number);
+            _log.Rewind(request.Number); // resends the local writes after this sequence number
             _isHeartbeatDue = true;
         }
     }
@@ -181,7 +181,7 @@ internal sealed partial class CacheCore
             UsedAt = usedAt,
             AnnouncedUsedAt = usedAt,
         };
-        // An entry that was dropped here may have superseded an old value, so accept such a value only if the sender knew the dropped writes.
+        // A newer write may have been dropped here without a tombstone. Accept an old value only if its sender knew all dropped writes.
         if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // a live entry has a value
             && (version.Timestamp > _writers.LatestDroppedTimestamp || IsSenderUpToDate(incoming)))
         {

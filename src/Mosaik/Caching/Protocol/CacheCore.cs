@@ -12,7 +12,7 @@ namespace Mosaik.Caching.Protocol;
 /// </remarks>
 internal sealed partial class CacheCore
 {
-    /// <summary>How long a tombstone is kept unless it is evicted. By then the other nodes have usually received the removal.</summary>
+    /// <summary>How long a tombstone is kept unless evicted, in 100 ns units. By then other nodes usually know of the removal.</summary>
     private const long TombstoneRetention = 10 * TimeSpan.TicksPerSecond;
 
     private readonly ulong _writerId;
@@ -27,7 +27,7 @@ internal sealed partial class CacheCore
     private readonly ChunkSender _chunkSender;
     private long _tick; // counts OnTick calls; the unit of the ...Tick and ...Ticks values in this file
 
-    /// <summary>Creates an empty cache with a new random writer id. The offset is wall time minus monotonic time, in 100 ns units.</summary>
+    /// <summary>Creates an empty cache. Pass a new random writer id. The offset is wall time minus monotonic time, in 100 ns units.</summary>
     public CacheCore(ulong writerId, CacheSettings settings, long wallClockOffset)
     {
         (_writerId, _settings, _clock, _writers) = (writerId, settings, new CacheClock(wallClockOffset), new RemoteWriterSet(writerId));
@@ -47,7 +47,7 @@ internal sealed partial class CacheCore
     /// <inheritdoc cref="ChunkSender.OldestWriteSequence"/>
     public long OldestTransferringWrite => _chunkSender.OldestWriteSequence;
 
-    /// <summary>Lookups that have a result. The driver drains this queue.</summary>
+    /// <summary>Lookups that have a result. <c>CacheDriver</c>, which performs the I/O, drains this queue.</summary>
     public Queue<Lookup> CompletedLookups => _lookups.CompletedLookups;
 
     /// <inheritdoc cref="AckTracker.AckedWriteCount"/>
@@ -56,7 +56,7 @@ internal sealed partial class CacheCore
     /// <inheritdoc cref="LookupSet.AreKnownPeersConnected"/>
     public bool AreKnownPeersConnected => _lookups.AreKnownPeersConnected;
 
-    /// <summary>Whether no further members are expected to appear.</summary>
+    /// <summary>Whether no further members (nodes that exchange messages with this node in both directions) are expected.</summary>
     public bool HasFoundAllMembers { get; private set; }
 
     /// <summary>Whether this node has found all members and copied their entries, or has timed out. Once true, it stays true.</summary>
@@ -64,7 +64,6 @@ internal sealed partial class CacheCore
 
     public bool IsRefilling => !_refill.IsIdle;
 
-    /// <summary>The nodes that exchange messages with this node in both directions.</summary>
     public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
 
     /// <summary>The members that have missed a heartbeat, or that are making no progress while a local call is waiting.</summary>

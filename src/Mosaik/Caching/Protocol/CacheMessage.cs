@@ -17,7 +17,7 @@ internal sealed class CacheMessage
     /// </summary>
     public long Timestamp { get; init; }
 
-    /// <summary>The number of valid values that the sender has.</summary>
+    /// <summary>The number of values that the sender has, excluding values that may be stale because it has missed writes.</summary>
     public int ValueCount { get; init; }
 
     public bool IsAckRequested { get; set; }

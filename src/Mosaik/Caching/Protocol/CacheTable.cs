@@ -32,7 +32,7 @@ internal sealed class CacheTable
     /// <summary>The number of entries with a value, including expired entries that are not swept yet.</summary>
     public int ValueCount { get; private set; }
 
-    /// <summary>The number of values that are not marked as possibly stale. Other nodes can copy only these values.</summary>
+    /// <summary>The number of values that are not marked as possibly stale after a missed write. Other nodes can copy only these.</summary>
     public int ValidValueCount { get; private set; }
 
     /// <summary>The total number of live values evicted.</summary>

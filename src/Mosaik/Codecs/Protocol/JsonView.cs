@@ -99,9 +99,9 @@ internal sealed class JsonView
         var (storedChildren, members) = (new Dictionary<string, JsonElement>(TypeInfo.GetNameComparer()), new OrderedDictionary<string, JsonView>(TypeInfo.GetNameComparer()));
         foreach (var property in GetProperties(Json))
             storedChildren[property.Name] = property.Value;
-        foreach (var roundTripJson in GetProperties(_roundTripJson))
+        foreach (var roundTripProperty in GetProperties(_roundTripJson))
         {
-            var (name, property) = (roundTripJson.Name, TypeInfo?.FindProperty(roundTripJson.Name));
+            var (name, property) = (roundTripProperty.Name, TypeInfo?.FindProperty(roundTripProperty.Name));
             if (property is not null && TypeInfo?.IsDeserialized(property) == false)
                 continue;
             var type = TypeInfo?.Kind switch
@@ -110,7 +110,7 @@ internal sealed class JsonView
                 JsonTypeInfoKind.Enumerable => TypeInfo, // the elements are wrapped in an object with metadata
                 _ => property?.GetValueContract(),
             };
-            members[name] = new(storedChildren.GetValueOrDefault(name), roundTripJson.Value, type) { UsesCustomConverter = type?.HasCustomConverter() != false };
+            members[name] = new(storedChildren.GetValueOrDefault(name), roundTripProperty.Value, type) { UsesCustomConverter = type?.HasCustomConverter() != false };
         }
 
         return members;
@@ -118,13 +118,13 @@ internal sealed class JsonView
 
     private JsonView[] ReadElements()
     {
-        var (storedChildren, roundTripJson, type) = (GetElements(Json), GetElements(_roundTripJson), TypeInfo?.GetElementContract());
+        var (storedChildren, roundTripElements, type) = (GetElements(Json), GetElements(_roundTripJson), TypeInfo?.GetElementContract());
 
         // Sets and constructors can reorder elements, so the stored and round-tripped arrays may not line up by index. Round-trip each
         // object separately where possible.
         if (type is { Options.ReferenceHandler: null, Kind: not JsonTypeInfoKind.Dictionary } && Array.Exists(storedChildren, static element => element.ValueKind == JsonValueKind.Object)
             && !JsonMarshal.GetRawUtf8Value(Json).SequenceEqual(JsonMarshal.GetRawUtf8Value(_roundTripJson)))
-            roundTripJson = Array.ConvertAll(storedChildren, element => element.ValueKind == JsonValueKind.Object ? JsonSerializer.SerializeToElement(element.Deserialize(type), type) : element);
-        return [.. roundTripJson.Select((element, i) => new JsonView(storedChildren.Length == roundTripJson.Length ? storedChildren[i] : element, element, type))];
+            roundTripElements = Array.ConvertAll(storedChildren, element => element.ValueKind == JsonValueKind.Object ? JsonSerializer.SerializeToElement(element.Deserialize(type), type) : element);
+        return [.. roundTripElements.Select((element, i) => new JsonView(storedChildren.Length == roundTripElements.Length ? storedChildren[i] : element, element, type))];
     }
 }

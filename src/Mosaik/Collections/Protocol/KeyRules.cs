@@ -31,7 +31,6 @@ internal static class KeyRules
             ? null
             : shape.Properties.FirstOrDefault(static p => IsMutable(p.MemberInfo))?.Name;
 
-    /// <summary>Whether values of a type can be compared with each other.</summary>
     public static bool IsComparable<T>() => typeof(T).IsAssignableTo(typeof(IComparable<T>)) || typeof(T).IsAssignableTo(typeof(IComparable));
 
     public static bool HasCultureSensitiveComparer(Type type) =>

@@ -44,7 +44,7 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
     /// <returns>The zero-based index, or -1 if the element is not found.</returns>
     public int IndexOf(T element)
     {
-        var bytes = _codec.Encode(element);
+        var bytes = _codec.Encode(element); // an item's part 0 is its encoded element, and its rank is a hash of those bytes
         if (_codec.HasUniqueEncoding)
             return _state.Items.IndexOf(KeyProbe.ComputeRank(bytes), item => item.GetPart(0).SequenceEqual(bytes));
         var index = 0;

@@ -42,7 +42,7 @@ internal sealed partial class GroupDriver
             if (gate.Conflict is not null)
                 return "its history conflicts with another one, which must be resolved first";
 
-            // This member is about to lose its data, which the group tolerates only if no other voter has failed.
+            // The rollback first discards this member's copy of the data, which the group tolerates only if no other voter has failed.
             if (!_core.Voters.All(gate.SupportsHistoryIds))
                 return "not all of its voters are connected";
             result = rollback.Start(point, gate, _core, _effects.Current);

@@ -20,7 +20,7 @@ internal sealed partial class GroupDriver
 
     public GroupQuota Quota => _localMember.Quota;
 
-    public SealHolders SealHolders => _localMember.SealHolders;
+    public SealHolders SealHolders => _localMember.SealHolders; // the local migrations that keep the group read-only
 
     /// <inheritdoc cref="LocalMemberManager.Backup"/>
     public GroupBackup? Backup => _localMember.Backup;
@@ -78,9 +78,9 @@ internal sealed partial class GroupDriver
     {
         while (!_shutdown.ShouldStopLoop)
         {
-            ContinuationChain.QueueSuccessor(); // a caller that the previous step has completed must not wait for the state machine
-            ContinuationChain.HasRunBuiltInStep = _components.Machine.LargeState is not null;
-            var effects = Step();
+            ContinuationChain.QueueSuccessor(); // moves a caller that the last step completed to the thread pool, so it need not wait
+            ContinuationChain.HasRunBuiltInStep = _components.Machine.LargeState is not null; // built-in types may hold a receive thread longer
+            var effects = Step(); // null while the term and vote are being persisted
             var hasWork = effects is null ? _loop.HasItems : FinishStep(effects);
             if (effects is not null && _localMember.MustRestart)
                 return;

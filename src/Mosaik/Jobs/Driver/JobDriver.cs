@@ -103,7 +103,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             _session.SetSoleMember(IsSoleMember);
             if (Context.Policy.ApplicationTime is not null)
-                _session.ObserveTime(QuorumUnixTimeMs);
+                _session.ObserveTime(QuorumUnixTimeMs); // ApplicationTime is a test clock, whose jumps can make delayed jobs due
             _session.IsSuspended = isReady != true; // isReady is null if this node has no workers
             var nextDeadline = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
             RunEffects();
@@ -168,8 +168,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             _session.InstallReplica(replica, Context.Now);
 
-            // Waiters exist only at feature level 2 (the newer command format). A replica at level 1 was therefore reset and is empty,
-            // which must not be mistaken for its jobs having finished.
+            // Callers can wait for a job's result only at feature level 2 (the newer command format). A replica at level 1 was therefore
+            // reset and is empty, which must not be mistaken for its jobs having finished.
             if (replica.FeatureLevel > 1)
                 NotifyWaiters([.. _waiters.Keys]);
         }
@@ -225,6 +225,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public Unit Query(Unit query) => query;
 
+        // A keep-alive can occur while the application is idle, and does not by itself trigger a backup upload.
         public bool IsKeepAlive(JobCommand command) => command is { Settlements: [], Jobs: [], Operations: [], Extension: null or { Subscriptions: null } }
             && Array.TrueForAll(command.Extension?.Controls ?? [], static control => control.Verb == ControlVerb.Barrier);
 

@@ -1,7 +1,9 @@
 namespace Mosaik.Jobs.Protocol;
 
 // Manages the workers of this process. Job assignments are read from the local replica's state rather than from events, so installing a
-// snapshot needs no special handling. To settle an attempt is to report its result to the queue.
+// snapshot needs no special handling. To settle an attempt is to report its result to the queue. An attempt has a Worker only while its
+// handler runs. A stopping worker cancels its handlers at DrainDeadline, and then waits until LeaveDeadline for the queue to confirm the
+// return of its jobs. A lease is fresh while enough of it remains to start a job.
 internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
@@ -51,8 +53,8 @@ internal sealed partial class JobSessionCore
 
     private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsSettlementAccepted: not true };
 
-    // Returns the capacity that each worker offers to the queue. A lingering handler, which keeps running after its job was revoked or
-    // settled, still occupies a slot.
+    // Returns the capacity that each worker offers to the queue, which is none after a lease period without work (_isIdle). A lingering
+    // handler, which keeps running after its job was revoked or settled, still occupies a slot.
     private IEnumerable<WorkerOffer> GetOffers() => _workers.Where(static worker => !worker.IsStopping).Select(worker =>
         worker.Offer with { Slots = _isIdle || IsSuspended ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering) });
 

@@ -4,7 +4,7 @@ namespace Mosaik.Jobs.Protocol;
 
 // Assigns jobs to workers, and handles reported job results (settlements) and expired leases. A session id identifies a worker process,
 // whose offers state how many jobs it can run per consumer group. A withdrawn job was canceled or replaced while running, and is not
-// retried.
+// retried; its replacement is its successor. A worker declines a job that it cannot deserialize. Times are Unix milliseconds.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
@@ -113,8 +113,8 @@ internal sealed partial class QueueReplicaCore
 
     private void Dispatch(ConsumerGroupState group, WorkerProcess? sender)
     {
-        // Assign previously interrupted jobs only to the sender of the current command, which is known to be alive. Any other process may
-        // have crashed already, and that crash would wrongly be counted against the job.
+        // Assign jobs that an expired lease interrupted only to the sender of the current command, which is known to be alive. Any other
+        // process may have crashed already, and that crash would wrongly be counted against the job.
         if (group[JobListKind.Interrupted].Count > 0 && sender?.FindOffer(group.Name) is { } senderOffer)
             DispatchInterrupted(group, sender, senderOffer);
         if (!group.HasReadyJobs)

@@ -27,15 +27,15 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public long TombstoneBytes => driver.ReadLocked(static core => core.TombstoneHeapBytes);
 
-    public bool RequiresExtendedPeers => true;
+    public bool RequiresExtendedPeers => true; // rejects Rust nodes, which lack the .NET protocol extensions
 
     public IDatumCodec<byte[]> CommandCodec => Collections.Driver.CommandCodec.Instance;
 
-    public List<ReadOnlyMemory<byte>> CopiedValues => driver.CopiedValues;
+    public List<ReadOnlyMemory<byte>> CopiedValues => driver.CopiedValues; // stored values that the log can share to save memory
 
     public ulong? Revision => driver.ReadLocked(static core => core.Revision);
 
-    public void SkipNumbers(NumberSkip skip) => driver.SkipNumbers(skip);
+    public void SkipNumbers(NumberSkip skip) => driver.SkipNumbers(skip); // avoids reusing revisions after a restore
 
     public bool TryUnload() => driver.TryUnload();
 
@@ -76,7 +76,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
         _ => 1,
     };
 
-    public void OnClockRewindRequired() => driver.Writer.Wake();
+    public void OnClockRewindRequired() => driver.Writer.Wake(); // only a new command can set the group's clock back
 
     public bool IsWellFormed(ReadOnlySpan<byte> command) => EncodedProposal.IsValidBatch(command) || TableCommand.Decode(command) is not null;
 
@@ -90,7 +90,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));
 
-    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.ReplaceState(pieces);
+    public void Consume(Queue<ReadOnlyMemory<byte>> pieces) => driver.ReplaceState(pieces); // like Load, but frees each piece once read
 
     public void Reset() => driver.ReplaceState(snapshot: null);
 }

@@ -68,7 +68,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         return call.Outcome.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Activates the feature level that a transaction with jobs needs. Throws the same exceptions as a write.</summary>
+    /// <summary>Activates the feature level that lets transactions enqueue jobs (the outbox). Throws the same exceptions as a write.</summary>
     public async ValueTask ActivateOutboxAsync(CancellationToken cancellationToken)
     {
         try

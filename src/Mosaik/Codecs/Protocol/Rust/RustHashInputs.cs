@@ -71,7 +71,7 @@ internal static class RustHashInputs
         var hasConverter = shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null;
         if (hasConverter || !ancestors.Add(shape))
             return null; // a custom encoding or a recursive type
-        var hashInput = shape switch
+        var writer = shape switch
         {
             IEnumTypeShape => WriteDiscriminant,
             IOptionalTypeShape o => CreateOptionWriter(Create(o.ElementType, ancestors)),
@@ -82,7 +82,7 @@ internal static class RustHashInputs
             _ => null,
         };
         ancestors.Remove(shape);
-        return hashInput;
+        return writer;
     }
 
     private static HashInputWriter? CreateFieldsWriter(IObjectTypeShape shape, HashSet<ITypeShape> ancestors)

@@ -12,8 +12,9 @@ namespace Mosaik.Collections.Protocol.Merging;
 internal sealed class MergeScope
 {
     /// <summary>
-    /// Compares the two histories. <paramref name="remote"/> is null if Rust members make it impossible to identify entries by term and
-    /// index.
+    /// Compares the two histories (summaries of the entries that each state reflects). <paramref name="remote"/> is null if Rust members
+    /// make it impossible to identify entries by term and index. <paramref name="unfinishedScope"/> belongs to an earlier merge that is
+    /// still in progress on this node.
     /// </summary>
     public MergeScope(CausalHistory local, UniqueId? localLineage, CausalHistory? remote, UniqueId? remoteLineage, LogIndex fork, MergeScope? unfinishedScope)
     {

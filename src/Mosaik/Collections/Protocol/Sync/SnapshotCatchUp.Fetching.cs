@@ -13,8 +13,8 @@ internal sealed partial class SnapshotCatchUp
     private const int MaxRanges = 32;
 
     /// <summary>
-    /// Once this many bytes are in flight, each source is limited to its minimum request window. A connection between members starts to
-    /// drop log entries at four times this amount.
+    /// Once this many bytes are in flight, each source is limited to its minimum window (number of concurrent requests). A connection
+    /// between members starts to drop log entries at four times this amount.
     /// </summary>
     private const long MaxBytesInFlight = 4 * 1024 * 1024;
 

@@ -56,7 +56,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             _forkUpperBound = firstMessage.Previous;
         _isAwaitingOfferWithHistory = replica.MergeHistory is not null && (leader.SupportsExtensions || (!host.Committed.Index.IsZero && MayLearnForkPoint()));
         SnapshotBytes = 0;
-        _catchUpTargetAtStart = MessageBuffer.Target.Index;
+        _catchUpTargetAtStart = MessageBuffer.Target.Index; // the entry just before the first buffered entry
     }
 
     public override TimeSpan NextDeadline => _pendingInstall is not null ? Host.Now : _selectedOffer is null ? _nextRequestAt : _ranges.GetNextDeadline(Host.Now);

@@ -33,7 +33,7 @@ internal abstract record SnapshotMessage
         Unavailable = 4,
     }
 
-    /// <summary>Decodes a state sync message that has no leading frame tag. Returns null if the message is malformed.</summary>
+    /// <summary>Decodes a message that starts with the Raft message kind byte, which is skipped. Returns null if it is malformed.</summary>
     public static SnapshotMessage? Read(ReadOnlyMemory<byte> message, bool supportsExtensions)
     {
         var reader = new PostcardReader(message.Span);

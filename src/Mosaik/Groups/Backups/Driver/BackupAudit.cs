@@ -89,9 +89,9 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         try
         {
-            var index = await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false);
-            return index.FindEpoch(sample.History) is { } epoch
-                && (await reader.FindEpochEndAsync(index, epoch.Name, group.StopToken).ConfigureAwait(false))?.Chain.EndIndex >= sample.Index;
+            var backupIndex = await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false);
+            return backupIndex.FindEpoch(sample.History) is { } epoch
+                && (await reader.FindEpochEndAsync(backupIndex, epoch.Name, group.StopToken).ConfigureAwait(false))?.Chain.EndIndex >= sample.Index;
         }
         catch (BackupException error)
         {

@@ -48,7 +48,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             BackupNames.GetDataPrefix(group.GroupDirectory), item => BackupNames.IsDataBefore(item.Name, oldestSnapshot) ? item.Name : null,
             static (_, count) => count == MaxDeletionsPerListing, stopToken).ConfigureAwait(false);
 
-        // Delete the index objects last, so that the next run resumes an incomplete deletion.
+        // Delete the objects that make up the BackupIndex last, so that the next run still finds and resumes an incomplete deletion.
         foreach (var name in expiredNames.Count < MaxDeletionsPerListing ? expiredNames.Concat(index.ExpiredObjects) : expiredNames)
             await _client.DeleteAsync(name, stopToken).ConfigureAwait(false);
     }
@@ -69,7 +69,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         if (owner?.Matches(network, ids) != true)
             throw new BackupException(BackupProblem.Conflict, "the destination holds the backup of another cluster; set Mosaik:Backup to an empty destination");
 
-        // A cluster can gain ids, and a restore must accept each of them as the ClusterId setting.
+        // Also record the cluster ids that the owner object lacks, because a restore must accept each id as the ClusterId setting.
         foreach (var id in ids.Except(owner.ClusterIds))
             await _client.WriteAsync($"{BackupNames.ClustersPrefix}{id}", default, stopToken).ConfigureAwait(false);
     }

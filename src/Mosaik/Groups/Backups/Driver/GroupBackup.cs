@@ -36,7 +36,7 @@ internal sealed class GroupBackup : IAsyncDisposable
 
     public GroupRestore Restore { get; }
 
-    public GroupRollback Rollback { get; }
+    public GroupRollback Rollback { get; } // point-in-time restore of a running group
 
     /// <summary>Canceled when the group has stopped on this node.</summary>
     public CancellationToken StopToken { get; }
@@ -62,6 +62,7 @@ internal sealed class GroupBackup : IAsyncDisposable
 
     public string GroupDirectory => BackupNames.GetGroupDirectory(Context.Definition.IdWithoutSafety);
 
+    // Lets readers find the backup by the group's name, from which both ids are derived.
     public string NamePrefix => BackupNames.GetNamePrefix(Context.HostedId ?? Context.Definition.Family);
 
     public string Name => Context.Metadata.Name ?? Context.Definition.Description;
@@ -99,8 +100,8 @@ internal sealed class GroupBackup : IAsyncDisposable
         if (raft.IsOnline)
             Rollback.OnOnline();
 
-        // The gate's claim is the history that this member announces to its peers. A history without writes may still lose a race to
-        // bootstrap, so it must not write to the destination yet.
+        // The gate isolates members with different histories, and its claim is the history that this member announces. A history without
+        // writes may still lose a race to bootstrap, so it must not write to the destination yet.
         var history = gate.Claim.History is { } claimedHistory && (gate.Claim.HasWrites || !claimedHistory.RecoveryTerm.IsZero || IsStateless) && !IsMigrationPending() ? claimedHistory : null;
         if (history is not null && History?.Id != history.Id)
             _audit?.ScheduleCheck(history, 1);

@@ -33,8 +33,8 @@ internal sealed partial class BondManager
     }
 
     /// <summary>
-    /// Runs the admission checks in the specified order, and creates the bond if they pass. This method runs on the group's loop, so the
-    /// state cannot change between checks.
+    /// Runs the admission checks in the order that the protocol specifies, and creates the bond if they pass. This method runs on the
+    /// group's loop, so the state cannot change between checks.
     /// </summary>
     private CloseCode? AcceptOrReject(InboundHandshake handshake)
     {

@@ -31,7 +31,6 @@ internal sealed class BondQueue(bool canRepairGaps = true)
         /// <summary>The frame has log entries and was dropped because of the soft limit.</summary>
         Skipped,
 
-        /// <summary>The queue has reached a hard limit.</summary>
         Full,
 
         Closed,

@@ -31,7 +31,6 @@ internal sealed class PeerDefinitions
     /// <summary>A counter that increases whenever the groups of a peer change.</summary>
     public long Version => Volatile.Read(ref _version);
 
-    /// <summary>Applies the latest changes of the catalog.</summary>
     public void Refresh(Func<CatalogState> getCatalog)
     {
         lock (_lock)
@@ -112,6 +111,7 @@ internal sealed class PeerDefinitions
         public PeerAnnouncement(PeerEntry entry)
         {
             _entry = entry;
+            // A ticket is an opaque attachment of a peer entry. This ticket carries the definitions, not a credential.
             var bytes = entry.TicketsOf(Descriptions.GroupDefinitionsClass).FirstOrDefault() is { } ticket ? ticket.Data.Span : [];
             var records = DefinitionCodec.Decode(bytes, entry);
             ClusterIds = DefinitionCodec.DecodeClusterIds(bytes);

@@ -56,8 +56,8 @@ internal static class HistoryRule
         if (claim.History is not { } history)
             return false;
 
-        // Restoring a backup while the original cluster is still serving, for example to test the backup, must not roll that cluster back.
-        // FencedBy is the older history that has already forced the restored history to stop serving.
+        // A restore that no operator has confirmed, such as a test of the backup, must not roll back an original cluster that is still
+        // serving. FencedBy is the older history that has already forced the restored history to stop serving.
         if (history.IsUnconfirmedRestore && (history.FencedBy == other.Id || (other.ServingSince > 0 && other.ServingSince < history.StartedAt)))
             return false;
 
@@ -80,7 +80,6 @@ internal enum HistoryRelation
     /// <summary>One of the members has no history yet, or nothing shows that the histories differ.</summary>
     Compatible,
 
-    /// <summary>The members have the same history.</summary>
     Same,
 
     /// <summary>The local history wins, and the peer must discard its log.</summary>

@@ -142,7 +142,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         return buffer.AsMemory(0, writer.Position);
     }
 
-    /// <summary>Decodes a configuration entry for a group with the given voter count.</summary>
+    /// <summary>Decodes a configuration entry. <paramref name="voterCount"/> applies only to an entry without its own target size.</summary>
     public static bool TryRead(ReadOnlySpan<byte> entry, int voterCount, out ConfigEntry? value)
     {
         value = null;

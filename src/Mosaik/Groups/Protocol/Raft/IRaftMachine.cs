@@ -34,9 +34,7 @@ internal interface IRaftMachine
     /// <param name="context">The commands' position in the log.</param>
     void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context);
 
-    /// <summary>Passes the state machine's replies to a local call, immediately after the call's last command was applied.</summary>
-    /// <param name="call">The token of the call.</param>
-    /// <param name="assignedRange">The log indices of the call's commands.</param>
+    /// <summary>Passes the replies to the local call with the token <paramref name="call"/>, right after its last command is applied.</summary>
     void DeliverReplies(object call, LogRange assignedRange)
     {
         // Most state machines produce no replies.
@@ -59,11 +57,7 @@ internal interface IRaftMachine
     /// <summary>Resets the state machine to its initial state. Returns false if that is not supported.</summary>
     bool TryReset();
 
-    /// <summary>Runs a query against the current state.</summary>
-    /// <param name="query">The encoded query.</param>
-    /// <param name="result">The encoded result.</param>
-    /// <param name="error">The exception from the state machine, or from decoding the query or encoding its result.</param>
-    /// <returns>Whether there is a result.</returns>
+    /// <summary>Runs an encoded query against the current state. <paramref name="error"/> comes from the state machine or a codec.</summary>
     bool TryQuery(ReadOnlyMemory<byte> query, out ReadOnlyMemory<byte> result, out Exception? error);
 
     /// <summary>Whether a command from another member may be appended. The check must be cheap and must not throw.</summary>

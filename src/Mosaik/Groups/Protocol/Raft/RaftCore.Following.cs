@@ -5,9 +5,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // The follower's handling of AppendEntries (docs/protocol/groups.md#following). A bond is the connection to another member. Message
-// handlers return false on a protocol violation. A message's tail holds its optional extension fields, such as the lineage (the id of the
-// bootstrap that started the log). IsMajority is the safety mode in which commits are never rolled back. A response carries a vote: Granted
-// acknowledges entries, Denied rejects them, and Abstained keeps this member out of the quorum.
+// handlers return false on a protocol violation. A message's tail holds optional fields: the lineage (the id of the bootstrap that started
+// the log), the sender's side of a healing partition, the ReadIndex round, and the successor in a leadership transfer. In Majority mode,
+// commits are never rolled back. A response carries a vote: Granted acknowledges entries, Denied rejects them, and Abstained keeps this
+// member out of the quorum.
 internal sealed partial class RaftCore
 {
     private bool OnAppendEntries(BondView bond, in AppendEntries message)
@@ -18,7 +19,7 @@ internal sealed partial class RaftCore
         if (message.Entries.Count == 0)
             bond.Side = message.Tail.Side;
         if (message.Tail.Successor is not null)
-            _callsAcrossLeaderTransfer.OnLateHeartbeat(message.Term, bond, message.EndIndex); // calls kept across a leadership transfer
+            _callsAcrossLeaderTransfer.OnLateHeartbeat(message.Term, bond, message.EndIndex); // may arrive after the successor's RequestVote
         if (message.Term < _term)
         {
             _step.Send(bond, RaftFrames.EncodeAppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));

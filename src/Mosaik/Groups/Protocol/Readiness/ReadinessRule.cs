@@ -67,8 +67,8 @@ internal static class ReadinessRule
     {
         var (status, quorum) = (group.Status, group.Status.QuorumStatus);
 
-        // Having been online briefly does not rule out this case, because a node can follow a leader whose other voters have already closed
-        // the group. Only a group that has settled is excluded.
+        // Only a member that has settled rules out a rolling update as the cause. Having been online briefly does not, because a node can
+        // follow a leader whose other voters have already closed the group.
         if (group.HasSettled || quorum.QuorumSize == 0)
             return null;
 

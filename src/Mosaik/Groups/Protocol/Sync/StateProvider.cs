@@ -111,6 +111,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             return;
         }
 
+        // A fetching store transfers snapshots by its own mechanism, so only a description of where to fetch the snapshot is sent.
         var reader = store is IFetchingStore fetchingStore ? fetchingStore.CreateOffer() : store.Save();
         _transfers.Add(sender.Peer, new Transfer(id, reader) { ExpiresAt = host.Now + IdleTimeout });
         Send(sender, new StateMessage.Offer(id, host.Committed, host.CommittedConfigEntry, host.LineageToSend)

@@ -176,7 +176,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
             return;
         try
         {
-            context.Discovery.ReplaceTicket(new Ticket(Descriptions.QuotaUsageClass, report.Encode()));
+            context.Discovery.ReplaceTicket(new Ticket(Descriptions.QuotaUsageClass, report.Encode())); // gossiped in the peer entry
             _lastAnnouncedReport = report;
         }
         catch (MosaikException error)

@@ -2,7 +2,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Jobs.Protocol.Outbox;
 
-/// <summary>Decides when this process forwards the rows of an outbox, and when the outbox counts as stuck (docs/protocol/outbox.md).</summary>
+/// <summary>
+/// Decides when this process forwards the rows of a transactional outbox (jobs committed with application data) to their work queues, and
+/// when the outbox counts as stuck (docs/protocol/outbox.md). A blocker is the reason for a failure.
+/// </summary>
 internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
 {
     private static readonly TimeSpan StuckThreshold = TimeSpan.FromSeconds(30);
@@ -12,7 +15,6 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
 
     public TimeSpan NextPollAt { get; private set; }
 
-    /// <summary>The reason why the last poll failed, or null if the poll succeeded.</summary>
     public string? PollBlocker { get; private set; }
 
     public void OnCommitted(string queue)

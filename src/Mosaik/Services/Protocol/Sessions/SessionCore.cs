@@ -95,7 +95,6 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
     private TRequest Dequeue() => _requeuedRequests.TryPop(out var request) ? request : _waitingRequests.Dequeue();
 }
 
-/// <summary>A request that is queued in a <see cref="SessionCore{TRequest}"/>.</summary>
 internal abstract class SessionRequest
 {
     public TimeSpan StartedAt { get; set; }

@@ -27,8 +27,8 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
     private int BodyEnd => _position + BatchHeader.Length + _header.BodyLength;
 
     /// <summary>
-    /// Empties the log and sets the fence, which must not be set yet. The fence marks the data directory as needing this log, so that
-    /// releases that cannot replay it refuse the directory. Every batch carries the salt, so a new salt invalidates the file's old batches.
+    /// Empties the log and marks the data directory as needing it, so that releases that cannot replay the log refuse the directory. This
+    /// mark (the fence) must not be set yet. Every batch carries the salt, so a new salt invalidates the file's old batches.
     /// </summary>
     public void Begin(ulong salt)
     {

@@ -168,6 +168,7 @@ internal sealed class VoterReplacement(
     private bool HaveAllResponded(IEnumerable<GroupMember> voters, BondView standby) =>
         voters.All(member => member == settings.Member || progress.HasRespondedSinceStandbyConnected(member, standby.Member));
 
+    // Keeps a standby with a disk for a voter with a disk that may have crashed, unless a leaving member's shutdown is about to time out.
     private bool IsReservedForDurableVoter(BondView standby, VoterSet voterSet) => standby.IsDurable && !departure.IsUrgent && !voterSet.Members.All(_selection.HasDisk)
         && !HaveAllResponded(voterSet.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
 

@@ -63,7 +63,6 @@ internal abstract record ForwardMessage
     /// <summary>Commands to append, without the entry kind prefix. The leader acknowledges them only if RequestId is set.</summary>
     internal sealed record Command(List<ReadOnlyMemory<byte>> Commands, ulong? RequestId) : ForwardMessage;
 
-    /// <summary>The indices at which the leader appended the commands.</summary>
     internal sealed record CommandAck(ulong RequestId, LogRange AssignedRange) : ForwardMessage;
 
     /// <summary>A query that the leader must answer (a strong query).</summary>

@@ -91,7 +91,6 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         }
     }
 
-    /// <summary>Reads the TLVs from the remaining bytes of a message.</summary>
     public static bool TryRead(scoped ref PostcardReader reader, bool supportsExtensions, out MessageTail tail)
     {
         tail = default;

@@ -28,9 +28,7 @@ internal static class RaftWire
 
     /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
     /// <param name="message">A Raft message, without the bond tag.</param>
-    /// <param name="retainsSyncMessages">
-    /// Whether the catch-up mechanism keeps slices of its messages (<see cref="Sync.ISyncScheme.RetainsMessages"/>).
-    /// </param>
+    /// <param name="retainsSyncMessages"><see cref="Sync.ISyncScheme.RetainsMessages"/>. If false, large entries are copied too.</param>
     public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages) => message.Length > 0 && (RaftMessageKind)message[0] switch
     {
         RaftMessageKind.AppendEntries => ReadEntryCount(message) is > 0 and var count && (retainsSyncMessages || !CopiesEntries(message.Length, count)),
@@ -81,7 +79,6 @@ internal static class RaftWire
     public static LogIndex ReadIndex(this ref PostcardReader reader) => new(reader.ReadUInt64(TermAndIndexLimit - 1));
 }
 
-/// <summary>The wire tags of the Raft messages.</summary>
 internal enum RaftMessageKind : byte
 {
     AppendEntries = 0,

@@ -5,13 +5,13 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <summary>
 /// Chooses the voters in Majority mode when a group is bootstrapped or resized, and when a voter is replaced by a standby, which is a
 /// member that can become a voter (docs/protocol/groups.md#choosing-voters). A member without a disk never replaces a voter with a disk,
-/// because the group could then lose its ability to restart. A voter set is <i>reduced</i> if removals took it below its target size.
+/// because the group could then lose its ability to restart. A voter set is <i>reduced</i> if removals took it below its target size. A
+/// member's departure phase goes from None to Announced to Final (it may stop at any moment), and is null while it is disconnected.
 /// </summary>
 internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, ConfigLog configs, KnownMembers knownMembers, DepartureTracker departure)
 {
     private readonly ZoneCounter _zones = new(settings, bonds);
 
-    /// <summary>Whether a current voter is known to have a disk.</summary>
     public bool UsesDisks
     {
         get
