@@ -12,9 +12,13 @@ using Map = Mosaik.Collections.Map<int, int>;
 namespace Mosaik.Tests.Groups.Journal;
 
 /// <summary>A whole node whose groups share fsyncs. The simulation <c>journal/redo</c> covers a crash at each disk operation.</summary>
+/// <remarks>One test sets a process-wide switch, so no other test runs at the same time.</remarks>
+[CollectionDefinition(nameof(RedoLogTests), DisableParallelization = true)]
+[Collection(nameof(RedoLogTests))]
 public sealed class RedoLogTests : IDisposable
 {
     private const int Maps = 6, Writes = 12;
+    private const string DisableSwitch = "Mosaik.Storage.DisableRedoLog";
 
     private readonly StoredWorld _world = new() { Limits = new() { Segments = new(32 * JournalBlock.Size, 128 * JournalBlock.Size), SharedFlushThreshold = 3 } };
     private readonly string _directory = Directory.CreateTempSubdirectory("mosaik-redo-").FullName;
@@ -30,6 +34,7 @@ public sealed class RedoLogTests : IDisposable
 
     public void Dispose()
     {
+        AppContext.SetSwitch(DisableSwitch, false);
         _world.Dispose();
         Directory.Delete(_directory, recursive: true);
     }
@@ -56,6 +61,20 @@ public sealed class RedoLogTests : IDisposable
         }
 
         await AssertRestartHasAllWritesAsync();
+    });
+
+    [Fact]
+    public void A_node_with_the_opt_out_replays_an_existing_redo_log_and_creates_none() => _world.Run(async () =>
+    {
+        await StartAndWriteAsync();
+        await _world.CutPowerAsync(_host);
+        AppContext.SetSwitch(DisableSwitch, true);
+        await AssertRestartHasAllWritesAsync();
+
+        await WriteAsync(await OpenAsync());
+        Assert.DoesNotContain(RedoLog.FileName, _disk.Root.ListFiles());
+        await _world.CutPowerAsync(_host);
+        Assert.True(AllowsRollback);
     });
 
     // Never regenerate the archive: if this test fails, fix the code.

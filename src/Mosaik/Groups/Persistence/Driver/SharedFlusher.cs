@@ -32,6 +32,9 @@ internal sealed class SharedFlusher(
     private readonly SharingPolicy _policy = new(limits.SharedFlushThreshold);
     private readonly long _createdAt = time.GetTimestamp();
 
+    // An application opts out if it must be able to roll back to a release without a redo log, even after a crash.
+    private readonly bool _isDisabled = AppContext.TryGetSwitch("Mosaik.Storage.DisableRedoLog", out var isSet) && isSet;
+
     // Each group has at most one batch in flight, which bounds the queue and the round.
     private readonly Queue<BatchRequest> _queue = new();
     private readonly List<BatchRequest> _round = [];
@@ -65,7 +68,7 @@ internal sealed class SharedFlusher(
     /// <summary>Starts writing a batch.</summary>
     public void Start(BatchRequest request)
     {
-        if (request.Batch is not JournalJob.Append || request.MaxBytes > Math.Min(request.Writer.AppendableBytes, limits.MaxSharedBatchBytes))
+        if (_isDisabled || request.Batch is not JournalJob.Append || request.MaxBytes > Math.Min(request.Writer.AppendableBytes, limits.MaxSharedBatchBytes))
         {
             run(request.Job, request.Done);
             return;
