@@ -154,13 +154,6 @@ public sealed class NetworkGroups
 
     internal GroupDriver? Find(GroupId group) => Context.Definitions.Find(group);
 
-    internal void OnCatalogUpdate(CatalogUpdate update)
-    {
-        Context.Cluster.Refresh();
-        foreach (var driver in Drivers)
-            driver.OnCatalogUpdate(update);
-    }
-
     /// <summary>
     /// Wakes all groups so that they re-read node-wide state. Called when a seed peer responds, and when another process starts or stops
     /// using this node's identity.

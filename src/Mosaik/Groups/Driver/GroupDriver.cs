@@ -133,12 +133,8 @@ internal sealed partial class GroupDriver : IBondObserver
         _runTask = _context.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>Reports a change of the catalog or of this node's own peer entry. Any thread may call it, and updates are coalesced.</summary>
-    public void OnCatalogUpdate(CatalogUpdate update)
-    {
-        _catalogChanges.Add(update);
-        _loop.Wake();
-    }
+    /// <summary>Records a change of the catalog or of the local peer entry for the next step, without waking the loop. Thread-safe.</summary>
+    public void RecordCatalogUpdate(CatalogUpdate update) => _catalogChanges.Add(update);
 
     /// <summary>Promotes this node to a voter if it is not a voter already. Thread-safe.</summary>
     public void BecomeVoter()
@@ -190,6 +186,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop.Enter();
         try
         {
+            _core.SetTimeoutExtension(_loop.TimeoutExtension + (Journal?.VoteBackoff.Extension ?? TimeSpan.Zero));
             PollSharedHeartbeats();
             if (Journal?.Advance() is { } durableState)
                 _core.OnDurable(durableState, _context.Now, _effects.Current);
@@ -213,6 +210,7 @@ internal sealed partial class GroupDriver : IBondObserver
             UpdateQuota();
             SuspendOrRetireIfNeeded();
             _isAwaitingFsync = Journal?.MustSync == true;
+            Journal?.VoteBackoff.Update(_isAwaitingFsync, hasCommittedInTerm: _core.Committed.Term == _core.Term, _context.Now);
             return _isAwaitingFsync ? null : _effects.Complete(_bonds.WithFeatureLevelSuspension(_localMember.AnnounceAndGetStatus(_core)));
         }
         finally
@@ -240,7 +238,7 @@ internal sealed partial class GroupDriver : IBondObserver
         if (Gate is { } gate)
             Backup?.Restore.CompleteIfLoaded(gate, _effects.Current);
         _localMember.Advance(_core, _bonds);
-        _core.SetAllMembersBonded(_core.MayStartEarly && _localMember.MayBootstrap && _bonds.AreAllMembersBonded(), _context.Now, _effects.Current);
+        _core.SetAllMembersBonded(_core.MayStartEarly && _localMember.MayBootstrapEarly && _bonds.AreAllMembersBonded(), _context.Now, _effects.Current);
         _core.Advance(_context.Now, _effects.Current);
     }
 

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
@@ -29,6 +30,12 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     /// unresponsive peer. Otherwise a program that writes at startup would always time out and exit before that wait is over.
     /// </summary>
     public TimeSpan TimeoutsStartAt { get => new(Volatile.Read(ref _timeoutsStartAt)); set => Volatile.Write(ref _timeoutsStartAt, value.Ticks); }
+
+    /// <summary>Set if the group was created together with many other groups.</summary>
+    public StartupBurst? Burst { get; set; }
+
+    /// <inheritdoc cref="StartupBurst.TimeoutExtension"/>
+    public TimeSpan TimeoutExtension => Burst?.TimeoutExtension ?? TimeSpan.Zero;
 
     public bool HasItems => _items.Count > 0;
 

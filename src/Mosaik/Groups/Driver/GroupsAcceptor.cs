@@ -57,7 +57,7 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
 
     private CloseCode? ValidateInitiator(InboundConnection inbound, out SignedPeerEntry? initiator)
     {
-        initiator = context.Discovery.Catalog.GetSigned(inbound.RemoteId);
+        initiator = context.FindPeerEntry(inbound.RemoteId);
         if (context.Discovery.Driver.Duplicates.MustYield)
             return CloseCode.GroupNotFound; // another process with the same node identity takes precedence
         if (initiator is null)

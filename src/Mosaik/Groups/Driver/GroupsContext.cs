@@ -79,5 +79,8 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     public TraceRecordSender? Traces { get; set; }
 
     public bool ExceedsMaxRtt(PeerId peer, TimeSpan? rtt) =>
-        (MaxRtt is { } limit && rtt > limit) || !Discovery.Catalog.State.IsWithinMaxRtt(peer);
+        (MaxRtt is { } limit && rtt > limit) || !Discovery.Driver.State.IsWithinMaxRtt(peer);
+
+    /// <summary>Looks up a peer without <see cref="NetworkDiscovery.Catalog"/>, which re-signs the local entry after each opened group.</summary>
+    public SignedPeerEntry? FindPeerEntry(PeerId peer) => Discovery.Driver.State.GetSigned(peer, Discovery.Driver.WallMs);
 }

@@ -15,7 +15,7 @@ namespace Mosaik.Groups.Driver;
 /// </summary>
 internal sealed class GroupsSubsystem : ISubsystem
 {
-    // Joining a group changes the local peer entry, and each change wakes all groups. On a node with many groups, the catalog watcher
+    // Joining a group changes the local peer entry, and each change is passed to all groups. On a node with many groups, the catalog watcher
     // therefore pauses between updates, so that changes are batched.
     private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMicroseconds(250);
     private static readonly TimeSpan MinBatchDelay = TimeSpan.FromMilliseconds(5);
@@ -97,16 +97,33 @@ internal sealed class GroupsSubsystem : ISubsystem
         try
         {
             await Groups.FirstJoined.WaitAsync(_cancellation.Token).ConfigureAwait(false); // ignore the catalog until a group is joined
+            var filter = new CatalogWakeFilter(_context);
             await foreach (var update in _context.Discovery.WatchCatalogAsync(_cancellation.Token).ConfigureAwait(false))
             {
-                Groups.OnCatalogUpdate(update);
-                if (_context.Discovery.Me.Entry.Groups.Count * BatchDelayPerGroup is var delay && delay >= MinBatchDelay)
-                    await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(delay, _cancellation.Token).ConfigureAwait(false);
+                _context.Cluster.Refresh();
+                var groups = Groups.Drivers;
+                var affectedGroups = filter.SelectGroups(update, groups);
+                Array.ForEach(groups, group => group.RecordCatalogUpdate(update));
+
+                // Waking hundreds of groups at once would delay the heartbeats that are queued behind them.
+                foreach (var slice in affectedGroups.Chunk(DefinitionRegistry.MaxUnbatchedGroups))
+                {
+                    Array.ForEach(slice, static group => group.Loop.Wake());
+                    await PauseAsync(slice.Length).ConfigureAwait(false);
+                }
+
+                await PauseAsync(groups.Length - affectedGroups.Length).ConfigureAwait(false);
             }
         }
         catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
         {
             // The node is stopping or has failed.
         }
+    }
+
+    private async ValueTask PauseAsync(int groupCount)
+    {
+        if (groupCount * BatchDelayPerGroup is var delay && delay >= MinBatchDelay)
+            await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(delay, _cancellation.Token).ConfigureAwait(false);
     }
 }

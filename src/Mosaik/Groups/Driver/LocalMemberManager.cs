@@ -73,8 +73,8 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
 
     public bool MustRestart { get; private set; }
 
-    /// <summary>Whether the voter may campaign with an empty log.</summary>
-    public bool MayBootstrap => _definitionDriver.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
+    /// <summary>Whether the voter may start an early election with an empty log.</summary>
+    public bool MayBootstrapEarly => _definitionDriver.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse) && !_definitionDriver.Pacer.IsElectionDue;
 
     public TimeSpan NextDeadline => RestoreSuspension is not null ? TimeSpan.MaxValue
         : _fault is not null && !isLeaving() && _rejoinTimer.Deadline < _definitionDriver.NextDeadline ? _rejoinTimer.Deadline : _definitionDriver.NextDeadline;
@@ -141,6 +141,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         context.Layouts?.Advance(core, bonds);
         _definitionDriver.Advance(core, bonds, Backup?.Restore);
         core.SetBootstrapPermit(_definitionDriver.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
+        core.IsAwaitingBootstrapTurn = _definitionDriver.Pacer.IsWaiting;
         MustRestart |= !isLeaving() && (_definitionDriver.Resolution.Id != context.GroupId || _definitionDriver.Bootstrap is { ConvertsSeed: true }
             || (_fault is null ? dataDirectory is not null && Journal is null && Conflict is null : context.Now >= _rejoinTimer.Deadline));
         if (_definitionDriver.Bootstrap is { ShouldRestore: true } && !MustRestart && Conflict is null && core is { Leader: null, LogPosition.Index.IsZero: true })
@@ -217,6 +218,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     /// <param name="cause">Why the member has stopped; null if it has not failed.</param>
     public async Task CloseAsync(Exception? cause)
     {
+        _definitionDriver.Pacer.Release();
         if (Journal is { } journal)
             await journal.CloseAsync(cause).ConfigureAwait(false);
         Journal = null;
@@ -228,7 +230,9 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
             return;
         try
         {
-            await _diskJobs.RunAsync(() => _definitionDriver.Scan = DirectoryScan.Run(dataDirectory, context, registration)).ConfigureAwait(false);
+            // With many groups, scans wait in the queue for openings. They then share listings, and do not occupy all disk threads.
+            var (listings, isQueued) = (dataDirectory.Index.ListingCount, context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups);
+            await _diskJobs.RunAsync(() => _definitionDriver.Scan = DirectoryScan.Run(dataDirectory, context, registration, listings), isQueued).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

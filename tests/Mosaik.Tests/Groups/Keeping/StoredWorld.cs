@@ -30,6 +30,9 @@ internal sealed class StoredWorld : IDisposable
     /// <summary>The duration of each disk operation, in seconds.</summary>
     public double Latency { get; set; } = 0.002;
 
+    /// <summary>Whether each disk performs one operation at a time, so that concurrent operations delay each other.</summary>
+    public bool AreDisksSerial { get; set; }
+
     public JournalLimits Limits { get; set; } = Small;
 
     public void Run(Func<Task> scenario) => World.Run(scenario);
@@ -54,7 +57,14 @@ internal sealed class StoredWorld : IDisposable
     /// <summary>Starts a process and syncs its catalog with all running nodes.</summary>
     public async Task StartAsync(Host host)
     {
-        var disk = new DiskOverrides { Disk = host.Disk?.Root, Limits = Limits, Latency = () => World.DelayAsync(Latency) };
+        var busyUntil = 0.0;
+        double EnqueueOperation()
+        {
+            busyUntil = Math.Max(busyUntil, World.Now.TotalSeconds) + Latency;
+            return busyUntil - World.Now.TotalSeconds;
+        }
+
+        var disk = new DiskOverrides { Disk = host.Disk?.Root, Limits = Limits, Latency = () => World.DelayAsync(AreDisksSerial ? EnqueueOperation() : Latency) };
         host.Running = await World.Discovery.StartAsync(
             clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, Replicas = host.Replicas, Peers = host.Peers, LoggerFactory = host.Log });
         await DiscoverAllAsync();

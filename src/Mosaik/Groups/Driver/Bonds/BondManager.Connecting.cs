@@ -1,8 +1,10 @@
 using Mosaik.Discovery;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
@@ -32,11 +34,23 @@ internal sealed partial class BondManager
         DialResult outcome;
         try
         {
+            if (_context.RequiresQuorum && _context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups)
+            {
+                var admitted = new Completion(_context.Scheduler);
+                if (!_context.NodeContext.Definitions.Pacing.Dials.TryAdmit(dial.Peer, dial, () => admitted.TrySetResult()))
+                    await admitted.WaitAsync(dial.Token).ConfigureAwait(false);
+                entry = _context.NodeContext.FindPeerEntry(dial.Peer) ?? entry; // the peer's address may have changed during the wait
+            }
+
             outcome = await ConnectAsync(dial, entry).ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
             outcome = new DialResult(null, default, (error as LinkException)?.RemoteCode, error.Message);
+        }
+        finally
+        {
+            _context.NodeContext.Definitions.Pacing.Dials.Remove(dial.Peer, dial);
         }
 
         if (await _context.Loop.PostAsync(() => OnDialFinished(dial, outcome)).ConfigureAwait(false))
@@ -179,7 +193,7 @@ internal sealed partial class BondManager
     private void OnDialSucceeded(DialAttempt dial, Link link, BondHandshake.Response response)
     {
         var number = ++_lastBondNumber;
-        var entry = _context.Discovery.Catalog.GetSigned(dial.Peer) ?? _evidence.GetValueOrDefault(dial.Peer)?.Entry;
+        var entry = _context.NodeContext.FindPeerEntry(dial.Peer) ?? _evidence.GetValueOrDefault(dial.Peer)?.Entry;
         var isIncompatible = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number)
             && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(entry, response.Extension));
         if (isIncompatible)

@@ -20,13 +20,10 @@ internal sealed partial class BondManager
     {
         if (_isStopped)
             return;
-
-        // Avoid Discovery.Catalog here. Reading that property re-signs the local peer entry, which changes every time a group is opened.
-        var discovery = _context.Discovery.Driver;
         foreach (var peer in peers)
         {
             if (peer != _context.LocalId)
-                OnEntryChanged(peer, discovery.State.GetSigned(peer, discovery.WallMs));
+                OnEntryChanged(peer, _context.NodeContext.FindPeerEntry(peer));
         }
 
         ApplyEffects();
@@ -107,7 +104,7 @@ internal sealed partial class BondManager
 
     private async ValueTask<List<PeerId>> VerifyAndImportAsync(PeerId sender, IReadOnlyList<ParsedPeerEntry> entries)
     {
-        var state = _context.Discovery.Catalog.State;
+        var state = _context.Discovery.Driver.State;
         var members = new List<PeerId>();
         var unverifiedEntries = new List<ParsedPeerEntry>();
         foreach (var entry in entries)
@@ -139,12 +136,11 @@ internal sealed partial class BondManager
     {
         if (_isStopped)
             return;
-        var catalog = _context.Discovery.Catalog;
         foreach (var peer in peers)
         {
             if (!_evidence.TryGetValue(peer, out var evidence))
             {
-                if (_evidence.Count >= MaxHintedPeers || catalog.GetSigned(peer) is not { } entry)
+                if (_evidence.Count >= MaxHintedPeers || _context.NodeContext.FindPeerEntry(peer) is not { } entry)
                     continue;
                 _evidence[peer] = evidence = new PeerEvidence { Entry = entry };
             }

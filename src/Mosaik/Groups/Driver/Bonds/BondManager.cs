@@ -237,7 +237,7 @@ internal sealed partial class BondManager : IBondOwner
     private void Register(BondConnection bond, IReadOnlyList<ParsedPeerEntry> entries)
     {
         // The peer entry may have changed during the handshake, and that change is not reported again.
-        if (_context.Discovery.Catalog.GetSigned(bond.PeerId) is { } entry)
+        if (_context.NodeContext.FindPeerEntry(bond.PeerId) is { } entry)
             bond.UpdatePeerEntry(entry);
         _bonds.Add(bond);
         _tasks.Start(bond.RunAsync);

@@ -3,6 +3,7 @@ using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
@@ -24,6 +25,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     /// <summary>The groups with the same name in the data directory, or null until the directory has been scanned.</summary>
     public DirectoryScan? Scan { get; set; }
 
+    public BootstrapPacer Pacer { get; } = new(context);
+
     public ResolvedGroup Resolution => _resolver.Current;
 
     /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
@@ -36,7 +39,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     public BootstrapDecision? Bootstrap { get; private set; }
 
     /// <summary>When <see cref="Advance"/> has to be called again.</summary>
-    public TimeSpan NextDeadline => _bootstrapGuard?.NextDeadline ?? TimeSpan.MaxValue;
+    public TimeSpan NextDeadline => Pacer.IsWaiting ? Pacer.NextDeadline : TimeMath.Min(_bootstrapGuard?.NextDeadline ?? TimeSpan.MaxValue, Pacer.NextDeadline);
 
     /// <summary>The announcement that a node publishes as soon as it opens a group.</summary>
     public static DiscoveredGroup? CreateInitialAnnouncement(GroupDefinition definition, GroupOptions options, bool isStored) => ApplyOptions(
@@ -71,10 +74,12 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         {
             var isOutsideCluster = !context.RequiresQuorum && progress == LocalProgress.None && !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: false);
             (_bootstrapGuard, Bootstrap) = (null, isOutsideCluster ? BootstrapDecision.OutsideCluster : null);
+            Pacer.Release();
             return;
         }
 
         Bootstrap = (_bootstrapGuard ??= new BootstrapGuard(context)).Evaluate(Resolution, _peerGroups, Scan?.SeedMembers ?? [], bonds, restore?.GetDecision());
+        Bootstrap = Pacer.Apply(Bootstrap, bonds, core.ElectionDeadline);
         if (progress == LocalProgress.HasEntries)
             Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the seed (data stored under Safety.Available), and this node is receiving it
     }

@@ -21,10 +21,10 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
 
     private const int MaxFormerIds = 4096;
 
-    // Every update of the peer entry wakes all groups on all peers. A node with more groups than this therefore batches its announcements
+    // Every update of the peer entry is verified and decoded by all peers. A node with more groups than this therefore batches its announcements
     // of group state changes.
     public const int MaxUnbatchedGroups = 64;
-    private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMilliseconds(0.5);
+    private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMilliseconds(1);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<GroupId, OpenGroupRegistration> _byId = [];
@@ -41,6 +41,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private bool _isStopped;
 
     public PeerDefinitions Peers { get; } = new();
+
+    public StartupPacing Pacing { get; } = new(discovery.Driver.Node.Id, time);
 
     /// <summary>
     /// The anchor group: an existing group whose quorum must be reachable before this node bootstraps another group. Of the bootstrapped
@@ -224,6 +226,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             else if (!_isStopped)
                 Publish(registration.PublishedId, id);
             registration.PublishedId = id;
+            Pacing.UpdateBurst(key, isStarting: group?.HasFlags(GroupStateFlags.Bootstrapped) == false);
         }
         catch (EntryLimitException)
         {

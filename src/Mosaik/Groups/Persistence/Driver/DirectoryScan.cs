@@ -22,12 +22,14 @@ internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingG
     /// <param name="dataDirectory">The data directory.</param>
     /// <param name="context">The group's context.</param>
     /// <param name="localGroups">The other groups on this node. Directories of groups that are currently open are skipped.</param>
+    /// <param name="earlierListings">The index's number of directory listings when the scan was requested.</param>
     /// <exception cref="IOException">The directory cannot be read.</exception>
-    public static DirectoryScan Run(NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups)
+    public static DirectoryScan Run(NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, long earlierListings)
     {
         var (definition, metadata) = (context.Definition, context.Metadata);
         var related = dataDirectory.Index.Find(file => HasDifferentSecret(context, file)
-            || file.KeyFingerprint == metadata.KeyFingerprint || file.DefinitionFingerprint == metadata.DefinitionFingerprint || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint));
+            || file.KeyFingerprint == metadata.KeyFingerprint || file.DefinitionFingerprint == metadata.DefinitionFingerprint || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint),
+            earlierListings);
         related.RemoveAll(r => localGroups.IsOpen(r.Id));
         var relatedIds = related.Where(r => r.Id != definition.Id).Select(static r => r.Id).ToList();
         var conflicting = related.FindAll(r => HasConflict(context, r.Id, r.File) || HasDifferentSecret(context, r.File));

@@ -12,17 +12,27 @@ internal sealed class GroupFileIndex(IDisk groupsDirectory)
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<string, GroupFile> _cache = new(StringComparer.Ordinal);
+    private (long Number, string[] Names) _listing = (0, []);
+    private long _startedListings;
+
+    /// <summary>The number of directory listings that have started.</summary>
+    public long ListingCount => Volatile.Read(ref _startedListings);
 
     /// <summary>Returns the groups whose metadata matches a filter, ordered by id.</summary>
     /// <param name="isMatch">The filter. It may see outdated cached metadata, so it must test only properties that never change.</param>
-    public List<(GroupId Id, GroupFile File)> Find(Func<GroupFile, bool> isMatch)
+    /// <param name="earlierListings">
+    /// The <see cref="ListingCount"/> when the search was requested. Any later listing is reused, so that queued searches share one listing.
+    /// </param>
+    public List<(GroupId Id, GroupFile File)> Find(Func<GroupFile, bool> isMatch, long earlierListings = long.MaxValue)
     {
         List<(GroupId, GroupFile)> matches = [];
         lock (_lock)
         {
-            foreach (var name in groupsDirectory.ListDirectories())
+            if (_listing.Number <= earlierListings)
+                _listing = (Interlocked.Increment(ref _startedListings), [.. groupsDirectory.ListDirectories().Where(IsGroupId)]);
+            foreach (var name in _listing.Names)
             {
-                if (name.Length != 2 * UniqueId.Length || !name.All(char.IsAsciiHexDigitLower) || (_cache.TryGetValue(name, out var cachedFile) && !isMatch(cachedFile)))
+                if (_cache.TryGetValue(name, out var cachedFile) && !isMatch(cachedFile))
                     continue;
                 if (Read(name) is { } currentFile && isMatch(_cache[name] = currentFile))
                     matches.Add((GroupId.From(name), currentFile));
@@ -31,6 +41,8 @@ internal sealed class GroupFileIndex(IDisk groupsDirectory)
 
         return matches;
     }
+
+    private static bool IsGroupId(string name) => name.Length == 2 * UniqueId.Length && name.All(char.IsAsciiHexDigitLower);
 
     private GroupFile? Read(string name)
     {

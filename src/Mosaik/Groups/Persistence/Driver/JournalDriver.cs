@@ -55,6 +55,7 @@ internal sealed class JournalDriver
         _log = log;
         (_context, _dataDirectory, _jobs, _groupId, _reservation) = (context, dataDirectory, jobs, context.GroupId, dataDirectory.Reserve(context.GroupId));
         _metrics = new StorageMetrics(context);
+        VoteBackoff = new SlowVoteBackoff(context.Options.Consensus.ElectionTimeout, context.Random);
         _retryTimer = new RejoinTimer(context);
         jobs.CompletionCallback = OnJobCompleted;
     }
@@ -66,6 +67,8 @@ internal sealed class JournalDriver
 
     /// <summary>The combined size of the newest snapshot and the log that follows it.</summary>
     public long StoredBytes => _journal?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
+
+    public SlowVoteBackoff VoteBackoff { get; }
 
     public bool IsSavingSnapshot => _journal?.Core.IsSavingSnapshot == true;
 

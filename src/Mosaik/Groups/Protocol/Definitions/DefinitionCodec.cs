@@ -103,6 +103,28 @@ internal static class DefinitionCodec
         return ids;
     }
 
+    /// <summary>Adds the family keys of the records that differ between two tickets. Returns false if the cluster ids differ.</summary>
+    public static bool TryCollectChangedFamilies(ReadOnlySpan<byte> previous, ReadOnlySpan<byte> current, HashSet<ulong> families)
+    {
+        var changes = SplitRecords(previous);
+        changes.SymmetricExceptWith(SplitRecords(current));
+        families.UnionWith(changes.Select(static record => GetFamilyKey(Convert.FromBase64String(record))));
+        return !families.Contains(ConfirmedCluster) && !families.Contains(UnconfirmedCluster);
+    }
+
+    private static HashSet<string> SplitRecords(ReadOnlySpan<byte> bytes)
+    {
+        HashSet<string> records = new(StringComparer.Ordinal);
+        var reader = new PostcardReader(bytes);
+        for (var i = 0; i < MaxRecords && !reader.IsAtEnd && reader.TryReadBytes(out var record); i++)
+        {
+            if (record.Length >= FamilyBytes)
+                records.Add(Convert.ToBase64String(record));
+        }
+
+        return records;
+    }
+
     private static ulong GetFamilyKey(ReadOnlySpan<byte> family) =>
         BinaryPrimitives.ReadUInt32LittleEndian(family) | ((ulong)BinaryPrimitives.ReadUInt16LittleEndian(family[sizeof(uint)..]) << 32);
 

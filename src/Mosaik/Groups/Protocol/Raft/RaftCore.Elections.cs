@@ -24,6 +24,11 @@ internal sealed partial class RaftCore
     /// </summary>
     public bool CanReachQuorum => !_quorum.QuorumStatus.LacksQuorum || (HasLeaderContact && !IsBelowMajority);
 
+    /// <summary>Whether the driver delays this member's first election. The driver calls <see cref="Advance"/> when the delay ends.</summary>
+    public bool IsAwaitingBootstrapTurn { get; set; }
+
+    private bool IsElectionTimerPaused => IsAwaitingBootstrapTurn && Role == RaftRole.Follower && _acceptedLeader is null;
+
     private bool MayLead => State == RaftState.Running && _isAuthorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
 
     private bool MayCampaign => MayLead && _quorum.IsWillingToCampaign && !_isIsolatedByConnectionLimit;
@@ -38,6 +43,9 @@ internal sealed partial class RaftCore
         _earlyElection.Schedule(areAllBonded);
         EndInput();
     }
+
+    /// <inheritdoc cref="RaftSettings.TimeoutExtension"/>
+    public void SetTimeoutExtension(TimeSpan extension) => _settings.TimeoutExtension = extension;
 
     public void SetBootstrapPermit(BootstrapPermit permit) => _quorum.SetBootstrapPermit(permit);
 

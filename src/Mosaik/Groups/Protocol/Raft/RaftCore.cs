@@ -213,7 +213,7 @@ internal sealed partial class RaftCore
             if (State == RaftState.Terminated)
                 return TimeSpan.MaxValue;
             var next = _leadership?.NextDeadline ?? _electionTimer.Deadline;
-            next = IsQuiescent ? TimeSpan.MaxValue : Min(next, _earlyElection.Deadline);
+            next = IsQuiescent || IsElectionTimerPaused ? TimeSpan.MaxValue : Min(next, _earlyElection.Deadline);
             next = Min(next, _pendingCalls.NextDeadline);
             next = Min(next, Min(_carriedCalls.Deadline, _departure.Deadline));
             next = Min(next, CatchUp?.NextDeadline ?? TimeSpan.MaxValue);
@@ -342,7 +342,7 @@ internal sealed partial class RaftCore
             if (!leadership.TryAdvance())
                 BecomeFollower(_term);
         }
-        else if (!IsQuiescent && _step.Now >= _electionTimer.Deadline)
+        else if (!IsElectionTimerPaused && !IsQuiescent && _step.Now >= _electionTimer.Deadline)
         {
             OnElectionTimeout();
         }

@@ -9,6 +9,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <remarks>The settable properties depend on the disk's contents. They are set before the core starts, and never afterwards.</remarks>
 internal sealed record RaftSettings
 {
+    private readonly (TimeSpan Normal, TimeSpan Fallback) _configuredTimeouts = (TimeSpan.FromSeconds(2), TimeSpan.Zero);
+
     public required PeerId LocalId { get; init; }
 
     /// <summary>A random id for this instance of the member's Raft state. It is generated when the node joins, or restored from disk.</summary>
@@ -63,10 +65,17 @@ internal sealed record RaftSettings
     public bool MayQuiesce { get; init; }
 
     /// <summary>The minimum time without a leader before a node campaigns.</summary>
-    public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan ElectionTimeout { get => _configuredTimeouts.Normal + TimeoutExtension; init => _configuredTimeouts.Normal = value; }
+
+    /// <summary>A temporary addition to <see cref="ElectionTimeout"/> and <see cref="FallbackElectionTimeout"/>.</summary>
+    public TimeSpan TimeoutExtension { get; set; }
 
     /// <summary>The election timeout to use when pre-vote is unavailable. The default is <see cref="ElectionTimeout"/>.</summary>
-    public TimeSpan FallbackElectionTimeout { get => field > TimeSpan.Zero ? field : ElectionTimeout; init; }
+    public TimeSpan FallbackElectionTimeout
+    {
+        get => _configuredTimeouts.Fallback > TimeSpan.Zero ? _configuredTimeouts.Fallback + TimeoutExtension : ElectionTimeout;
+        init => _configuredTimeouts.Fallback = value;
+    }
 
     /// <summary>Whether this node runs a pre-vote before it campaigns, provided that all connected members support pre-vote.</summary>
     public bool UsesPreVote { get; init; }

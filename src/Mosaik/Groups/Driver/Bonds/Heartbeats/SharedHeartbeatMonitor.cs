@@ -47,7 +47,7 @@ internal sealed class SharedHeartbeatMonitor(GroupContext context, BondConnectio
         var timing = context.Options.Consensus;
         if (hasTimedOut)
             Bond.Close(CloseCode.Timeout);
-        else if (_heartbeat.AcknowledgedAt + timing.ElectionTimeout <= now)
+        else if (_heartbeat.AcknowledgedAt + timing.ElectionTimeout + context.Loop.TimeoutExtension <= now)
             WakeGroup(); // an idle (quiescent) group may have to resume its Raft timers before the next tick
     }
 

@@ -1,0 +1,34 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Definitions;
+
+/// <summary>
+/// A period in which a node creates many groups. The period ends when those groups are bootstrapped or stop making progress, so its length
+/// adapts to the speed of the hosts. The properties are thread-safe.
+/// </summary>
+internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> startingGroups)
+{
+    private static readonly TimeSpan ProgressTimeout = TimeSpan.FromSeconds(20), ActiveExtension = TimeSpan.FromSeconds(5);
+
+    private readonly HashSet<GroupId> _pendingGroups = [.. startingGroups];
+    private long _lastProgressAt = time.GetTimestamp();
+    private volatile bool _isComplete;
+
+    public bool IsActive => !_isComplete && time.GetElapsedTime(Volatile.Read(ref _lastProgressAt)) < ProgressTimeout;
+
+    /// <summary>
+    /// The time to add to the election timeout of the new groups. Creating groups delays heartbeats on a slow host, and the resulting
+    /// elections would add to the overload.
+    /// </summary>
+    public TimeSpan TimeoutExtension => IsActive ? ActiveExtension : TimeSpan.Zero;
+
+    /// <summary>Records a change of a group's announcement. Calls must not overlap.</summary>
+    public void OnGroupChanged(GroupId group, bool isStarting)
+    {
+        if (isStarting && _pendingGroups.Count > DefinitionRegistry.MaxUnbatchedGroups)
+            _pendingGroups.Add(group);
+        if (isStarting ? _pendingGroups.Contains(group) : _pendingGroups.Remove(group))
+            Volatile.Write(ref _lastProgressAt, time.GetTimestamp());
+        _isComplete = _pendingGroups.Count == 0;
+    }
+}

@@ -1,0 +1,39 @@
+using Mosaik.Primitives;
+using Mosaik.Quic;
+
+namespace Mosaik.Groups.Protocol.Raft.Voting;
+
+/// <summary>
+/// Extends the election timeout of a member whose votes repeatedly take long to become durable (docs/protocol/groups.md#elections). An
+/// election needs two consecutive fsyncs, so such a member would otherwise time out in every term.
+/// </summary>
+internal sealed class SlowVoteBackoff(TimeSpan electionTimeout, RandomSource random)
+{
+    private const int MinFactor = 2, FactorRange = 6;
+    private static readonly TimeSpan MaxLatency = TimeSpan.FromSeconds(5);
+
+    private TimeSpan? _syncStartedAt;
+    private TimeSpan _previousLatency;
+
+    public TimeSpan Extension { get; private set; }
+
+    /// <summary>Called at the end of each step. A commit in the current term ends the backoff.</summary>
+    public void Update(bool isSyncingVote, bool hasCommittedInTerm, TimeSpan now)
+    {
+        if (isSyncingVote)
+        {
+            _syncStartedAt ??= now;
+        }
+        else if (hasCommittedInTerm)
+        {
+            (_syncStartedAt, _previousLatency, Extension) = (null, TimeSpan.Zero, TimeSpan.Zero);
+        }
+        else if (now - _syncStartedAt is { } latency)
+        {
+            // A single stall is ignored. The random factor separates candidates by more than the time that a vote takes.
+            var sustainedLatency = TimeMath.Min(latency, _previousLatency);
+            Extension = sustainedLatency < electionTimeout / 4 ? TimeSpan.Zero : sustainedLatency * (MinFactor + (FactorRange * random.NextDouble()));
+            (_syncStartedAt, _previousLatency) = (null, TimeMath.Min(latency, MaxLatency));
+        }
+    }
+}
