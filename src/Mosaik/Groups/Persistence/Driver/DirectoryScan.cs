@@ -19,13 +19,15 @@ namespace Mosaik.Groups.Persistence.Driver;
 internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
 {
     /// <summary>Scans the data directory, skipping the groups that are currently open on this node. The call blocks.</summary>
+    /// <param name="earlierListings">The index's number of directory listings when the scan was requested.</param>
     /// <exception cref="IOException">The directory cannot be read.</exception>
-    public static DirectoryScan Run(NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups)
+    public static DirectoryScan Run(NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, long earlierListings)
     {
         var (definition, metadata) = (context.Definition, context.Metadata);
         // The fingerprints identify the group's key, its name (definition), and its name plus state machine (registration with the host).
         var related = dataDirectory.GroupFiles.Find(file => HasDifferentSecret(context, file)
-            || file.KeyFingerprint == metadata.KeyFingerprint || file.DefinitionFingerprint == metadata.DefinitionFingerprint || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint));
+            || file.KeyFingerprint == metadata.KeyFingerprint || file.DefinitionFingerprint == metadata.DefinitionFingerprint || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint),
+            earlierListings);
         related.RemoveAll(r => localGroups.IsOpen(r.Id));
         var relatedIds = related.Where(r => r.Id != definition.Id).Select(static r => r.Id).ToList();
         var conflicting = related.FindAll(r => HasConflict(context, r.Id, r.File) || HasDifferentSecret(context, r.File));

@@ -25,6 +25,11 @@ internal sealed partial class RaftCore
     /// </summary>
     public bool CanReachQuorum => !_quorum.QuorumStatus.LacksQuorum || (HasLeaderContact && !HasTooFewVotersForWrites);
 
+    /// <summary>Whether the driver delays this member's first election. The driver calls <see cref="Advance"/> when the delay ends.</summary>
+    public bool IsAwaitingBootstrapTurn { get; set; }
+
+    private bool IsElectionTimerPaused => IsAwaitingBootstrapTurn && Role == RaftRole.Follower && _acceptedLeader is null;
+
     // A node is fenced during a split-brain conflict, and unloaded while its state machine has dropped its data to free memory.
     private bool MayLead => State == RaftState.Running && _isAuthorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
 
@@ -40,6 +45,9 @@ internal sealed partial class RaftCore
         _earlyElection.Schedule(areAllBonded);
         EndInput();
     }
+
+    /// <inheritdoc cref="RaftSettings.TimeoutExtension"/>
+    public void SetTimeoutExtension(TimeSpan extension) => _settings.TimeoutExtension = extension;
 
     public void SetBootstrapPermit(BootstrapPermit permit) => _quorum.SetBootstrapPermit(permit);
 
