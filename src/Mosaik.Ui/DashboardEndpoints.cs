@@ -11,14 +11,14 @@ namespace Mosaik.Ui;
 /// <param name="nodeKey">The service key of the node.</param>
 internal sealed class DashboardEndpoints(string? nodeKey)
 {
-    private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan CompleteOverviewTimeout = TimeSpan.FromSeconds(5);
 
     private readonly DashboardGuard _guard = new();
     private int _openStreamCount;
 
     public static async Task WriteStateAsync(DashboardRequest request)
     {
-        var overview = await request.Node.Monitor.SharedWatcher.GetOrStart().WaitUntilSettledAsync(SettleTimeout, request.RequestAborted).ConfigureAwait(false);
+        var overview = await request.Node.Monitor.SharedWatcher.GetOrStart().WaitUntilSettledAsync(CompleteOverviewTimeout, request.RequestAborted).ConfigureAwait(false);
         await request.WriteAsync("application/json", OverviewJson.Format(overview)).ConfigureAwait(false);
     }
 

@@ -217,7 +217,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
 
         var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
-        map.SharedInstance.Group.ExcludeFromRollback(); // a point-in-time restore must keep the newest key, which may protect external data
+        map.SharedInstance.Group.ExcludeFromPointInTimeRestore(); // a point-in-time restore must keep the newest key, which may protect external data
         _timeout = options.WriteTimeout;
         _watchTask = TaskScheduler.Default.StartApplicationCode(() => WatchAsync(map));
         return map;

@@ -23,7 +23,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         (LeaseDuration, Logger) = (lease, logger);
         _session = new LockSessionCore(network.Random.NextUInt64(), lease);
         var group = network.Groups.Join(key, new Machine(this), options);
-        group.ExcludeFromRollback(); // restoring a backup must not roll back the locks
+        group.ExcludeFromPointInTimeRestore(); // restoring a backup must not roll back the locks
         Start(group);
     }
 

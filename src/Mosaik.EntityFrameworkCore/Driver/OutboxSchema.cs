@@ -14,14 +14,14 @@ internal static class OutboxSchema
     public const string Source = nameof(Source), Token = nameof(Token);
 
     private const string RowsTable = "MosaikOutbox", CursorsTable = "MosaikOutboxCursors";
-    private const int MaxAddressLength = 100;
+    private const int MaxQueueAddressLength = 100;
 
     public static void Configure(ModelBuilder model)
     {
         var rows = model.SharedTypeEntity<Dictionary<string, object>>(RowsTable);
         rows.IndexerProperty<long>(Position).ValueGeneratedOnAdd();
         rows.IndexerProperty<Guid>(Id);
-        rows.IndexerProperty<string>(Queue).HasMaxLength(MaxAddressLength).IsRequired();
+        rows.IndexerProperty<string>(Queue).HasMaxLength(MaxQueueAddressLength).IsRequired();
         rows.IndexerProperty<long>(CreatedAt);
         rows.IndexerProperty<byte[]>(Job).IsRequired();
         rows.HasKey(Position);
@@ -29,7 +29,7 @@ internal static class OutboxSchema
         rows.HasIndex(Queue, Position);
 
         var cursors = model.SharedTypeEntity<Dictionary<string, object>>(CursorsTable);
-        cursors.IndexerProperty<string>(Queue).HasMaxLength(MaxAddressLength);
+        cursors.IndexerProperty<string>(Queue).HasMaxLength(MaxQueueAddressLength);
         cursors.IndexerProperty<Guid>(Source);
         cursors.IndexerProperty<long>(Token);
         cursors.HasKey(Queue);

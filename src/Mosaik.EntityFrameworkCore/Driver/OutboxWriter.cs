@@ -19,25 +19,25 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
 
     public bool ForwardsTo(JobDriver queue) => outbox.Value.Store.GroupsContext == queue.Context;
 
-    public void Add(DbContext context, JobDriver queue, byte[] job)
+    public void Add(DbContext dbContext, JobDriver queue, byte[] job)
     {
         var store = outbox.Value.Store;
-        if (!store.UsesSameDatabase(context))
+        if (!store.UsesSameDatabase(dbContext))
         {
             throw new InvalidOperationException(
                 $"Nothing would forward this job, because the outbox reads only the database that {store.Name} uses in a new service scope, and "
                 + "this context uses another database or schema. Register a separate context type and outbox for each database.");
         }
 
-        var address = store.GetAddress(queue);
-        GetRows(context).Add(new(StringComparer.Ordinal) { [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)), [Queue] = address, [CreatedAt] = queue.QuorumUnixTimeMs, [Job] = job });
-        _queuesByContext.GetOrCreateValue(context).Add(address);
+        var queueAddress = store.GetAddress(queue);
+        GetRows(dbContext).Add(new(StringComparer.Ordinal) { [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)), [Queue] = queueAddress, [CreatedAt] = queue.QuorumUnixTimeMs, [Job] = job });
+        _queuesByContext.GetOrCreateValue(dbContext).Add(queueAddress);
     }
 
     public int SavedChanges(SaveChangesCompletedEventData eventData, int result)
     {
-        if (eventData.Context is { Database.CurrentTransaction: null } context)
-            OnCommitted(context);
+        if (eventData.Context is { Database.CurrentTransaction: null } dbContext)
+            OnCommitted(dbContext);
         return result;
     }
 
@@ -52,9 +52,9 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
         return Task.CompletedTask;
     }
 
-    private void OnCommitted(DbContext? context)
+    private void OnCommitted(DbContext? dbContext)
     {
-        if (context is null || !_queuesByContext.Remove(context, out var queues))
+        if (dbContext is null || !_queuesByContext.Remove(dbContext, out var queues))
             return;
         foreach (var queue in queues)
         {

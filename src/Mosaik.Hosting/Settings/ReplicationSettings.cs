@@ -6,7 +6,7 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>Binds <see cref="ReplicationOptions"/> to a configuration section, with the same keys for every data type.</summary>
 internal static class ReplicationSettings
 {
-    public static readonly string[] Names =
+    public static readonly string[] Keys =
         ["Safety", "Role", "Secret", "IsStored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "ElectionTimeout", "QuorumHoldTime"];
 
     /// <summary>
@@ -16,7 +16,7 @@ internal static class ReplicationSettings
     public static T Bind<T>(this SettingsSection section, T options, params string[] additionalKeys)
         where T : ReplicationOptions
     {
-        section.RejectUnknownKeys([.. additionalKeys, .. Names, "Stored", "MayFound"]);
+        section.RejectUnknownKeys([.. additionalKeys, .. Keys, "Stored", "MayFound"]);
         return options with
         {
             ExplicitSafety = section.GetValue("Safety", SafetyText.Parse, options.ExplicitSafety),

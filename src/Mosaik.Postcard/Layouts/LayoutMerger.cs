@@ -15,16 +15,16 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
 {
     private const int None = LayoutMember.NoType;
 
-    private readonly List<(int Local, int Other)> _pairs = [(0, 0)];
-    private readonly Dictionary<(int, int), int> _indexes = [];
+    private readonly List<(int Local, int Other)> _sourcePairs = [(0, 0)];
+    private readonly Dictionary<(int, int), int> _mergedIndexByPair = [];
 
     public Layout Run()
     {
         var nodes = ImmutableArray.CreateBuilder<LayoutNode>();
         // Merged node i is built from pair i of source node indexes. Building a node appends the pairs of its members' types.
-        while (nodes.Count < _pairs.Count)
+        while (nodes.Count < _sourcePairs.Count)
         {
-            var (localType, otherType) = _pairs[nodes.Count];
+            var (localType, otherType) = _sourcePairs[nodes.Count];
             nodes.Add(otherType == None ? Copy(localLayout.Nodes[localType], isLocal: true)
                 : localType == None ? Copy(otherLayout.Nodes[otherType], isLocal: false)
                 : Merge(localLayout.Nodes[localType], otherLayout.Nodes[otherType]));
@@ -40,9 +40,9 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
             otherType = None;
         if (localType == None && otherType == None)
             return None;
-        if (_indexes.TryAdd((localType, otherType), _pairs.Count))
-            _pairs.Add((localType, otherType));
-        return _indexes[(localType, otherType)];
+        if (_mergedIndexByPair.TryAdd((localType, otherType), _sourcePairs.Count))
+            _sourcePairs.Add((localType, otherType));
+        return _mergedIndexByPair[(localType, otherType)];
     }
 
     private LayoutMember Copy(LayoutMember member, bool isLocal) => member with { Type = isLocal ? GetOrAddNodeIndex(member.Type, None) : GetOrAddNodeIndex(None, member.Type) };

@@ -122,7 +122,7 @@ internal sealed class EndpointSockets
     {
         if (!SideSockets.CanAdd(remote))
         {
-            Log.NoSideSocket(_logger, remote, $"the limit of {SideSockets.MaxCount} per-peer sockets was reached");
+            Log.DirectPathSocketNotOpened(_logger, remote, $"the limit of {SideSockets.MaxCount} per-peer sockets was reached");
             return;
         }
 
@@ -133,7 +133,7 @@ internal sealed class EndpointSockets
         }
         catch (Exception e) // a socket factory may throw anything; only this peer is affected
         {
-            Log.NoSideSocket(_logger, remote, e.Message);
+            Log.DirectPathSocketNotOpened(_logger, remote, e.Message);
             return;
         }
 

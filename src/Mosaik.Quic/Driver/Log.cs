@@ -42,8 +42,8 @@ internal static partial class Log
     public static partial void Closed(ILogger logger, long id, IPEndPoint remote, QuicCloseInfo close);
 
     [LoggerMessage(1911, LogLevel.Critical,
-        "The QUIC endpoint's event loop failed with an unexpected exception. The endpoint is closed")]
-    public static partial void TurnFailed(ILogger logger, Exception exception);
+        "The QUIC endpoint's event loop failed with an unexpected exception. The endpoint is closed", EventName = "TurnFailed")]
+    public static partial void EventLoopFailed(ILogger logger, Exception exception);
 
     [LoggerMessage(1912, LogLevel.Critical, "Failed to process a datagram from {Remote}. Its connection is dropped")]
     public static partial void DatagramFailed(ILogger logger, IPEndPoint remote, Exception exception);
@@ -68,6 +68,6 @@ internal static partial class Log
     public static partial void QlogLimitReached(ILogger logger, int count);
 
     [LoggerMessage(1918, LogLevel.Information,
-        "Did not open a socket for a direct path to {Remote}, so its traffic stays on the relay: {Reason}")]
-    public static partial void NoSideSocket(ILogger logger, IPEndPoint remote, string reason);
+        "Did not open a socket for a direct path to {Remote}, so its traffic stays on the relay: {Reason}", EventName = "NoSideSocket")]
+    public static partial void DirectPathSocketNotOpened(ILogger logger, IPEndPoint remote, string reason);
 }

@@ -260,7 +260,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
 
     void IEventLoopSteps.OnTurnFailed(Exception error)
     {
-        Log.TurnFailed(_logger, error);
+        Log.EventLoopFailed(_logger, error);
         AbortWithError(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint failed.", error));
     }
 

@@ -75,7 +75,7 @@ public sealed partial class NetworkCollections
     // configuration fingerprint that goes into the group id. Safety.Digest is null for a collection without a quorum.
     private CollectionHandleContext Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types, ValueCodec? valueCodec,
-        (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan plan, Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)
+        (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan migrationPlan, Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)
     {
         (options ??= new CollectionOptions()).Validate();
         options = options with { Safety = kind.CreateGroupOptions($"{store:N}", options, _context.DefaultSafety).Safety };
@@ -89,7 +89,7 @@ public sealed partial class NetworkCollections
             MaxCommandBytes = RaftWire.MaxCommandBytes, // each handle enforces its own limit
             RejoinTimeout = options.RejoinTimeout,
         };
-        var migrationHandles = options.Migration is { } declaredMigration ? OpenMigration(declaredMigration, store, idWithoutSafety, options, plan, writerPreference is not null) : null;
+        var migrationHandles = options.Migration is { } declaredMigration ? OpenMigration(declaredMigration, store, idWithoutSafety, options, migrationPlan, writerPreference is not null) : null;
         try
         {
             return new CollectionHandleContext(this, Services.Open(definition, requestedGroupOptions, CreateInstance, AttachToExistingInstance), options, writerPreference);
@@ -122,7 +122,7 @@ public sealed partial class NetworkCollections
             instance.CustomStateMachine?.Start();
             if (migrationHandles is not null && options.Migration is { } migration)
             {
-                var copier = new MigrationCopier(instance, migration, plan, () => instance.CustomStateMachine?.CreateScratchReplica() ?? CreateScratchReplica(createCore!())); // no custom machine, so createCore is set
+                var copier = new MigrationCopier(instance, migration, migrationPlan, () => instance.CustomStateMachine?.CreateScratchReplica() ?? CreateScratchReplica(createCore!())); // no custom machine, so createCore is set
                 (instance.Migrator, migrationHandles) = (new Migrator(instance, migrationHandles, copier, _context, _logger), null);
             }
 

@@ -65,7 +65,7 @@ public partial class Group<TCommand, TQuery, TResult>
     }
 
     /// <summary>Keeps the group's current state when an operator restores the running cluster to an earlier time.</summary>
-    internal void ExcludeFromRollback() => _driver.Backup?.Rollback.IsExcluded = true;
+    internal void ExcludeFromPointInTimeRestore() => _driver.Backup?.Rollback.IsExcluded = true;
 
     /// <inheritdoc cref="Mosaik.Groups.Driver.Calls.SealHolders.AdjustCount"/>
     internal void AdjustSealHolderCount(int delta)

@@ -48,7 +48,7 @@ public sealed partial class Table<TKey, TValue>
             return CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken);
 
         ContentionManager.Waiter[] callers = [headWaiter, .. chainedWaiters];
-        chain.IsWithdrawn = () => Array.Exists(callers, static caller => caller.IsCanceled);
+        chain.IsAnyTransactionCanceled = () => Array.Exists(callers, static caller => caller.IsCanceled);
 
         // The queue must not advance before the outcome is known, even if the first caller cancels. A chained transaction could otherwise
         // commit twice.

@@ -159,7 +159,7 @@ public sealed partial class Table<TKey, TValue>
     /// retry forever while rows keep expiring.
     /// </remarks>
     private bool NeedsLogEntry(TableState state, Proposal proposal, Proposal? rejectedProposal) => proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read =>
-        state.Items.GetOverdueRows(read, WallTime).Any(row => rejectedProposal is not { } earlierProposal || !Array.Exists(earlierProposal.Conditions, checkedCondition => checkedCondition.Covers(row.KeyBytes))));
+        state.Items.GetOverdueRows(read, QuorumTimeMs).Any(row => rejectedProposal is not { } earlierProposal || !Array.Exists(earlierProposal.Conditions, checkedCondition => checkedCondition.Covers(row.KeyBytes))));
 
     private byte[]? FindStaleKey(Proposal proposal)
     {

@@ -40,7 +40,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 
     internal RowCodec<TKey, TValue> Codec { get; }
 
-    private long WallTime => Instance.Group.Time.QuorumTimeMs;
+    private long QuorumTimeMs => Instance.Group.Time.QuorumTimeMs;
 
     /// <summary>Returns all rows of this node's replica, for several reads of one state. The call copies nothing.</summary>
     /// <returns>The snapshot.</returns>
@@ -80,7 +80,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         var sortKey = Codec.EncodeSortKey(key);
         var item = (await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items.Find(sortKey);
         return item is null ? null
-            : item.IsOverdue(WallTime) ? await TransactAsync(transaction => transaction.Find(key), cancellationToken).ConfigureAwait(false)
+            : item.IsOverdue(QuorumTimeMs) ? await TransactAsync(transaction => transaction.Find(key), cancellationToken).ConfigureAwait(false)
             : new(item, Codec.ValueCodec, bypassesDecodeCache: true);
     }
 

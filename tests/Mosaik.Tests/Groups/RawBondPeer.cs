@@ -70,7 +70,7 @@ internal sealed class RawBondPeer
     }
 
     /// <summary>Performs the bond handshake and returns the node's response.</summary>
-    public async Task<(ITransportConnection Connection, ITransportStream Stream, BondHandshake.Response End)> BondAsync(
+    public async Task<(ITransportConnection Connection, ITransportStream Stream, BondHandshake.HandshakeBody End)> BondAsync(
         Network node, GroupId group, BondExtension? extension = null)
     {
         var (connection, stream) = await OpenAsync(node);

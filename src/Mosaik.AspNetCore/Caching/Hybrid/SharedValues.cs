@@ -27,7 +27,7 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
     public bool IsEnabled => cache is not null;
 
     /// <summary>Stores a value on this server immediately, unless it is too large. The task completes when all servers have it.</summary>
-    public async Task AddAsync(Dependency generation, string key, SharedValue value, TimeSpan lifetime)
+    public async Task AddAsync(Dependency keyDependency, string key, SharedValue value, TimeSpan lifetime)
     {
         if (cache is null || value.Entry.Value?.Length > MaxValueBytes || lifetime <= TimeSpan.Zero)
             return;
@@ -42,15 +42,15 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
             }
         });
         if (bytes.Length <= MaxValueBytes)
-            await cache.SetAsync(generation.Generation, bytes, lifetime, null, CancellationToken.None).ConfigureAwait(false);
+            await cache.SetAsync(keyDependency.Generation, bytes, lifetime, null, CancellationToken.None).ConfigureAwait(false);
     }
 
     /// <summary>Returns null on a miss. May query the other servers, because a generation can arrive before its value.</summary>
-    public async Task<SharedValue?> FindAsync(Dependency generation, string key)
+    public async Task<SharedValue?> FindAsync(Dependency keyDependency, string key)
     {
         try
         {
-            if (cache is null || !generation.MayHaveValue || (await cache.GetAsync(generation.Generation, CancellationToken.None).ConfigureAwait(false)).Value is not { } bytes)
+            if (cache is null || !keyDependency.MayHaveValue || (await cache.GetAsync(keyDependency.Generation, CancellationToken.None).ConfigureAwait(false)).Value is not { } bytes)
                 return null;
             using var reader = new BinaryReader(new MemoryStream(bytes));
             var (type, tags) = (reader.ReadUInt64(), new List<Dependency>());
@@ -64,10 +64,10 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
         }
     }
 
-    public async Task RemoveAsync(Dependency generation)
+    public async Task RemoveAsync(Dependency keyDependency)
     {
-        if (cache is not null && generation.MayHaveValue)
-            await cache.RemoveAsync(generation.Generation, CancellationToken.None).ConfigureAwait(false);
+        if (cache is not null && keyDependency.MayHaveValue)
+            await cache.RemoveAsync(keyDependency.Generation, CancellationToken.None).ConfigureAwait(false);
     }
 
     public ValueTask DisposeAsync() => cache?.DisposeAsync() ?? default;

@@ -236,7 +236,7 @@ internal sealed partial class CacheDriver
     /// Logs and counts the writes that completed without a peer's acknowledgement. Runs outside the lock, because loggers and meter
     /// listeners call application code.
     /// </summary>
-    private void ReportUnconfirmed()
+    private void ReportUnacknowledgedWrites()
     {
         (int Count, PeerId Peer) unconfirmed;
         lock (_lock)

@@ -40,7 +40,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private volatile bool _isClosed;
 
     public CacheDriver(
-        string name, string channelName, CacheOptions options, PostcardConverter keyConverter, ValueCodec valueCodec, FormatMismatch? mismatch,
+        string name, string channelName, CacheOptions options, PostcardConverter keyConverter, ValueCodec valueCodec, FormatMismatch? formatMismatch,
         NetworkStreams streams, GroupsContext context, ILogger logger)
     {
         (Name, ChannelName, Options, Codec, _context, _logger) = (name, channelName, options, valueCodec, context, logger);
@@ -55,7 +55,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         WarmupCompletion = new Completion(context.Scheduler);
         Metrics = new CacheMetrics(context.Meter, context.NetworkId, _displayName);
         var codec = new CacheCodec(keyConverter, valueCodec, LogUndecodable, LogIncompatible);
-        _broadcast = streams.JoinCacheBroadcast(channelName, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false }, mismatch);
+        _broadcast = streams.JoinCacheBroadcast(channelName, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false }, formatMismatch);
         _broadcast.HasDataToDeliver = HasWritten;
         SyncWithCatalog();
         ProcessOutputs();
@@ -120,7 +120,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             Close();
         }
 
-        ReportUnconfirmed();
+        ReportUnacknowledgedWrites();
         await _broadcast.DisposeAsync().ConfigureAwait(false);
         await sendTask.ConfigureAwait(false);
         await _loops.WhenEmptyAsync().ConfigureAwait(false);
@@ -257,7 +257,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     private async Task TickLoopAsync()
     {
-        long accountedBytes = 0;
+        long bytesChargedToBudget = 0;
         while (!await _closedSignal.WaitAsync(CacheSettings.TickInterval).ConfigureAwait(false))
         {
             CheckQuietMembers();
@@ -265,20 +265,20 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             lock (_lock)
             {
                 SyncWithCatalog();
-                _core.Table.SetMemoryLimit(_context.Budget.GetCacheLimit(accountedBytes), _context.ApplicationNow);
-                _context.Budget.Caches.Set(ref accountedBytes, Bytes);
+                _core.Table.SetMemoryLimit(_context.Budget.GetCacheLimit(bytesChargedToBudget), _context.ApplicationNow);
+                _context.Budget.Caches.Set(ref bytesChargedToBudget, Bytes);
                 invalidatedCount = _core.OnTick(_context.ApplicationNow);
                 memberCount = _core.Members.Count();
                 ProcessOutputs();
             }
 
-            ReportUnconfirmed();
+            ReportUnacknowledgedWrites();
             Metrics.RecordStatistics(Count, Bytes, memberCount, _core.Table.EvictionCount, invalidatedCount);
             if (invalidatedCount > 0 && _logLimiter.ShouldLog(nameof(CacheLog.Invalidating), out var suppressedCount))
                 CacheLog.Invalidating(_logger, _displayName, invalidatedCount, Options.InvalidationSpread, suppressedCount);
         }
 
-        _context.Budget.Caches.Set(ref accountedBytes, 0);
+        _context.Budget.Caches.Set(ref bytesChargedToBudget, 0);
     }
 
     /// <summary>Uses the discovery catalog to notify the core when members have left, and when all listed peers have connected.</summary>

@@ -40,9 +40,9 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
 
         // Nodes that miss the same writes invalidate their values at the same time. They may then choose each other as the source, based on
         // outdated value counts. So if the source has shrunk, copy again from a member that has more values than this node.
-        var threshold = _isScheduled ? 0 : table.ValidValueCount;
+        var valueCountToExceed = _isScheduled ? 0 : table.ValidValueCount;
         (_isScheduled, _hasSourceShrunk, _pageNumber) = (false, false, 0);
-        _source = writers.All.Where(w => w.IsMember && w.ValidValueCount > threshold).MaxBy(static w => w.ValidValueCount);
+        _source = writers.All.Where(w => w.IsMember && w.ValidValueCount > valueCountToExceed).MaxBy(static w => w.ValidValueCount);
         _initialSourceValueCount = _source?.ValidValueCount ?? 0;
         RequestPage(tick);
     }

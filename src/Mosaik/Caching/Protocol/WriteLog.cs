@@ -17,7 +17,7 @@ internal sealed class WriteLog(int maxWrites)
     private const int MaxLongKeyBytes = 4 * 1024 * 1024, MinCapacity = 16;
 
     private LoggedWrite[] _ring = new LoggedWrite[MinCapacity];
-    private long _longKeyBytes, _awaitedKeyBytes, _awaitedWriteCount;
+    private long _longKeyBytes, _awaitedLongKeyBytes, _awaitedWriteCount;
     private long _keysShortenedUpToSequence, _releasedSequence;
 
     /// <summary>The position up to which writes have been discarded and can no longer be resent.</summary>
@@ -94,7 +94,7 @@ internal sealed class WriteLog(int maxWrites)
 
         if (SentWatermark.Sequence < DiscardedWatermark.Sequence)
             SentWatermark = DiscardedWatermark;
-        for (_keysShortenedUpToSequence = Math.Max(_keysShortenedUpToSequence, DiscardedWatermark.Sequence); _longKeyBytes > MaxLongKeyBytes + _awaitedKeyBytes;)
+        for (_keysShortenedUpToSequence = Math.Max(_keysShortenedUpToSequence, DiscardedWatermark.Sequence); _longKeyBytes > MaxLongKeyBytes + _awaitedLongKeyBytes;)
         {
             var item = GetSlot(++_keysShortenedUpToSequence);
             if (item.Key.Length <= CacheInvalidation.MaxShortKeyBytes)
@@ -121,7 +121,7 @@ internal sealed class WriteLog(int maxWrites)
         var bytes = item.Key.Length > CacheInvalidation.MaxShortKeyBytes ? sign * item.Key.Length : 0;
         _longKeyBytes += bytes;
         if (item.IsAwaited)
-            (_awaitedWriteCount, _awaitedKeyBytes) = (_awaitedWriteCount + sign, _awaitedKeyBytes + bytes);
+            (_awaitedWriteCount, _awaitedLongKeyBytes) = (_awaitedWriteCount + sign, _awaitedLongKeyBytes + bytes);
     }
 
     private WriteWatermark GetWatermark(long sequence) => new(sequence, GetSlot(sequence).AppendedAt);

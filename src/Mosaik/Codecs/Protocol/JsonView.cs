@@ -75,7 +75,7 @@ internal sealed class JsonView
         return _roundTripJson.ValueKind switch
         {
             JsonValueKind.Object => KnownProperties.Count == expected.KnownProperties.Count && KnownProperties.All(member => expected.KnownProperties.TryGetValue(member.Key, out var other)
-                && (member.Value.Matches(other, secondDecoding.KnownProperties.GetValueOrDefault(member.Key) ?? member.Value) || HasEqualScalar(member.Key, expected))),
+                && (member.Value.Matches(other, secondDecoding.KnownProperties.GetValueOrDefault(member.Key) ?? member.Value) || HasEqualDeserializedScalar(member.Key, expected))),
             JsonValueKind.Array => JsonElement.DeepEquals(_roundTripJson, expected.Json) || (Elements.Length == expected.Elements.Length
                 && Elements.Index().All(pair => pair.Item.Matches(expected.Elements[pair.Index], secondDecoding.Elements.ElementAtOrDefault(pair.Index) ?? pair.Item))),
             _ => JsonElement.DeepEquals(_roundTripJson, expected.Json) || (Json.ValueKind == JsonValueKind.Undefined && Fingerprint != secondDecoding.Fingerprint && !UsesCustomConverter),
@@ -87,7 +87,7 @@ internal sealed class JsonView
     private static JsonElement[] GetElements(JsonElement json) => json.ValueKind == JsonValueKind.Array ? [.. json.EnumerateArray()] : [];
 
     // Compares the deserialized values, because a custom converter may write different JSON each time, for example if it encrypts.
-    private bool HasEqualScalar(string name, JsonView expected) =>
+    private bool HasEqualDeserializedScalar(string name, JsonView expected) =>
         KnownProperties[name].UsesCustomConverter && TypeInfo is { Options.ReferenceHandler: null } && TypeInfo == expected.TypeInfo && TypeInfo.FindProperty(name)?.Get is { } getter
         && _roundTripJson.Deserialize(TypeInfo) is { } storedObject && expected.Json.Deserialize(TypeInfo) is { } other && getter(storedObject) is IConvertible value && value.Equals(getter(other));
 

@@ -86,8 +86,8 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     public override ExportedState? Export() => PublishedState is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
 
-    public override ValueTask CatchUpAsync(GroupId baseId, CancellationToken cancellationToken) =>
-        Group.Definition.IdWithoutSafety == baseId ? ReadBarrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken) : default;
+    public override ValueTask CatchUpAsync(GroupId idWithoutSafety, CancellationToken cancellationToken) =>
+        Group.Definition.IdWithoutSafety == idWithoutSafety ? ReadBarrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken) : default;
 
     public override Task PrepareToLeaveAsync() => CustomStateMachine?.PrepareToLeaveAsync() ?? Task.CompletedTask;
 

@@ -61,12 +61,12 @@ internal sealed partial class DiscoveryCore
         _syncs.StartReconnecting(entry.Id, now.Monotonic);
     }
 
-    private void StopReconnectingIfReturned(PeerId id, bool isDirect, DiscoveryTime now)
+    private void StopReconnectingIfReturned(PeerId id, bool isEntryFromPeerItself, DiscoveryTime now)
     {
-        if (_catalog.GetSigned(id) is not { } entry || !_missingPeers.TryMarkReturned(id, entry.Version, isDirect, now.Monotonic))
+        if (_catalog.GetSigned(id) is not { } entry || !_missingPeers.TryMarkReturned(id, entry.Version, isEntryFromPeerItself, now.Monotonic))
             return;
         _syncs.StopReconnecting(id);
-        if (isDirect)
+        if (isEntryFromPeerItself)
             _announceCore?.OnMissingPeerFound(id);
     }
 }

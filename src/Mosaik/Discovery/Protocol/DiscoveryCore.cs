@@ -120,7 +120,7 @@ internal sealed partial class DiscoveryCore
                 _announceCore?.ReannounceIfPartitionsMerged(entries[i].Version.Start, _catalog.SignedCount, now);
             if (source.IsSync)
                 continue;
-            StopReconnectingIfReturned(entries[i].Id, isDirect: false, now);
+            StopReconnectingIfReturned(entries[i].Id, isEntryFromPeerItself: false, now);
             if (source.TriggersSync)
                 _announceCore?.OnAnnouncementReceived(entries[i].Id);
         }
@@ -276,7 +276,7 @@ internal sealed partial class DiscoveryCore
             _announceCore?.OnPeerSynced(id, now);
             if (_catalog.GetSigned(id) is { Entry.IsRustPeer: true })
                 _announceCore?.OnRustPeerSynced(id, now);
-            StopReconnectingIfReturned(id, isDirect: true, now);
+            StopReconnectingIfReturned(id, isEntryFromPeerItself: true, now);
         }
         else if (!isCompleted)
             _syncs.OnInboundSyncFailed(id);
@@ -305,7 +305,7 @@ internal sealed partial class DiscoveryCore
         if (outcome == SyncOutcome.Succeeded)
         {
             _announceCore?.OnPeerSynced(sync.Peer, now);
-            StopReconnectingIfReturned(sync.Peer, isDirect: true, now);
+            StopReconnectingIfReturned(sync.Peer, isEntryFromPeerItself: true, now);
         }
         else if (outcome != SyncOutcome.Deferred)
         {

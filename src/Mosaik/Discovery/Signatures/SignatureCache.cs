@@ -72,7 +72,7 @@ internal sealed class SignatureCache
     }
 
     /// <summary>Attaches an entry to its cached triple, so that other nodes can reuse the instance.</summary>
-    public void ShareEntry(SignedPeerEntry entry)
+    public void CacheVerifiedEntry(SignedPeerEntry entry)
     {
         lock (_lock)
         {

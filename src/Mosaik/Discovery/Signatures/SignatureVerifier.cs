@@ -28,7 +28,7 @@ internal sealed class SignatureVerifier(SignatureCache cache)
     }
 
     /// <summary>Makes a verified entry available for reuse within the process.</summary>
-    public void ShareEntry(SignedPeerEntry entry) => cache.ShareEntry(entry);
+    public void CacheVerifiedEntry(SignedPeerEntry entry) => cache.CacheVerifiedEntry(entry);
 
     public bool Verify(PeerId key, UniqueId digest, Signature signature)
     {

@@ -67,7 +67,7 @@ internal sealed partial class GroupDriver
             GroupsLog.GroupFailed(_context.Logger, error, GroupId);
         }
 
-        _logTailBudget.Release();
+        _retainedLogBudget.Release();
         Terminate(cause);
         await _localMember.CloseAsync(cause).ConfigureAwait(false);
         if (Backup is { } backup)
@@ -101,7 +101,7 @@ internal sealed partial class GroupDriver
             _core = new RaftCore(settings, _components.Log, _components.Machine, _context.Random, _components.Sync);
             _calls.Attach(_core, _effects.Current);
             Backup?.Attach(_core);
-            _logTailBudget.Enforce(_core);
+            _retainedLogBudget.Enforce(_core);
             openedJournal?.RestoreStateMachine(_components.Sync?.SnapshotStore);
             if (openedJournal is null)
                 _core.Start(_context.Now, _effects.Current);

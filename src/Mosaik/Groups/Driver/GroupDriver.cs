@@ -47,10 +47,10 @@ internal sealed partial class GroupDriver : IBondObserver
     private readonly RaftEventLog _eventLog;
     private readonly GroupShutdown _shutdown;
     private readonly Action<GroupDriver> _onFailed;
-    private readonly GroupMemory.TailShare _logTailBudget;
+    private readonly GroupMemory.TailShare _retainedLogBudget;
     private RaftCore _core;
     private Task _runTask = Task.CompletedTask;
-    private long _lastLeaderReadAt;
+    private long _lastBytesFromLeaderAt;
 
     // Whether the effects of the last step are held back until the term and the vote are durable.
     private bool _isAwaitingFsync;
@@ -66,7 +66,7 @@ internal sealed partial class GroupDriver : IBondObserver
             Backup = context.NodeContext.Backup is { } backup && GroupBackup.GetExclusionReason(context) is null ? new GroupBackup(backup, context, components) : null,
         };
         _loop = context.Loop;
-        _logTailBudget = new(context.NodeContext.Memory, _loop);
+        _retainedLogBudget = new(context.NodeContext.Memory, _loop);
         _onFailed = onFailed;
         _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until StartMember creates the real core
         _bonds = new BondManager(context, this);
@@ -198,7 +198,7 @@ internal sealed partial class GroupDriver : IBondObserver
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)
                 _calls.OnBatchAppended(_core.LogPosition.Index);
             UpdateHistory();
-            _logTailBudget.Enforce(_core);
+            _retainedLogBudget.Enforce(_core);
             Journal?.RecordVoters(_core.VoterRecords);
 
             // This is the only disk write that can delay the effects.
@@ -350,9 +350,9 @@ internal sealed partial class GroupDriver : IBondObserver
         if (!_core.IsCatchingUp || _core.Leader is not { } leader || !_bonds.TryGet(leader, out var bond))
             return;
         var readAt = bond.LastReadTimestamp;
-        if (readAt == _lastLeaderReadAt)
+        if (readAt == _lastBytesFromLeaderAt)
             return;
-        _lastLeaderReadAt = readAt;
+        _lastBytesFromLeaderAt = readAt;
         _core.OnBytesReceived(leader, _context.Now, _effects.Current);
     }
 

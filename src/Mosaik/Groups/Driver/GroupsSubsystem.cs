@@ -59,7 +59,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         _context.Discovery.Driver.ClockSkew.SkewDetected = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
         _catalogWatchTask = _context.Scheduler.Start(WatchCatalogAsync);
         // Announce closed groups (stored on disk, but not opened), so that peers do not bootstrap them again.
-        var activeAnnouncer = _context.DataDirectory is { } data && new ClosedGroupAnnouncer(_context, data) is var announcer && announcer.AnnounceAtStart() ? announcer : null;
+        var activeAnnouncer = _context.DataDirectory is { } data && new ClosedGroupAnnouncer(_context, data) is var announcer && announcer.TryAnnounceStoredGroups() ? announcer : null;
         if (activeAnnouncer is not null)
             _closedGroupsTask = _context.Scheduler.Start(() => activeAnnouncer.AnnounceAfterGracePeriodAsync(_cancellation.Token));
         _context.Cluster.Start(hasData: activeAnnouncer is not null);

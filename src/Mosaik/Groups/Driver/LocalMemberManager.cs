@@ -84,7 +84,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
     public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(RaftCoreComponents components)
     {
-        var convertedGroupId = _definitionDriver.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
+        var conversionTargetId = _definitionDriver.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
             context.ResetIncarnation();
         (_hasStarted, MustRestart, _fault) = (true, false, context.Now < _rejoinTimer.Deadline ? _fault : null);
@@ -105,7 +105,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         var seed = _definitionDriver.Resolution.SeedGroup is { SeedPosition: not null } seedGroup ? seedGroup.Id : (GroupId?)null;
         try
         {
-            var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, seed, shouldConvert: convertedGroupId == context.GroupId).ConfigureAwait(false);
+            var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, seed, shouldConvert: conversionTargetId == context.GroupId).ConfigureAwait(false);
             _mustArchiveFiles &= journal is null;
             if (journal is null)
                 await CloseAsync(null).ConfigureAwait(false);

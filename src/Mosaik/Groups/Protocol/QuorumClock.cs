@@ -51,14 +51,14 @@ internal sealed class QuorumClock(long initialOffset)
         UpperBound = null;
         if (clocks.Length < _quorumSize)
             return;
-        var lower = clocks.Select(static clock => clock.MinOffset).OrderDescending().ElementAt(_quorumSize - 1);
-        var upper = clocks.Select(static clock => clock.MaxOffset).Order().ElementAt(_quorumSize - 1);
+        var quorumLowerBound = clocks.Select(static clock => clock.MinOffset).OrderDescending().ElementAt(_quorumSize - 1);
+        var quorumUpperBound = clocks.Select(static clock => clock.MaxOffset).Order().ElementAt(_quorumSize - 1);
 
         // The initial offset came from the local clock alone, so the first quorum of samples replaces it, capped at the highest offset that
         // a quorum may have reached. With just enough samples for a quorum, that cap is the slowest clock, so no data expires prematurely.
-        _offset = _hasSampledQuorum ? Math.Clamp(_offset, lower, upper) : Math.Clamp(localOffset, lower, GetHighestOffsetReachedByQuorum(clocks));
+        _offset = _hasSampledQuorum ? Math.Clamp(_offset, quorumLowerBound, quorumUpperBound) : Math.Clamp(localOffset, quorumLowerBound, GetHighestOffsetReachedByQuorum(clocks));
         _hasSampledQuorum |= _peerSamples.Length > 0;
-        UpperBound = upper;
+        UpperBound = quorumUpperBound;
     }
 
     private long GetHighestOffsetReachedByQuorum(ClockSample[] clocks) => clocks.Select(static clock => clock.MaxOffset).OrderDescending().ElementAt(_quorumSize - 1);

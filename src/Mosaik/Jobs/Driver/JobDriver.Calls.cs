@@ -28,12 +28,12 @@ internal sealed partial class JobDriver
     private async ValueTask<int> SubmitAsync(Call call, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var failsFast = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
+        var isWaitForLeaderPointless = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
         bool shouldWake;
         lock (SyncRoot)
         {
             ThrowIfClosed();
-            if (failsFast)
+            if (isWaitForLeaderPointless)
                 throw CreateOfflineException(OfflineOutcome.NotSubmitted);
             if (!TryDeferUntilFeatureLevel(call))
                 _session.Submit(call, Context.Now);

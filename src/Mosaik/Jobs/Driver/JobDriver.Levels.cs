@@ -11,7 +11,7 @@ internal sealed partial class JobDriver
 {
     private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5);
 
-    private Activation? _activation;
+    private PendingLevelActivation? _activation;
     private TimeSpan _nextLevelRequestAt;
 
     /// <summary>Activates feature level 2, and waits until the local replica has every change that completed before this call.</summary>
@@ -24,21 +24,21 @@ internal sealed partial class JobDriver
         {
             if (!call.RequiresLevelTwo || Group.When.Status.Current.Core.ActiveLevel >= JobLimits.MaxFeatureLevel)
                 return false;
-            var activation = _activation = new Activation([], new(StringComparer.Ordinal));
+            var activation = _activation = new PendingLevelActivation([], new(StringComparer.Ordinal));
             _ = Context.Scheduler.Start(() => SubmitDeferredAsync(activation)); // the task reports its errors through the calls
         }
 
         // A job that does not need the level must still not overtake a deferred job with the same id or ordering key.
         string?[] idAndKey = call.IsJob ? [JobBody.ToStringOrNull(new JobBody(call.Job.Body).Id), JobBody.ToStringOrNull(new JobBody(call.Job.Body).Key)] : [];
-        if (!call.RequiresLevelTwo && !_activation.IdsAndKeys.Overlaps(idAndKey.OfType<string>()))
+        if (!call.RequiresLevelTwo && !_activation.DeferredIdsAndKeys.Overlaps(idAndKey.OfType<string>()))
             return false;
-        _activation.IdsAndKeys.UnionWith(idAndKey.OfType<string>());
-        _activation.Calls.Add(call);
+        _activation.DeferredIdsAndKeys.UnionWith(idAndKey.OfType<string>());
+        _activation.DeferredCalls.Add(call);
         return true;
     }
 
     [SuppressMessage("Design", "CA1031", Justification = "the deferred calls rethrow the exception")]
-    private async Task SubmitDeferredAsync(Activation activation)
+    private async Task SubmitDeferredAsync(PendingLevelActivation activation)
     {
         Exception? activationError = null;
         try
@@ -53,7 +53,7 @@ internal sealed partial class JobDriver
         lock (SyncRoot)
         {
             _activation = null;
-            foreach (var call in activation.Calls)
+            foreach (var call in activation.DeferredCalls)
             {
                 if ((IsClosed ? CreateClosedException() : call.RequiresLevelTwo ? activationError : null) is { } failure)
                     call.Done.TrySetException(failure);
@@ -86,5 +86,5 @@ internal sealed partial class JobDriver
         });
     }
 
-    private sealed record Activation(List<Call> Calls, HashSet<string> IdsAndKeys);
+    private sealed record PendingLevelActivation(List<Call> DeferredCalls, HashSet<string> DeferredIdsAndKeys);
 }

@@ -82,9 +82,9 @@ internal sealed partial class JobDriver
     }
 
     /// <summary>Waits until the workers started by the given queue handle have stopped, for at most <see cref="StopTimeout"/>.</summary>
-    public async Task WaitForWorkersAsync(object owner)
+    public async Task WaitForWorkersAsync(object queueHandle)
     {
-        var workers = LimitDrainTime(owner, DefaultDrainTimeout);
+        var workers = LimitDrainTime(queueHandle, DefaultDrainTimeout);
         await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()))
             .WaitAsync(StopTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
@@ -103,9 +103,9 @@ internal sealed partial class JobDriver
     }
 
     /// <summary>Limits the drain timeout of a handle's stopping workers, and returns those workers.</summary>
-    public JobWorker[] LimitDrainTime(object owner, TimeSpan maxDrainTime)
+    public JobWorker[] LimitDrainTime(object queueHandle, TimeSpan maxDrainTime)
     {
-        var workers = Read(_ => _session.Workers.Cast<JobWorker>().Where(worker => worker.Owner == owner && worker.IsStopping).ToArray());
+        var workers = Read(_ => _session.Workers.Cast<JobWorker>().Where(worker => worker.Owner == queueHandle && worker.IsStopping).ToArray());
         foreach (var worker in workers)
             Stop(worker, maxDrainTime);
         return workers;

@@ -81,7 +81,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
 
         if (isLeaseLost)
-            JobsLog.Lost(driver.Logger, driver.Name, Job.Number);
+            JobsLog.JobLeaseLost(driver.Logger, driver.Name, Job.Number);
     });
 
     [SuppressMessage("Design", "CA1031", Justification = "any exception of the application fails the attempt")]

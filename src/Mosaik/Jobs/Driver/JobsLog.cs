@@ -24,8 +24,8 @@ internal static partial class JobsLog
     public static partial void Unreadable(ILogger logger, Exception error, string queue, long job);
 
     [LoggerMessage(5503, LogLevel.Warning,
-        "Work queue {Queue}: job {Job} was canceled, because this node could not renew its lease or has left the queue. The job may run again on another node.")]
-    public static partial void Lost(ILogger logger, string queue, long job);
+        "Work queue {Queue}: job {Job} was canceled, because this node could not renew its lease or has left the queue. The job may run again on another node.", EventName = "Lost")]
+    public static partial void JobLeaseLost(ILogger logger, string queue, long job);
 
     [LoggerMessage(5504, LogLevel.Warning,
         "Work queue {Queue}: the handler of job {Job} threw an exception after it was canceled or had reported a result. The exception is not counted as a failed attempt.")]

@@ -55,14 +55,14 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
         return limit;
     }
 
-    public void OnResults(Func<int, int> getResult, TimeSpan now)
+    public void OnResults(Func<int, int> getReplyByBatchIndex, TimeSpan now)
     {
         if (Requests.BatchCount == 0)
             return;
         _retryAt = null;
         Requests.CompleteBatch((request, i) =>
         {
-            if (getResult(i) is not JobReply.Full and var result)
+            if (getReplyByBatchIndex(i) is not JobReply.Full and var result)
                 CompleteRequest(request, result);
             else
                 _retryAt = now + RetryInterval;

@@ -114,7 +114,7 @@ internal sealed partial class QueueReplicaCore
             group.AddToList(list, group.Take(list, job) with { DueAt = Math.Min(job.DueAt, Time) });
         }
 
-        group.PromoteDueJobs(Time, promotionLimit);
+        group.PromoteDueJobs(Time, maxDueJobsPerCommand);
         return selectedJobs.Length;
     }
 
@@ -132,7 +132,7 @@ internal sealed partial class QueueReplicaCore
     /// </summary>
     private void ApplyRetention(ConsumerGroupState group)
     {
-        for (var i = 0; i < promotionLimit && group.NextDeadLetterExpiresAt <= Time; i++)
+        for (var i = 0; i < maxDueJobsPerCommand && group.NextDeadLetterExpiresAt <= Time; i++)
             ReleaseBytesAndId(group, group.TakeFirst(JobListKind.DeadLetters), JobState.Discarded);
         if (group.Policy.TypeRetentionDeadline is not { } deadline || deadline > Time)
             return;

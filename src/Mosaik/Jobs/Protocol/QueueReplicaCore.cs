@@ -9,8 +9,8 @@ namespace Mosaik.Jobs.Protocol;
 /// The replicated state of a work queue (docs/protocol/jobs.md). Applying a command also assigns ready jobs to workers. Jobs that are
 /// enqueued before any consumer group exists wait in a placeholder group with an empty name, which the first group takes over.
 /// </summary>
-/// <param name="promotionLimit">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
-internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.MaxBatchItems)
+/// <param name="maxDueJobsPerCommand">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
+internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLimits.MaxBatchItems)
 {
     private readonly List<ConsumerGroupState> _groups = [];
     private readonly SortedList<ulong, WorkerProcess> _processes = [];
@@ -79,7 +79,7 @@ internal sealed partial class QueueReplicaCore(int promotionLimit = JobLimits.Ma
         foreach (var group in _groups)
         {
             group.Counters.SampleIfDue(Time);
-            group.PromoteDueJobs(Time, promotionLimit);
+            group.PromoteDueJobs(Time, maxDueJobsPerCommand);
             ApplyRetention(group);
         }
 

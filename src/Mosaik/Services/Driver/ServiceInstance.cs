@@ -24,8 +24,8 @@ internal abstract class ServiceInstance(ServiceDefinition definition)
     /// </summary>
     public virtual ExportedState? Export() => null;
 
-    /// <summary>If <paramref name="baseId"/> identifies this collection, waits until the local replica has all acknowledged writes.</summary>
-    public virtual ValueTask CatchUpAsync(GroupId baseId, CancellationToken cancellationToken) => default;
+    /// <summary>If <paramref name="idWithoutSafety"/> identifies this collection, waits until the local replica has all acknowledged writes.</summary>
+    public virtual ValueTask CatchUpAsync(GroupId idWithoutSafety, CancellationToken cancellationToken) => default;
 
     /// <summary>Performs any final writes before the node leaves the Raft group. May be called more than once.</summary>
     public virtual Task PrepareToLeaveAsync() => Task.CompletedTask;

@@ -32,7 +32,7 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
     }
 
     /// <summary>Ignores producers that started after this node, so that a rollback does not take the serving replicas out of service.</summary>
-    public ComponentReadiness CheckReadiness(ReadinessContext node) => MismatchedProducers.Any(peer => peer.StartedAt < context.Discovery.Driver.Local.Entry.StartedAt)
+    public ComponentReadiness CheckReadiness(ReadinessContext readinessContext) => MismatchedProducers.Any(peer => peer.StartedAt < context.Discovery.Driver.Local.Entry.StartedAt)
         ? ComponentReadiness.NotReady(
             "uses JSON, the default of AddMosaikCluster, but running nodes use postcard, the default of AddMosaik. To exchange messages with these "
             + "nodes, set Mosaik:Format to Postcard. To change the format and lose messages during the update, set it to Json")

@@ -17,7 +17,7 @@ internal sealed partial class ProducerDriver<T>
             return ValueTask.FromException(CreateClosedException());
         if (recipients.Count == 0)
             return ValueTask.CompletedTask;
-        PublishEffects effects = default;
+        PublishEffects deferredEffects = default;
         PendingSend<T>? pendingSend = null;
         var frame = Encode(message);
         bool isClosed;
@@ -27,9 +27,9 @@ internal sealed partial class ProducerDriver<T>
             // Overtake only if every queued send is addressed (has a recipient list), and none shares a recipient with this send.
             if (!isClosed && _sendQueue.Count == _queuedAddressedSendCount && !recipients.Exists(static backlog => backlog.QueuedSendCount > 0) && _core.HasCapacityFor(recipients))
             {
-                _core.PublishTo(recipients, frame, ref effects);
-                if (effects.HasWritersToWake)
-                    effects.PreferInlineWrite(_context.Now);
+                _core.PublishTo(recipients, frame, ref deferredEffects);
+                if (deferredEffects.HasWritersToWake)
+                    deferredEffects.PreferInlineWrite(_context.Now);
             }
             else if (!isClosed)
             {
@@ -42,7 +42,7 @@ internal sealed partial class ProducerDriver<T>
 
         if (pendingSend is not null)
             return WaitInQueueAsync(pendingSend, CancellationToken.None);
-        effects.Apply();
+        deferredEffects.Apply();
         frame.Release();
         return isClosed ? ValueTask.FromException(CreateClosedException()) : ValueTask.CompletedTask;
     }

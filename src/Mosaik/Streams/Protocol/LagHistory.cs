@@ -12,26 +12,26 @@ internal sealed class LagHistory
     /// <summary>Misses that are closer together than this belong to one episode.</summary>
     private static readonly TimeSpan EpisodeGap = TimeSpan.FromMinutes(1);
 
-    private readonly Dictionary<PeerId, (long Missed, TimeSpan EpisodeStart, TimeSpan Last)> _lags = [];
+    private readonly Dictionary<PeerId, (long Missed, TimeSpan EpisodeStart, TimeSpan Last)> _missesByConsumer = [];
 
     /// <summary>Records that a consumer missed messages.</summary>
     /// <returns>True if this starts a new episode.</returns>
     public bool Add(PeerId consumer, long missedCount, TimeSpan now)
     {
-        var isKnown = _lags.TryGetValue(consumer, out var lag);
-        if (!isKnown && _lags.Count == MaxConsumers)
-            _lags.Remove(_lags.MinBy(static entry => (entry.Value.Last, entry.Key)).Key);
+        var isKnown = _missesByConsumer.TryGetValue(consumer, out var lag);
+        if (!isKnown && _missesByConsumer.Count == MaxConsumers)
+            _missesByConsumer.Remove(_missesByConsumer.MinBy(static entry => (entry.Value.Last, entry.Key)).Key);
         var isNewEpisode = !isKnown || now - lag.Last >= EpisodeGap;
-        _lags[consumer] = (lag.Missed + missedCount, isNewEpisode ? now : lag.EpisodeStart, now);
+        _missesByConsumer[consumer] = (lag.Missed + missedCount, isNewEpisode ? now : lag.EpisodeStart, now);
         return isNewEpisode;
     }
 
     /// <summary>Returns the lag of the subscribed consumers and of those recently disconnected for lagging, worst first.</summary>
     public IReadOnlyList<ConsumerLag> GetLags(IEnumerable<(PeerId Peer, long Behind)> subscribers, TimeSpan now) =>
     [
-        .. subscribers.Concat(_lags.Where(lag => now - lag.Value.Last < EpisodeGap).Select(static lag => (Peer: lag.Key, Behind: 0L)))
+        .. subscribers.Concat(_missesByConsumer.Where(lag => now - lag.Value.Last < EpisodeGap).Select(static lag => (Peer: lag.Key, Behind: 0L)))
             .GroupBy(static consumer => consumer.Peer, static consumer => consumer.Behind)
-            .Select(consumer => _lags.TryGetValue(consumer.Key, out var lag)
+            .Select(consumer => _missesByConsumer.TryGetValue(consumer.Key, out var lag)
                 ? new ConsumerLag(consumer.Key, consumer.Max(), lag.Missed, now - lag.EpisodeStart, now - lag.Last)
                 : new ConsumerLag(consumer.Key, consumer.Max(), 0, default, default))
             .OrderByDescending(static lag => (lag.MissedCount > 0, lag.BacklogCount)).ThenBy(static lag => lag.Peer),

@@ -151,7 +151,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
             _isRetrying = isRetry;
             var proposals = new Proposal[_proposalCount];
             Array.Fill(proposals, NoOp);
-            foreach (var activeCall in Calls.BuildBatch<PendingCall?>(static call => call.Chain?.IsWithdrawn() == true ? null : call, null))
+            foreach (var activeCall in Calls.BuildBatch<PendingCall?>(static call => call.Chain?.IsAnyTransactionCanceled() == true ? null : call, null))
                 activeCall?.Proposals.CopyTo(proposals, activeCall.FirstProposalIndex);
             var batch = new TableCommand.Batch(_commandNumber, proposals);
             return proposals is [var singleProposal] && ReferenceEquals(singleProposal, ClearSentinel) ? new TableCommand.Clear()

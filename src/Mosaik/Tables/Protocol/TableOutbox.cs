@@ -66,7 +66,7 @@ internal sealed class TableOutbox
         var ids = ack.Ids.ToHashSet();
         var deletedRows = state.Rows.Where(row => ids.Contains(row.Id)).Take(ids.Count).ToList();
         _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, state.Rows.RemoveRange(deletedRows));
-        HeapBytes -= deletedRows.Sum(CountBytes);
+        HeapBytes -= deletedRows.Sum(EstimateHeapBytes);
         if (ack.IndicatesRestore(deletedRows.Count))
             _cursorsAtDetectedRestore[ack.Queue] = ack.ExpectedCursor;
     }
@@ -80,7 +80,7 @@ internal sealed class TableOutbox
         Append(page.Queue, page.Cursor, page.Rows);
     }
 
-    private static long CountBytes(OutboxRow row) => RowOverhead + row.Job.Length;
+    private static long EstimateHeapBytes(OutboxRow row) => RowOverhead + row.Job.Length;
 
     private static IEnumerable<ReadOnlyMemory<byte>> CreateChunks(string queue, OutboxCursor cursor, ImmutableList<OutboxRow> rows)
     {
@@ -96,7 +96,7 @@ internal sealed class TableOutbox
     private void Append(string queue, OutboxCursor initialCursor, OutboxRow[] rows)
     {
         _queues[queue] = _queues.TryGetValue(queue, out var state) ? (state.Cursor, state.Rows.AddRange(rows)) : (initialCursor, [.. rows]);
-        HeapBytes += rows.Sum(CountBytes);
+        HeapBytes += rows.Sum(EstimateHeapBytes);
     }
 }
 

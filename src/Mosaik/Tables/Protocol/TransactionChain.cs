@@ -41,7 +41,7 @@ internal sealed class TransactionChain
     public static byte[] GuardKey { get; } = [0xff];
 
     /// <summary>Whether a caller has canceled its transaction, so that the chain must not be sent or resent.</summary>
-    public Func<bool> IsWithdrawn { get; set; } = static () => false;
+    public Func<bool> IsAnyTransactionCanceled { get; set; } = static () => false;
 
     /// <summary>Starts a chain, or returns null if the first transaction must be committed alone, as for an ephemeral (owned) row.</summary>
     public static TransactionChain? Start(TableState committedState, byte[] hotKey, Proposal first, int maxBytes) =>

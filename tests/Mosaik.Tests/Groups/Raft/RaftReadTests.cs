@@ -61,8 +61,8 @@ public sealed class RaftReadTests
         MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
         var first = _cluster.Query("A", isStrong: true);
         Assert.Equal((1, 0), (_cluster.InFlight("A", "B"), _cluster.InFlight("A", "C")));
-        Assert.Equal(_cluster["A"].Now + QueuedReads.ProbeTimeout, _cluster["A"].Core.NextDeadline);
-        _cluster.Advance("A", QueuedReads.ProbeTimeout);
+        Assert.Equal(_cluster["A"].Now + QueuedReads.FastestQuorumTimeout, _cluster["A"].Core.NextDeadline);
+        _cluster.Advance("A", QueuedReads.FastestQuorumTimeout);
         AssertConfirmedByC(first);
         AssertConfirmedByC(_cluster.Query("A", isStrong: true));
 

@@ -29,21 +29,21 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
 
     public void IgnoreDependencies() => _ignoresDependencies = true;
 
-    public ComponentReadiness CheckReadiness(ReadinessContext node)
+    public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
     {
         var step = Step;
         if (step == MigrationStep.RejectCalls)
             return ComponentReadiness.NotReady($"has stopped: {gate.ClosedReason}");
         if (_ignoresDependencies)
             return Warning is { } warning ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") { IsOnlyWarning = true } : ComponentReadiness.Ready;
-        var sourceReadiness = CheckDependency(handles.Source.SharedInstance, $"its source {handles.Source.StoreId:N}", node);
-        var registerReadiness = CheckDependency(handles.ProgressRegister.SharedInstance, "the register with its progress", node);
+        var sourceReadiness = CheckDependency(handles.Source.SharedInstance, $"its source {handles.Source.StoreId:N}", readinessContext);
+        var registerReadiness = CheckDependency(handles.ProgressRegister.SharedInstance, "the register with its progress", readinessContext);
         var worstDependency = sourceReadiness.State >= registerReadiness.State ? sourceReadiness : registerReadiness; // ordered by severity
         var stepReadiness = step switch
         {
             MigrationStep.AwaitSource => sourceReadiness,
             MigrationStep.AwaitRegister => registerReadiness,
-            MigrationStep.AwaitTarget => CheckDependency(target, "the new collection", node),
+            MigrationStep.AwaitTarget => CheckDependency(target, "the new collection", readinessContext),
             MigrationStep.VerifySourceName => ComponentReadiness.NotReady($"is not complete: {gate.ClosedReason}"),
             MigrationStep.Open => worstDependency,
             _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.ClosedReason}"),

@@ -174,7 +174,7 @@ internal sealed class Migrator : IAsyncDisposable
         var step = new MigrationRule
         {
             Progress = record,
-            IsRegisterOnline = handles.ProgressRegister.When.Online().IsMet,
+            IsProgressRegisterOnline = handles.ProgressRegister.When.Online().IsMet,
             IsSourceOnline = handles.Source.When.Online().IsMet,
             HasLateWrites = hasLateWrites,
             MustSealSource = !isSealed && !AllowsSourceWrites && MigrationSource.CanBeSealed(handles.Source),
@@ -292,9 +292,9 @@ internal sealed class Migrator : IAsyncDisposable
         }
 
         var state = source.SharedInstance.State;
-        if (_lastLateWriteCheck is not { } comparison || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasSameItemsAs(comparison.Source)))
-            _lastLateWriteCheck = comparison = (state, record, MigrationHandles.HasSourceChanged(state, record));
-        return comparison.HasChanged;
+        if (_lastLateWriteCheck is not { } lateWriteCheck || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasSameItemsAs(lateWriteCheck.Source)))
+            _lastLateWriteCheck = lateWriteCheck = (state, record, MigrationHandles.HasSourceChanged(state, record));
+        return lateWriteCheck.HasChanged;
     }
 
     private void BlockCalls(MigrationStep step, string reason)

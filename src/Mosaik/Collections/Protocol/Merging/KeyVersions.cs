@@ -42,16 +42,16 @@ internal sealed class KeyVersions
             var state = this[keyHash];
             _announcedVersions[keyHash] = (writes, writes[^1].IsCoveredBy(state.SeenWrites) && state.GetWritesSince(writes[^1]).Any(write => !write.IsCoveredBy(writes)));
             if (state.IsOlderThan(writes))
-                state.StaleChange = null;
+                state.StaleOverwrite = null;
             state.AddSeenWrites(writes);
         }
     }
 
     /// <summary>Records that an entry has written the current value of a key.</summary>
-    public void OnWritten(AppliedEntry entry, ulong keyHash, StoredItem key)
+    public void OnWritten(AppliedEntry entry, ulong keyHash, StoredItem itemWithKey)
     {
         var state = this[keyHash];
-        (state.Key, state.StaleChange, state.IsFromApplication) = (key, null, !entry.IsMergeCommand);
+        (state.ItemWithKey, state.StaleOverwrite, state.IsFromApplication) = (itemWithKey, null, !entry.IsMergeCommand);
         state.SetOrigin(FindAnnouncedVersion(entry, keyHash)?.Writes[^1] ?? entry.Id);
     }
 }
@@ -63,7 +63,7 @@ internal sealed class KeyVersions
 internal sealed class KeyState
 {
     /// <summary>Any item that has this key, or null if only the key's hash is known, from an announced version.</summary>
-    public StoredItem? Key { get; set; }
+    public StoredItem? ItemWithKey { get; set; }
 
     /// <summary>The write that produced the current value. It is <c>default</c> if that write happened before the logs diverged.</summary>
     public EntryId Origin { get; private set; }
@@ -78,13 +78,13 @@ internal sealed class KeyState
     /// The change made by a delayed merge command that overwrote a newer value. It is null if there was no such command, or once the value
     /// is repaired.
     /// </summary>
-    public TreeChange<StoredItem>? StaleChange { get; set; }
+    public TreeChange<StoredItem>? StaleOverwrite { get; set; }
 
     /// <summary>
     /// Returns the value that <see cref="Origin"/> wrote. This is <paramref name="storedValue"/>, unless a delayed merge command has overwritten
     /// it.
     /// </summary>
-    public StoredItem? GetOriginValue(StoredItem? storedValue) => StaleChange is { } change ? change.Before : storedValue;
+    public StoredItem? GetOriginValue(StoredItem? storedValue) => StaleOverwrite is { } change ? change.Before : storedValue;
 
     /// <summary>
     /// Returns the part of <see cref="SeenWrites"/> that starts at the given write's term, or the whole list if that term is not listed.

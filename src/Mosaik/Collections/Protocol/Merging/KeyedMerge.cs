@@ -21,11 +21,11 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     private readonly List<StoredItem> _inFlightKeys = [];
 
     // Keys whose pending changes were proposed early, because an application command depends on them.
-    private readonly HashSet<ulong> _prerequisiteKeys = [];
+    private readonly HashSet<ulong> _prerequisiteKeyHashes = [];
 
     // Keys whose pending changes are not guaranteed to commit before an application command that depends on them. Such a command may see a
     // different value than its caller saw in the preview.
-    private readonly HashSet<ulong> _unorderedKeys = [];
+    private readonly HashSet<ulong> _unorderedKeyHashes = [];
 
     // Hashes of the values that the application has overwritten since the merge began. SupersededValues covers the time before the merge.
     private readonly HashSet<UInt128> _valuesOverwrittenDuringMerge = [];
@@ -58,9 +58,9 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         foreach (var key in Simulate(command, GetPreview(0)).Concat(Simulate(command, state)).Select(static change => change.LatestItem))
         {
             if (batch.IsFull)
-                _unorderedKeys.Add(HashKey(key));
-            else if (!_prerequisiteKeys.Contains(HashKey(key)) && TryAddToBatch(batch, key))
-                _prerequisiteKeys.Add(HashKey(key));
+                _unorderedKeyHashes.Add(HashKey(key));
+            else if (!_prerequisiteKeyHashes.Contains(HashKey(key)) && TryAddToBatch(batch, key))
+                _prerequisiteKeyHashes.Add(HashKey(key));
         }
 
         return batch.IsEmpty ? [] : [EncodeVersionsMarker(batch.Versions), .. batch.Commands];
@@ -75,11 +75,11 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         if (_queuedMarker is null || !command.SequenceEqual(_queuedMarker))
             return false;
         _queuedMarker = null;
-        return _inFlightKeys.Exists(key => _prerequisiteKeys.Contains(HashKey(key)));
+        return _inFlightKeys.Exists(key => _prerequisiteKeyHashes.Contains(HashKey(key)));
     }
 
     /// <summary>Allows the prerequisites to be sent again, because commands sent to the previous leader may have been lost.</summary>
-    public void OnLeaderLost() => _prerequisiteKeys.Clear();
+    public void OnLeaderLost() => _prerequisiteKeyHashes.Clear();
 
     public override void OnProposalCompleted(bool isCommitted)
     {
@@ -182,9 +182,9 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     {
         // An application command may write the value that the committed state already has. It then causes no committed change, but must
         // still override the pending change in the preview.
-        foreach (var change in !entry.IsMergeCommand && _unorderedKeys.Count > 0 ? Simulate(entry.Command, GetPreview(0)) : [])
+        foreach (var change in !entry.IsMergeCommand && _unorderedKeyHashes.Count > 0 ? Simulate(entry.Command, GetPreview(0)) : [])
         {
-            if (StoredItem.AreEqual(change.After, Core.Find(CommittedItems, change.LatestItem)) && _unorderedKeys.Contains(HashKey(change.LatestItem)))
+            if (StoredItem.AreEqual(change.After, Core.Find(CommittedItems, change.LatestItem)) && _unorderedKeyHashes.Contains(HashKey(change.LatestItem)))
                 ApplyToPreview(entry, change.LatestItem, change.After);
         }
 
@@ -192,7 +192,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         {
             var key = change.LatestItem;
             var previewValue = Core.Find(key);
-            _prerequisiteKeys.Remove(HashKey(key));
+            _prerequisiteKeyHashes.Remove(HashKey(key));
             if (StoredItem.AreEqual(change.After, previewValue))
             {
                 PostponeTakeover(); // the merge is progressing, so this member need not take over as its proposer
@@ -202,7 +202,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
                 // Commands cannot check versions, so a delayed merge command has overwritten a newer write. Propose the newer write again.
                 PostponeTakeover();
                 _pendingKeys.Enqueue(key);
-                _unorderedKeys.Add(HashKey(key));
+                _unorderedKeyHashes.Add(HashKey(key));
                 continue;
             }
             else if (!StoredItem.AreEqual(change.Before, previewValue))
@@ -223,7 +223,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     {
         if (!entry.IsMergeCommand && !StoredItem.AreEqual(Core.Find(key), value))
             _valuesOverwrittenDuringMerge.Add(HashKeyAndValue(key, Core.Find(key)));
-        _unorderedKeys.Remove(HashKey(key));
+        _unorderedKeyHashes.Remove(HashKey(key));
         Core.Put(key, value);
     }
 
@@ -232,7 +232,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         for (var remainingCount = _pendingKeys.Count; remainingCount > 0; remainingCount--)
         {
             var key = _pendingKeys.Dequeue();
-            if (IsPending(key) && IsResolvedByOtherMerge(key, mergedEntries) && !_unorderedKeys.Contains(HashKey(key)))
+            if (IsPending(key) && IsResolvedByOtherMerge(key, mergedEntries) && !_unorderedKeyHashes.Contains(HashKey(key)))
             {
                 Report.OnPendingChangeReplaced(Core.Find(key), Core.Find(CommittedItems, key));
                 Core.Put(key, Core.Find(CommittedItems, key));
@@ -256,7 +256,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             // Do not resend a change that was sent as a prerequisite, because it could undo the application write that followed it. Check
             // the key again in the next batch, when both commands have been applied.
             var key = _pendingKeys.Dequeue();
-            if (_prerequisiteKeys.Remove(HashKey(key)))
+            if (_prerequisiteKeyHashes.Remove(HashKey(key)))
                 _pendingKeys.Enqueue(key);
             else if (IsPending(key) && TryAddToBatch(batch, key))
                 _inFlightKeys.Add(key);

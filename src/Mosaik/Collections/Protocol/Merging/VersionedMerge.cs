@@ -35,7 +35,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
                 _unannouncedKeyHashes.Remove(keyHash);
 
             // The marker's sender knows a newer write, and will propose it if necessary. Drop the local pending change.
-            if (state.Key is { } key && state.IsOlderThan(writes) && IsPending(key))
+            if (state.ItemWithKey is { } key && state.IsOlderThan(writes) && IsPending(key))
             {
                 Core.Put(key, Core.Find(CommittedItems, key));
                 state.SetOrigin(default);
@@ -62,8 +62,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         foreach (var (keyHash, inheritedState) in (unfinishedMerge as VersionedMerge)?._versions.All ?? [])
         {
             var state = _versions[keyHash];
-            state.Key ??= inheritedState.Key;
-            state.StaleChange = null;
+            state.ItemWithKey ??= inheritedState.ItemWithKey;
+            state.StaleOverwrite = null;
             state.AddSeenWrites(inheritedState.SeenWrites);
             if (inheritedState.Origin != default)
                 state.SetOrigin(inheritedState.Origin);
@@ -76,7 +76,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         var keys = new List<StoredItem>();
         foreach (var (keyHash, state) in _versions.All)
         {
-            if ((state.Key ?? _remoteVersions.Find(keyHash)?.Key) is { } key)
+            if ((state.ItemWithKey ?? _remoteVersions.Find(keyHash)?.ItemWithKey) is { } key)
                 keys.Add(key);
             else if (!Array.TrueForAll(state.SeenWrites, Scope.RemoteEntries.Contains))
                 _unannouncedKeyHashes.Add(keyHash);
@@ -108,7 +108,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         else if (isConflict || (StoredItem.AreEqual(result, storedValue) && !localVersion.SeenWrites.All(write => Scope.RemoteEntries.Contains(write) || write.IsCoveredBy(remoteVersion.SeenWrites))))
             _unannouncedKeyHashes.Add(keyHash);
 
-        (localVersion.Key, localVersion.IsFromApplication) = (key, false);
+        (localVersion.ItemWithKey, localVersion.IsFromApplication) = (key, false);
         if (!isValueFromLocalLog || localVersion.SeenWrites.Length > 0)
         {
             var origin = !isValueFromLocalLog ? remoteVersion.Origin : localVersion.Origin == default ? localVersion.SeenWrites[^1] : localVersion.Origin;
@@ -204,9 +204,9 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         foreach (var change in Core.GetChanges(entry.Before, entry.After))
         {
             var keyHash = HashKey(change.LatestItem);
-            versions[keyHash].Key = change.LatestItem;
+            versions[keyHash].ItemWithKey = change.LatestItem;
             if (versions.FindAnnouncedVersion(entry, keyHash) is { IsStale: true })
-                versions[keyHash].StaleChange ??= change;
+                versions[keyHash].StaleOverwrite ??= change;
             else
                 versions.OnWritten(entry, keyHash, change.LatestItem);
             yield return 1;

@@ -40,7 +40,7 @@ internal sealed record MigrationRule
     /// <summary>The local copy of the progress record, or null if there is none.</summary>
     public MigrationRecord? Progress { get; init; }
 
-    public bool IsRegisterOnline { get; init; }
+    public bool IsProgressRegisterOnline { get; init; }
 
     public bool IsSourceOnline { get; init; }
 
@@ -95,13 +95,13 @@ internal sealed record MigrationRule
 
         // The target is in use, but the progress register has no quorum. This happens when a later release, which no longer declares the
         // migration, is being rolled back to this release.
-        if (!IsRegisterOnline && IsTargetUsedByUnawareReplicas && IsTargetOnline && !IsTargetEmpty)
+        if (!IsProgressRegisterOnline && IsTargetUsedByUnawareReplicas && IsTargetOnline && !IsTargetEmpty)
             return MigrationStep.Open;
         if (Progress is null && IsRestoredWithoutSource && !IsTargetEmpty)
             return MigrationStep.Open;
         return !IsSourceOnline ? MigrationStep.AwaitSource
             : HasUnawareSourceWriters || HasUnawareTargetWriters ? MigrationStep.AwaitRollout
-            : !IsRegisterOnline ? MigrationStep.AwaitRegister
+            : !IsProgressRegisterOnline ? MigrationStep.AwaitRegister
             : !IsTargetOnline ? MigrationStep.AwaitTarget
             : IsTargetLeader ? CopyStep
             : MigrationStep.AwaitLeader;

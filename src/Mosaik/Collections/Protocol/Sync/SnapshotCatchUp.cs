@@ -28,7 +28,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private readonly List<SnapshotOffer> _offers = [];
     private SnapshotOffer? _selectedOffer;
     private readonly TimeSpan _startedAt;
-    private readonly LogIndex _catchUpTargetAtStart;
+    private readonly LogIndex _lastMissingIndexAtStart;
 
     // An upper bound on the last entry that the local log shares with the leader's log, if the leader has reported that the logs diverge.
     private LogCursor? _forkUpperBound;
@@ -56,7 +56,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             _forkUpperBound = firstMessage.Previous;
         _isAwaitingOfferWithHistory = replica.MergeHistory is not null && (leader.SupportsExtensions || (!host.Committed.Index.IsZero && MayLearnForkPoint()));
         SnapshotBytes = 0;
-        _catchUpTargetAtStart = MessageBuffer.Target.Index; // the entry just before the first buffered entry
+        _lastMissingIndexAtStart = MessageBuffer.Target.Index; // the entry just before the first buffered entry
     }
 
     public override TimeSpan NextDeadline => _pendingInstall is not null ? Host.Now : _selectedOffer is null ? _nextRequestAt : _ranges.GetNextDeadline(Host.Now);
@@ -193,7 +193,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>
     /// Whether the entries that follow a snapshot are buffered or can be requested again. A Rust leader never resends entries.
     /// </summary>
-    private bool IsSnapshotUsable(LogCursor lastIncluded) => AreLaterEntriesBuffered(lastIncluded) || (Leader.SupportsExtensions && lastIncluded.Index >= _catchUpTargetAtStart);
+    private bool IsSnapshotUsable(LogCursor lastIncluded) => AreLaterEntriesBuffered(lastIncluded) || (Leader.SupportsExtensions && lastIncluded.Index >= _lastMissingIndexAtStart);
 
     private void SelectOffer(SnapshotOffer? offer)
     {

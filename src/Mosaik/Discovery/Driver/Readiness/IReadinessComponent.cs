@@ -17,5 +17,5 @@ internal interface IReadinessComponent
     bool HasMultiVoterQuorum => false;
 
     /// <summary>Evaluates the component's current state without blocking.</summary>
-    ComponentReadiness CheckReadiness(ReadinessContext node);
+    ComponentReadiness CheckReadiness(ReadinessContext readinessContext);
 }

@@ -19,11 +19,11 @@ internal sealed class JoiningComponent(TimeProvider time, Func<bool> isJoining) 
     /// <summary>Returns whether the other replicas' data has been copied. Null for a component without data.</summary>
     public Func<bool>? HasCopiedData { get; init; }
 
-    public ComponentReadiness CheckReadiness(ReadinessContext node)
+    public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
     {
         if (_hasJoined)
             return ComponentReadiness.Ready;
-        var readiness = node.EvaluateJoining(time.GetElapsedTime(_openedAt), isJoining());
+        var readiness = readinessContext.EvaluateJoining(time.GetElapsedTime(_openedAt), isJoining());
         if (readiness.State != ComponentState.Ready)
             return readiness;
         if (HasCopiedData?.Invoke() == false)

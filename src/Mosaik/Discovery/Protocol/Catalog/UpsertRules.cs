@@ -32,7 +32,7 @@ internal static class UpsertRules
     /// Decides how to handle another node's correctly signed departure. A version consists of the process's start time (<c>Start</c>) and
     /// the time of the entry's last change (<c>Update</c>). All times are Unix milliseconds.
     /// </summary>
-    public static DepartureDecision EvaluateDeparture(PeerVersion lastVersion, long timestampMs, PeerVersion? storedVersion, in CatalogTimes times)
+    public static DepartureDecision EvaluateDeparture(PeerVersion versionAtDeparture, long timestampMs, PeerVersion? storedVersion, in CatalogTimes times)
     {
         if (!IsWithinDrift(timestampMs, times))
             return DepartureDecision.Dropped;
@@ -40,11 +40,11 @@ internal static class UpsertRules
             return DepartureDecision.TombstoneOnly;
         // Ignore a departure from before the peer's last restart. The second condition covers a previous process whose clock was ahead: its
         // start time looks later, but it departed before the current process started.
-        if (lastVersion.Start < currentVersion.Start || (lastVersion.Start > currentVersion.Start && timestampMs < currentVersion.Start))
+        if (versionAtDeparture.Start < currentVersion.Start || (versionAtDeparture.Start > currentVersion.Start && timestampMs < currentVersion.Start))
             return DepartureDecision.Ignored;
         // A departure may be slightly older than the stored entry, because the entry may come from a later ping response. If the difference
         // exceeds the tolerated clock skew, the peer has since rejoined and the departure is a replay.
-        if (lastVersion.Start == currentVersion.Start && lastVersion.Update < currentVersion.Update
+        if (versionAtDeparture.Start == currentVersion.Start && versionAtDeparture.Update < currentVersion.Update
             && timestampMs < Saturating.Subtract(currentVersion.Update, times.MaxTimeDriftMs))
         {
             return DepartureDecision.Ignored;

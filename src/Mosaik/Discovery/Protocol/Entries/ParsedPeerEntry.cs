@@ -55,7 +55,7 @@ internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, Peer
             return EntryFault.Signature;
         // Copy the bytes, because the entry outlives the receive buffer.
         verifiedEntry = new SignedPeerEntry(Bytes.ToArray(), Layout, digest, signature);
-        verifier.ShareEntry(verifiedEntry);
+        verifier.CacheVerifiedEntry(verifiedEntry);
         return EntryFault.None;
     }
 }

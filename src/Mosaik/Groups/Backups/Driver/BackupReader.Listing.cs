@@ -29,10 +29,10 @@ internal sealed partial class BackupReader
 
     private async Task<BackedUpGroup> DescribeAsync(string directory, bool verifyData, CancellationToken cancellationToken)
     {
-        var index = await ReadIndexAsync(directory, maxTime: -1, cancellationToken).ConfigureAwait(false); // -1 tolerates damaged epochs
-        var group = index.Epochs is [.., var latestEpoch] ? new BackedUpGroup(directory, latestEpoch.Record.Name, latestEpoch.Record.Label) : new BackedUpGroup(directory, directory, "");
+        var backupListing = await ReadIndexAsync(directory, maxTime: -1, cancellationToken).ConfigureAwait(false); // -1 tolerates damaged epochs
+        var group = backupListing.Epochs is [.., var latestEpoch] ? new BackedUpGroup(directory, latestEpoch.Record.Name, latestEpoch.Record.Label) : new BackedUpGroup(directory, directory, "");
         await RunCheckAsync(() => PlanAsync(directory, long.MaxValue, cancellationToken)).ConfigureAwait(false);
-        foreach (var epoch in index.Snapshots.GroupBy(static snapshot => snapshot.Epoch))
+        foreach (var epoch in backupListing.Snapshots.GroupBy(static snapshot => snapshot.Epoch))
         {
             var logs = await ListLogsAsync(epoch.Key, 0, cancellationToken).ConfigureAwait(false);
             group.Bytes += logs.Sum(static log => log.Bytes);
@@ -44,7 +44,7 @@ internal sealed partial class BackupReader
                 previousEndIndex = 0;
                 var problem = await RunCheckAsync(async () =>
                 {
-                    var (point, last, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, logs, cancellationToken).ConfigureAwait(false);
+                    var (point, last, missingLogError) = await PlanFromSnapshotAsync(backupListing, snapshot, logs, cancellationToken).ConfigureAwait(false);
                     group.Bytes += point.Snapshot?.Manifest.TotalBytes ?? 0;
                     if (verifyData)
                         await ReadAllAsync(point, cancellationToken).ConfigureAwait(false);

@@ -12,7 +12,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 {
     private const int MaxDeletionsPerListing = 50_000;
 
-    private readonly BackupClient _client = reader.Client.UnencryptedClient;
+    private readonly BackupClient _metadataClient = reader.Client.UnencryptedClient;
 
     /// <summary>Returns the epoch of a history, and starts the epoch if the history is new.</summary>
     /// <exception cref="BackupException">The destination belongs to another cluster, or to another history of the group.</exception>
@@ -24,8 +24,8 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         {
             var record = new EpochRecord(history, group.NodeBackup.UnixTimeMs, group.Name, group.Context.Definition.Description, group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero);
             // An empty object lets readers find the directory by the group's name.
-            await _client.WriteAsync(group.NamePrefix + group.GroupDirectory, default, stopToken).ConfigureAwait(false);
-            await _client.CreateIfAbsentAsync(BackupNames.GetEpochRecordName(group.GroupDirectory, index.EpochNumbers.LastOrDefault(0UL) + 1), record.Encode(), stopToken).ConfigureAwait(false);
+            await _metadataClient.WriteAsync(group.NamePrefix + group.GroupDirectory, default, stopToken).ConfigureAwait(false);
+            await _metadataClient.CreateIfAbsentAsync(BackupNames.GetEpochRecordName(group.GroupDirectory, index.EpochNumbers.LastOrDefault(0UL) + 1), record.Encode(), stopToken).ConfigureAwait(false);
             index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         }
 
@@ -38,19 +38,19 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         var oldestRequiredSnapshot = index.FindBaseSnapshot(group.NodeBackup.UnixTimeMs - (long)group.NodeBackup.Settings.Retention.TotalMilliseconds);
         if (oldestRequiredSnapshot is not null && (oldestRequiredSnapshot.Epoch, oldestRequiredSnapshot.Index) != (index.Snapshots[0].Epoch, index.Snapshots[0].Index))
         {
-            await _client.WriteAsync(oldestRequiredSnapshot.OldestRestorePointMarkerName, default, stopToken).ConfigureAwait(false);
+            await _metadataClient.WriteAsync(oldestRequiredSnapshot.OldestRestorePointMarkerName, default, stopToken).ConfigureAwait(false);
             index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         }
 
         if (index is not { ExpiredObjects.Count: > 0, Snapshots: [var oldestSnapshot, ..] })
             return;
-        var expiredNames = await _client.ListAsync(
+        var expiredNames = await _metadataClient.ListAsync(
             BackupNames.GetDataPrefix(group.GroupDirectory), item => BackupNames.IsDataBefore(item.Name, oldestSnapshot) ? item.Name : null,
             static (_, count) => count == MaxDeletionsPerListing, stopToken).ConfigureAwait(false);
 
         // Delete the objects that make up the BackupIndex last, so that the next run still finds and resumes an incomplete deletion.
         foreach (var name in expiredNames.Count < MaxDeletionsPerListing ? expiredNames.Concat(index.ExpiredObjects) : expiredNames)
-            await _client.DeleteAsync(name, stopToken).ConfigureAwait(false);
+            await _metadataClient.DeleteAsync(name, stopToken).ConfigureAwait(false);
     }
 
     private async Task ClaimDestinationAsync(CancellationToken stopToken)
@@ -62,7 +62,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             throw new BackupException(BackupProblem.Unreachable, "this node does not know its cluster id yet");
         if (owner is null)
         {
-            await _client.CreateIfAbsentAsync(BackupNames.OwnerObject, new BackupOwner(UniqueId.Random(node.Random), network, group.NodeBackup.UnixTimeMs, ids).Encode(), stopToken).ConfigureAwait(false);
+            await _metadataClient.CreateIfAbsentAsync(BackupNames.OwnerObject, new BackupOwner(UniqueId.Random(node.Random), network, group.NodeBackup.UnixTimeMs, ids).Encode(), stopToken).ConfigureAwait(false);
             owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         }
 
@@ -71,6 +71,6 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 
         // Also record the cluster ids that the owner object lacks, because a restore must accept each id as the ClusterId setting.
         foreach (var id in ids.Except(owner.ClusterIds))
-            await _client.WriteAsync($"{BackupNames.ClustersPrefix}{id}", default, stopToken).ConfigureAwait(false);
+            await _metadataClient.WriteAsync($"{BackupNames.ClustersPrefix}{id}", default, stopToken).ConfigureAwait(false);
     }
 }

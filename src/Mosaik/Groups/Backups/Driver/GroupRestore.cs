@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Backups.Driver;
 /// Looks up the backup of a group that has no data, and loads a restore point into the member. The downloads run in the background, and
 /// all other methods run on the group's event loop.
 /// </summary>
-internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
+internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner planner)
 {
     private static readonly TimeSpan LookupInterval = TimeSpan.FromSeconds(2);
     private static readonly BackupLookupResult PendingDecision = new(ShouldRestore: false, "this node is checking whether it has a backup");
@@ -38,10 +38,10 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
     /// <summary>Starts a lookup if one is due, and returns the latest result: restore, wait, or null to bootstrap empty.</summary>
     public BackupLookupResult? GetDecision()
     {
-        if (group.Context.Now >= _nextLookupAt)
+        if (groupBackup.Context.Now >= _nextLookupAt)
         {
             _nextLookupAt = TimeSpan.MaxValue;
-            group.StartBackgroundTask(LookUpAsync);
+            groupBackup.StartBackgroundTask(LookUpAsync);
         }
 
         return _decision;
@@ -51,10 +51,10 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
     public void Start()
     {
         Suspension = LoadingSuspension;
-        group.StartBackgroundTask(async () =>
+        groupBackup.StartBackgroundTask(async () =>
         {
             var plan = await LookUpAsync().ConfigureAwait(false);
-            await group.Context.Loop.PostAsync(() =>
+            await groupBackup.Context.Loop.PostAsync(() =>
             {
                 Suspension = null;
                 if (_decision is { ShouldRestore: true } && plan?.Source is var (reader, point))
@@ -66,14 +66,14 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
     /// <summary>Starts to load a point into a member whose log and state machine are empty.</summary>
     public void Start(BackupReader reader, RestorePoint point)
     {
-        var (context, components) = (group.Context, group.Components);
+        var (context, components) = (groupBackup.Context, groupBackup.Components);
         var voters = new VoterSet([new GroupMember(context.LocalId, context.Incarnation)], components.Settings.DesiredVoters);
         var state = new RestoredState(components.Machine, components.Sync?.SnapshotStore, voters, components.Settings.MaxLevel);
         Suspension = LoadingSuspension;
         context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout);
         // A rollback (point-in-time restore of a running group) is abandoned on failure if the other voters are still serving.
-        var retriesIndefinitely = !group.Rollback.AbandonsOnDownloadFailure;
-        group.StartBackgroundTask(() => LoadAsync(new BackupReader(reader.Client with { ShouldRetry = retriesIndefinitely ? LogAndRetry : null }), point, state));
+        var retriesIndefinitely = !groupBackup.Rollback.AbandonsOnDownloadFailure;
+        groupBackup.StartBackgroundTask(() => LoadAsync(new BackupReader(reader.Client with { ShouldRetry = retriesIndefinitely ? LogAndRetry : null }), point, state));
     }
 
     /// <summary>
@@ -83,24 +83,24 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
     /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
     public void CompleteIfLoaded(HistoryGate gate, RaftEffects effects)
     {
-        if (_failure is not null && group.Rollback.AbandonsOnDownloadFailure)
+        if (_failure is not null && groupBackup.Rollback.AbandonsOnDownloadFailure)
         {
-            group.Rollback.Abandon(_failure.SourceException);
+            groupBackup.Rollback.Abandon(_failure.SourceException);
             (_failure, Suspension) = (null, null);
-            gate.Discard(group.Context.Now, effects);
+            gate.Discard(groupBackup.Context.Now, effects);
         }
 
         if (_failure is not null)
         {
-            group.Components.Machine.TryReset(); // local reads must not see a partial restore
+            groupBackup.Components.Machine.TryReset(); // local reads must not see a partial restore
             _failure.Throw();
         }
 
         if (_loadResult is not var (state, point))
             return;
-        var context = group.Context;
+        var context = groupBackup.Context;
         var history = point.CreateHistory(state.LastTerm, UniqueId.Random(context.Random), context.TimeProvider.GetUtcNow());
-        gate.StartRestored(group.Rollback.Complete(history), state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects);
+        gate.StartRestored(groupBackup.Rollback.Complete(history), state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects);
         (_loadResult, Suspension) = (null, null);
         BackupLog.Restored(context.Logger, context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
     }
@@ -111,20 +111,20 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
         string? blockedReason = null;
         try
         {
-            plan = await planner.PlanAsync(group.StopToken).ConfigureAwait(false);
+            plan = await planner.PlanAsync(groupBackup.StopToken).ConfigureAwait(false);
         }
         catch (BackupException error)
         {
             if (error.IsTransient)
-                group.LogFailure(error);
+                groupBackup.LogFailure(error);
             blockedReason = error.IsTransient ? $"this node cannot check whether it has a backup, because {error.Message}; see log event 9200" : error.Message;
         }
 
-        await group.Context.Loop.PostAsync(() =>
+        await groupBackup.Context.Loop.PostAsync(() =>
         {
-            blockedReason ??= group.Context.Layouts?.FindBackupConflict(plan?.Source?.Point.Snapshot?.Manifest.Layout);
+            blockedReason ??= groupBackup.Context.Layouts?.FindBackupConflict(plan?.Source?.Point.Snapshot?.Manifest.Layout);
             _decision = blockedReason is not null ? new BackupLookupResult(ShouldRestore: false, blockedReason) : plan?.Source is null ? null : BackupLookupResult.Restore;
-            _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : group.Context.Now + LookupInterval;
+            _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : groupBackup.Context.Now + LookupInterval;
 
             // A node that only joins a running group also looks up the backup, but restores nothing.
             DeviationReason = plan?.Source is null || Suspension is not null ? plan?.DeviationReason : null;
@@ -137,24 +137,24 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
         try
         {
             List<byte[]> stateChunks = [];
-            await foreach (var chunk in reader.ReadStateChunksAsync(point, group.StopToken).ConfigureAwait(false))
+            await foreach (var chunk in reader.ReadStateChunksAsync(point, groupBackup.StopToken).ConfigureAwait(false))
                 stateChunks.AddRange(chunk);
             if (point.Snapshot is (var name, { ContainsLogEntries: false } manifest))
                 await RunOnLoopAsync(() => state.Load(name, manifest, stateChunks)).ConfigureAwait(false);
-            await foreach (var entries in reader.ReadEntriesAsync(point, group.StopToken).ConfigureAwait(false))
+            await foreach (var entries in reader.ReadEntriesAsync(point, groupBackup.StopToken).ConfigureAwait(false))
                 await RunOnLoopAsync(() => state.Apply(entries)).ConfigureAwait(false);
             await RunOnLoopAsync(() => _loadResult = (state, point)).ConfigureAwait(false);
         }
-        catch (Exception error) when (!group.StopToken.IsCancellationRequested)
+        catch (Exception error) when (!groupBackup.StopToken.IsCancellationRequested)
         {
-            await group.Context.Loop.PostAsync(() => _failure ??= ExceptionDispatchInfo.Capture(error)).ConfigureAwait(false);
+            await groupBackup.Context.Loop.PostAsync(() => _failure ??= ExceptionDispatchInfo.Capture(error)).ConfigureAwait(false);
         }
     }
 
     private async Task RunOnLoopAsync(Action action)
     {
         ExceptionDispatchInfo? failure = null;
-        var hasRun = await group.Context.Loop.InvokeAsync(() =>
+        var hasRun = await groupBackup.Context.Loop.InvokeAsync(() =>
         {
             try
             {
@@ -174,7 +174,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
 
     private bool LogAndRetry(BackupException error)
     {
-        group.LogFailure(error);
+        groupBackup.LogFailure(error);
         return true;
     }
 }

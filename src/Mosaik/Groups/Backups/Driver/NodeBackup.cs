@@ -72,7 +72,7 @@ internal sealed class NodeBackup : IDisposable
         return BackupFindings.Create(
             GetStatus(drivers).Groups,
             blockedGroups: drivers.Select(static driver => (GetName(driver), driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : null)),
-            skippedGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver))));
+            deviatingGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver))));
     }
 
     public void Dispose()

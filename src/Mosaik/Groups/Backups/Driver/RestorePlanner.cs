@@ -4,23 +4,23 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>Decides how a group starts if no member has its data (docs/protocol/continuous-backup.md#starting-without-data).</summary>
-internal sealed class RestorePlanner(GroupBackup group)
+internal sealed class RestorePlanner(GroupBackup groupBackup)
 {
     /// <summary>Returns the point to restore, or a plan without a point if the group may start empty.</summary>
     /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
     public async Task<RestorePlan> PlanAsync(CancellationToken stopToken)
     {
-        var destination = group.NodeBackup.Destination;
-        var index = destination is null ? null : await destination.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
+        var destination = groupBackup.NodeBackup.Destination;
+        var index = destination is null ? null : await destination.ReadIndexAsync(groupBackup.GroupDirectory, stopToken).ConfigureAwait(false);
         // A store's owner record identifies the network and the cluster that write to the store.
         var owner = destination is null ? null : await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false);
-        if (owner is not null && owner.Network != (UniqueId)group.Context.NetworkId)
+        if (owner is not null && owner.Network != (UniqueId)groupBackup.Context.NetworkId)
             throw CreateMismatchException("Mosaik:Backup holds the backup of a network with another name; give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
-        if (group.NodeBackup is not { Source: { } source, Settings.RestoreFrom: { } restoreFrom })
+        if (groupBackup.NodeBackup is not { Source: { } source, Settings.RestoreFrom: { } restoreFrom })
         {
             if (IsDestinationOccupied(owner, index))
             {
-                var alternative = IsDestinationOccupied(owner, index: null) ? "choose an empty destination" : $"delete the objects below {BackupNames.GetIndexPrefix(group.GroupDirectory)}";
+                var alternative = IsDestinationOccupied(owner, index: null) ? "choose an empty destination" : $"delete the objects below {BackupNames.GetIndexPrefix(groupBackup.GroupDirectory)}";
                 throw CreateMismatchException($"Mosaik:Backup holds a backup that this cluster has not restored; set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
             }
 
@@ -32,7 +32,7 @@ internal sealed class RestorePlanner(GroupBackup group)
         if (destination is not null && owner is not null && index?.HasAppliedRestore(restoreFrom) == true)
         {
             AdoptCluster(owner);
-            var requestsLatestState = restoreFrom.Digest == group.NodeBackup.Settings.Backup?.Digest;
+            var requestsLatestState = restoreFrom.Digest == groupBackup.NodeBackup.Settings.Backup?.Digest;
             var latestPlan = await CreatePlanAsync(destination, null, stopToken).ConfigureAwait(false);
             return requestsLatestState ? latestPlan : latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
         }
@@ -53,20 +53,20 @@ internal sealed class RestorePlanner(GroupBackup group)
 
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
 
-    private bool IsDestinationOccupied(BackupOwner? owner, BackupIndex? index) => (index?.Snapshots.Count > 0 && !group.IsStateless)
-        || owner?.Matches((UniqueId)group.Context.NetworkId, group.Context.NodeContext.Cluster.GetKnownIds()) == false;
+    private bool IsDestinationOccupied(BackupOwner? owner, BackupIndex? index) => (index?.Snapshots.Count > 0 && !groupBackup.IsStateless)
+        || owner?.Matches((UniqueId)groupBackup.Context.NetworkId, groupBackup.Context.NodeContext.Cluster.GetKnownIds()) == false;
 
     /// <summary>Adopts the ids of the cluster that wrote the backup, so that this cluster may write to the same destination.</summary>
     private void AdoptCluster(BackupOwner owner)
     {
-        if (group.Context.NodeContext.ClusterId is { } configuredId && !owner.ClusterIds.Contains(configuredId))
+        if (groupBackup.Context.NodeContext.ClusterId is { } configuredId && !owner.ClusterIds.Contains(configuredId))
             throw CreateMismatchException("Mosaik:Backup belongs to another cluster than Mosaik:ClusterId; correct the id, or give this cluster its own destination");
-        group.Context.NodeContext.Cluster.AddRestoredIds(owner.ClusterIds);
+        groupBackup.Context.NodeContext.Cluster.AddRestoredIds(owner.ClusterIds);
     }
 
     private async Task<RestorePlan> CreatePlanAsync(BackupReader reader, DateTimeOffset? time, CancellationToken stopToken)
     {
-        if (await reader.FindRestorePointAsync(group.GroupDirectory, time, stopToken).ConfigureAwait(false) is { } point)
+        if (await reader.FindRestorePointAsync(groupBackup.GroupDirectory, time, stopToken).ConfigureAwait(false) is { } point)
             return new RestorePlan((reader, point), point.PrecedesGap ? $"the backup has a gap, so the state of {BackupLocation.FormatTime(point.Time)} was restored" : null);
         await ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
         return new RestorePlan(null, "the backup contains no write to them, so they started empty");
@@ -78,12 +78,12 @@ internal sealed class RestorePlanner(GroupBackup group)
     /// </summary>
     private async Task ThrowIfDefinitionChangedAsync(BackupReader? reader, CancellationToken stopToken)
     {
-        if (reader is null || group.Context.Options.AllowEmptyStart || group.IsStateless)
+        if (reader is null || groupBackup.Context.Options.AllowEmptyStart || groupBackup.IsStateless)
             return;
-        foreach (var name in await reader.Client.ListAsync(group.NamePrefix, stopToken).ConfigureAwait(false))
+        foreach (var name in await reader.Client.ListAsync(groupBackup.NamePrefix, stopToken).ConfigureAwait(false))
         {
-            var directory = name[group.NamePrefix.Length..];
-            if (!group.NodeBackup.IsOpen(directory) && await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
+            var directory = name[groupBackup.NamePrefix.Length..];
+            if (!groupBackup.NodeBackup.IsOpen(directory) && await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
             {
                 throw CreateMismatchException(
                     $"the backup contains it as \"{WireNames.FormatForDisplay(otherEpoch.Record.Label)}\", with other types, another key or other options; use that definition "

@@ -7,14 +7,14 @@ namespace Mosaik.Groups.Backups.Driver;
 /// Uploads one snapshot while the group keeps running. Only one chunk is in memory at a time. If the state machine does not support
 /// snapshots, the chunks hold all log entries up to the snapshot's index instead.
 /// </summary>
-/// <param name="group">The group's backup component. The upload must be created on the group's event loop.</param>
+/// <param name="groupBackup">The group's backup component. The upload must be created on the group's event loop.</param>
 /// <param name="name">The name of the snapshot, which is taken at the group's commit index.</param>
 /// <param name="manifest">The manifest, without the number and size of the chunks.</param>
-/// <param name="isCurrent">Whether the member still has the Raft log that the snapshot was taken from. Called on the loop.</param>
-internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, SnapshotManifest manifest, Func<bool> isCurrent)
+/// <param name="hasSameLog">Whether the member still has the Raft log that the snapshot was taken from. Called on the loop.</param>
+internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name, SnapshotManifest manifest, Func<bool> hasSameLog)
 {
     private readonly ObjectBodyBuffer _uploadChunk = new();
-    private ISnapshotReader? _snapshotReader = group.Components.Sync?.SnapshotStore?.Save();
+    private ISnapshotReader? _snapshotReader = groupBackup.Components.Sync?.SnapshotStore?.Save();
     private LogIndex _nextEntryIndex = LogIndex.One;
     private bool _isFullyRead;
     private volatile bool _isAbandoned;
@@ -35,7 +35,7 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
         var (chunkCount, totalBytes) = (0, 0L);
         try
         {
-            while (!_isFullyRead && await group.Context.Loop.InvokeAsync(TryFillChunk).ConfigureAwait(false))
+            while (!_isFullyRead && await groupBackup.Context.Loop.InvokeAsync(TryFillChunk).ConfigureAwait(false))
             {
                 await client.WriteAsync(name.GetChunkName(chunkCount++), _uploadChunk.WrittenMemory, stopToken).ConfigureAwait(false);
                 totalBytes += _uploadChunk.Length;
@@ -52,7 +52,7 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
         }
         finally
         {
-            await group.Context.Loop.PostAsync(Release).ConfigureAwait(false);
+            await groupBackup.Context.Loop.PostAsync(Release).ConfigureAwait(false);
         }
 
         var finalManifest = manifest with { ChunkCount = chunkCount, TotalBytes = totalBytes };
@@ -62,8 +62,8 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
 
     private bool TryFillChunk()
     {
-        var result = _isAbandoned || !isCurrent() ? SnapshotReadResult.Failed : SnapshotReadResult.Chunk;
-        while (result == SnapshotReadResult.Chunk && _uploadChunk.Length < group.NodeBackup.Settings.Limits.TargetChunkBytes)
+        var result = _isAbandoned || !hasSameLog() ? SnapshotReadResult.Failed : SnapshotReadResult.Chunk;
+        while (result == SnapshotReadResult.Chunk && _uploadChunk.Length < groupBackup.NodeBackup.Settings.Limits.TargetChunkBytes)
             result = _snapshotReader is null ? AddNextEntry() : AddNextStateChunk(_snapshotReader);
         _isFullyRead = result == SnapshotReadResult.End;
         return result != SnapshotReadResult.Failed;
@@ -81,7 +81,7 @@ internal sealed class SnapshotUpload(GroupBackup group, SnapshotName name, Snaps
     {
         if (_nextEntryIndex.Value > name.Index)
             return SnapshotReadResult.End;
-        if (!group.Components.Log.TryGet(_nextEntryIndex, out var entry))
+        if (!groupBackup.Components.Log.TryGet(_nextEntryIndex, out var entry))
             return SnapshotReadResult.Failed;
         _uploadChunk.AddEntry(entry.Term, entry.Bytes.Span, name.Time);
         _nextEntryIndex = _nextEntryIndex.Next;

@@ -41,7 +41,7 @@ internal sealed partial class Uploader
         }
     }
 
-    private async Task CheckDestinationAsync(BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool appliesRetention, CancellationToken stopToken)
+    private async Task CheckDestinationAsync(BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool isRetentionDue, CancellationToken stopToken)
     {
         var writer = new EpochWriter(_groupBackup, reader);
         var (backupIndex, epoch) = await writer.ClaimAsync(History, stopToken).ConfigureAwait(false);
@@ -50,7 +50,7 @@ internal sealed partial class Uploader
             || (epochEnd is var (snapshot, chain) && chain.EndIndex >= restorableIndex && await VerifyLastEntryAsync(reader.Client, snapshot, chain, stopToken).ConfigureAwait(false));
 
         // Listing the chunks can take many requests, so the chunks are checked only as often as retention runs.
-        if (isIntact && appliesRetention && epochEnd?.Snapshot is { } latestSnapshot && !await reader.HasAllChunksAsync(latestSnapshot, stopToken).ConfigureAwait(false))
+        if (isIntact && isRetentionDue && epochEnd?.Snapshot is { } latestSnapshot && !await reader.HasAllChunksAsync(latestSnapshot, stopToken).ConfigureAwait(false))
             (_groupBackup.DamagedSnapshot, isIntact) = (latestSnapshot, false);
         if (epoch.Name != expectedEpoch || !isIntact)
         {
@@ -66,7 +66,7 @@ internal sealed partial class Uploader
         }
 
         await reader.CheckForSecondWriterAsync(backupIndex, epoch, stopToken).ConfigureAwait(false);
-        if (appliesRetention)
+        if (isRetentionDue)
             await writer.ApplyRetentionAsync(backupIndex, stopToken).ConfigureAwait(false);
     }
 

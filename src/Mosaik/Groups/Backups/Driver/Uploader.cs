@@ -204,8 +204,8 @@ internal sealed partial class Uploader
     private void BeginSnapshot(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
     {
         var (commitPosition, config) = (_raft.Committed, _raft.CommittedConfigEntry?.Entry);
-        var (previousEnd, time) = WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, _groupBackup.NodeBackup.UnixTimeMs)));
-        var manifest = new SnapshotManifest(commitPosition.Term, config?.Level ?? 1, config?.IsSealed == true, _groupBackup.Components.Sync?.SnapshotStore is null, _groupBackup.Layout, previousEnd);
+        var (previousRestorableIndex, time) = WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, _groupBackup.NodeBackup.UnixTimeMs)));
+        var manifest = new SnapshotManifest(commitPosition.Term, config?.Level ?? 1, config?.IsSealed == true, _groupBackup.Components.Sync?.SnapshotStore is null, _groupBackup.Layout, previousRestorableIndex);
         var upload = _snapshot = new SnapshotUpload(_groupBackup, new SnapshotName(epoch, commitPosition.Index.Value, time, _groupBackup.Context.Random.NextUInt64()), manifest, () => IsHistoryCurrent);
         backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => UploadSnapshotAsync(upload, stopToken)));
     }

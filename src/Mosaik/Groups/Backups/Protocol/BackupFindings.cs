@@ -11,9 +11,9 @@ internal static class BackupFindings
 
     /// <param name="groups">The status of each group.</param>
     /// <param name="blockedGroups">For each group, why it can neither be restored nor start empty, or null.</param>
-    /// <param name="skippedGroups">For each group, why it lacks the state that <c>RestoreFrom</c> names, or null.</param>
+    /// <param name="deviatingGroups">For each group, why it lacks the state that <c>RestoreFrom</c> names, or null.</param>
     public static IEnumerable<Finding> Create(
-        IReadOnlyList<GroupBackupStatus> groups, IEnumerable<(string, string?)> blockedGroups, IEnumerable<(string, string?)> skippedGroups)
+        IReadOnlyList<GroupBackupStatus> groups, IEnumerable<(string, string?)> blockedGroups, IEnumerable<(string, string?)> deviatingGroups)
     {
         var laggingGroups = groups.Where(static group => group.Lag > MaxHealthyLag && !group.IsConflict).ToList();
         if (FormatReasons(laggingGroups.Select(static group => (group.Name, (string?)(group.Error ?? "the store accepts the uploads too slowly")))) is { } lagReasons)
@@ -60,10 +60,10 @@ internal static class BackupFindings
                 "These groups are offline.", "Correct Mosaik:RestoreFrom or Mosaik:Backup on all replicas.");
         }
 
-        if (FormatReasons(skippedGroups) is { } skipReasons)
+        if (FormatReasons(deviatingGroups) is { } deviationReasons)
         {
             yield return new Finding(
-                "restore-skipped", FindingLevel.Notice, "Mosaik:RestoreFrom was not applied to some groups.", skipReasons,
+                "restore-skipped", FindingLevel.Notice, "Mosaik:RestoreFrom was not applied to some groups.", deviationReasons,
                 "These groups do not have the state that the setting names.", "Remove the setting. To roll a running cluster back, use 'mosaik backup restore'.");
         }
     }

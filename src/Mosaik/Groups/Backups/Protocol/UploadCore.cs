@@ -25,7 +25,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     private TimeSpan? _unlinkedSince = startedAt;
     private LogBatch? _inFlightBatch;
     private TimeSpan _nextUploadAt;
-    private ulong _chainStartIndex, _snapshotIndex, _lastCapturedIndex = commitIndex;
+    private ulong _resumedSnapshotIndex, _lastBegunSnapshotIndex, _lastCapturedIndex = commitIndex;
     private long _lastCommitUnixMs = startUnixTimeMs, _logReplayCostBytes, _snapshotBytes;
 
     /// <summary>The last index that the store is known to restore, or 0.</summary>
@@ -55,7 +55,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     /// <summary>Whether an entry is an application write, activates a feature level, or seals the group (makes it read-only).</summary>
     public static bool IsWrite(IRaftMachine machine, ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.Command, .. var command]
         ? !machine.IsKeepAlive(command)
-        : ConfigEntry.ReadLevel(entry) > 1 && ConfigEntry.TryRead(entry, 0, out var config) && config?.Change is ConfigChangeKind.Activate or ConfigChangeKind.Seal;
+        : ConfigEntry.ReadFeatureLevel(entry) > 1 && ConfigEntry.TryRead(entry, 0, out var config) && config?.Change is ConfigChangeKind.Activate or ConfigChangeKind.Seal;
 
     public void Capture(ILogStore log, ulong firstIndex, ulong lastIndex, TimeSpan now, long unixTimeMs)
     {
@@ -75,7 +75,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     /// <summary>Continues the backup that earlier leaders have written, if the local log still has the entries that the store lacks.</summary>
     public void Resume(SnapshotName snapshot, long snapshotBytes, LogChain chain, ILogStore log, TimeSpan now)
     {
-        (_chainStartIndex, RestorableIndex, _logReplayCostBytes, _snapshotBytes) = (snapshot.Index, chain.EndIndex, chain.RestoreCost, snapshotBytes);
+        (_resumedSnapshotIndex, RestorableIndex, _logReplayCostBytes, _snapshotBytes) = (snapshot.Index, chain.EndIndex, chain.RestoreCost, snapshotBytes);
         if (_range is { } range && chain.EndIndex < range.Start && log.Available.Start.Value <= chain.EndIndex)
         {
             List<LogBatch> missingBatches = [];
@@ -96,7 +96,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             _range = (index, index);
         }
 
-        (BytesSinceSnapshot, _logReplayCostBytes, _snapshotIndex) = (0, 0, index);
+        (BytesSinceSnapshot, _logReplayCostBytes, _lastBegunSnapshotIndex) = (0, 0, index);
 
         // The state is only known to be current as of the last commit, because another member may have replaced an isolated leader since then.
         return index == _lastCapturedIndex ? _lastCommitUnixMs : Math.Max(_lastCommitUnixMs, unixTimeMs);
@@ -122,7 +122,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             _nextUploadAt = now + UploadInterval;
 
         // A later leader may have left a gap before its snapshot, so a batch that starts before that snapshot is not marked as linked.
-        var isLinked = IsLinked && batch.FirstIndex > _chainStartIndex;
+        var isLinked = IsLinked && batch.FirstIndex > _resumedSnapshotIndex;
         return (new LogObjectName(batch.FirstIndex, batch.LastIndex, batch.FirstCommitUnixMs, batch.LastCommitUnixMs, isLinked, batch.Body.Length), batch.Body.WrittenMemory);
     }
 
@@ -131,7 +131,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         var batch = _inFlightBatch ?? throw new InvalidOperationException("No upload is in progress.");
         if (_range is { } range)
             _range = range with { Uploaded = batch.LastIndex };
-        if (batch.LastIndex > _snapshotIndex)
+        if (batch.LastIndex > _lastBegunSnapshotIndex)
             _logReplayCostBytes += batch.Body.Length + LogChain.RequestCostBytes;
         _inFlightBatch = null;
         Release(batch);

@@ -70,7 +70,7 @@ internal sealed partial class BondManager
         var bondNumber = ++_lastBondNumber;
         var peerEntries = CollectMemberEntries(handshake.Link);
         _dialTable.AcceptInbound(peer, bondNumber, extension?.ProcessInstanceId, _context.Now);
-        ApplyEffects();
+        ExecuteDialTableEffects();
         var bond = new BondConnection(_context, this, handshake.Link, bondNumber, handshake.Initiator, extension);
         SendResponse(bond, peerEntries);
         Register(bond, handshake.Body.Entries);
@@ -91,7 +91,7 @@ internal sealed partial class BondManager
     private byte[] EncodeResponse(Link link, List<SignedPeerEntry> peerEntries) =>
         BondHandshake.EncodeResponse(BondProof.Compute(_context.Key, BondSecrets.Export(link, _context.GroupId), _context.LocalId), peerEntries, CreateLocalExtension());
 
-    private sealed record InboundHandshake(Link Link, BondHandshake.Response Body, SignedPeerEntry Initiator, bool HasValidTickets, bool HasValidProof)
+    private sealed record InboundHandshake(Link Link, BondHandshake.HandshakeBody Body, SignedPeerEntry Initiator, bool HasValidTickets, bool HasValidProof)
     {
         /// <summary>The response that a rejected peer receives before the link is closed, or null to send none.</summary>
         public byte[]? RejectionResponse { get; set; }

@@ -171,7 +171,7 @@ internal sealed partial class BondManager
             }
         }
 
-        ApplyEffects();
+        ExecuteDialTableEffects();
     }
 
     // A node that has reached its connection limit closes new connections with Cancelled (102). All other causes of that code during a
@@ -191,7 +191,7 @@ internal sealed partial class BondManager
             _observer.OnExclusionChanged(_isExcluded = isExcluded);
     }
 
-    private void OnDialSucceeded(DialAttempt dial, Link link, BondHandshake.Response response)
+    private void OnDialSucceeded(DialAttempt dial, Link link, BondHandshake.HandshakeBody response)
     {
         var number = ++_lastBondNumber;
         var entry = _context.NodeContext.FindPeerEntry(dial.Peer) ?? _membershipEvidence.GetValueOrDefault(dial.Peer)?.Entry;
@@ -212,5 +212,5 @@ internal sealed partial class BondManager
     }
 
     /// <summary>The link and handshake response of a dial or, if the link is null, why the dial failed.</summary>
-    private sealed record DialResult(Link? Link, BondHandshake.Response Response, CloseCode? Code, string? FailureReason);
+    private sealed record DialResult(Link? Link, BondHandshake.HandshakeBody Response, CloseCode? Code, string? FailureReason);
 }

@@ -22,7 +22,7 @@ internal sealed partial class BondManager
             bond.Close(CloseCode.Cancelled);
         foreach (var (peer, evidence) in _membershipEvidence.ToArray())
             UpdateDialTarget(peer, evidence, entryChanged: true);
-        ApplyEffects();
+        ExecuteDialTableEffects();
         CheckExclusion(); // a suspended node must not start a separate log on its own
     }
 

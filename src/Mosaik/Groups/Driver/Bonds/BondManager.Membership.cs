@@ -26,7 +26,7 @@ internal sealed partial class BondManager
                 OnEntryChanged(peer, _context.NodeContext.FindPeerEntry(peer));
         }
 
-        ApplyEffects();
+        ExecuteDialTableEffects();
     }
 
     /// <summary>
@@ -51,7 +51,7 @@ internal sealed partial class BondManager
         if (_localAddress is not null && !_localAddress.Equals(localEntry.Entry.Address))
         {
             _dialTable.OnAddressChanged(_context.Now);
-            ApplyEffects();
+            ExecuteDialTableEffects();
         }
 
         _localAddress = localEntry.Entry.Address;
@@ -151,7 +151,7 @@ internal sealed partial class BondManager
             EvaluatePeer(peer, evidence, contentChanged: evidence.HasValidTickets is null);
         }
 
-        ApplyEffects();
+        ExecuteDialTableEffects();
     }
 
     private PeerEvidence GetOrAddEvidence(PeerId peer)
@@ -213,7 +213,7 @@ internal sealed partial class BondManager
         evidence.HasValidTickets = isValid;
         evidence.TicketsExpireAt = isValid ? expiration : Expiration.Never;
         UpdateDialTarget(peer, evidence, entryChanged: true);
-        ApplyEffects();
+        ExecuteDialTableEffects();
     }
 
     private void UpdateDialTarget(PeerId peer, PeerEvidence evidence, bool entryChanged)

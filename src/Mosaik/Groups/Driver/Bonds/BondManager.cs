@@ -113,7 +113,7 @@ internal sealed partial class BondManager : IBondOwner
         CheckExpirations();
         CloseBondsBelowActiveFeatureLevel();
         _dialTable.Advance(_context.Now);
-        ApplyEffects();
+        ExecuteDialTableEffects();
         CheckExclusion();
         _memberDiscovery.ClearDeadline();
     }
@@ -149,11 +149,11 @@ internal sealed partial class BondManager : IBondOwner
             bond.Flush(expectsMore);
     }
 
-    public void Close(long number, CloseCode code)
+    public void Close(long bondNumber, CloseCode code)
     {
         foreach (var bond in All)
         {
-            if (bond.Number == number)
+            if (bond.Number == bondNumber)
                 bond.Close(code);
         }
     }
@@ -209,10 +209,10 @@ internal sealed partial class BondManager : IBondOwner
     {
         _isStopped = true;
         _dialTable.Stop();
-        ApplyEffects();
+        ExecuteDialTableEffects();
     }
 
-    private void ApplyEffects()
+    private void ExecuteDialTableEffects()
     {
         foreach (var effect in _dialTable.TakeEffects())
         {
@@ -264,7 +264,7 @@ internal sealed partial class BondManager : IBondOwner
             UpdateDialTarget(bond.PeerId, evidence, entryChanged: false);
         }
 
-        ApplyEffects();
+        ExecuteDialTableEffects();
     }
 
     /// <summary>Announces a newly connected member to the other members, so that they also connect to the new member.</summary>

@@ -42,10 +42,10 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     public void Attach(RaftCore core, RaftEffects effects) => _retrier.Attach(_core = core, effects);
 
     /// <summary>Returns the next time at which paused commands may be submitted or a waiting call may time out.</summary>
-    public TimeSpan GetNextDeadline(VoterPromotion promotion)
+    public TimeSpan GetNextDeadline(VoterPromotion voterPromotion)
     {
         var next = TimeMath.Min(_deferredQueries.NextDeadline, _retrier.NextDeadline);
-        var resumeAt = promotion.ReconnectDeadline ?? _pacer.NextBatchAt;
+        var resumeAt = voterPromotion.ReconnectDeadline ?? _pacer.NextBatchAt;
         return _isWaitingForPauseToEnd && !_core.ShouldPauseCalls && resumeAt < next ? resumeAt : next;
     }
 
@@ -69,7 +69,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     /// Returns whether commands must stay queued. This is the case during a leadership transfer, while this node is being promoted to
     /// voter, and briefly while a batch is in flight.
     /// </summary>
-    public bool MustPauseCommands(RaftCore core, VoterPromotion promotion) => core.ShouldPauseCalls || promotion.ShouldPauseCalls(context.Now)
+    public bool MustPauseCommands(RaftCore core, VoterPromotion voterPromotion) => core.ShouldPauseCalls || voterPromotion.ShouldPauseCalls(context.Now)
         || (core.Role == RaftRole.Leader && !_pacer.CanStartBatch(core.Committed.Index, context.Now));
 
     /// <summary>Returns whether a call can be started or retried now.</summary>

@@ -20,7 +20,7 @@ internal sealed class ClosedGroupAnnouncer(GroupsContext context, NodeDataDirect
     private static readonly TimeSpan OpenGracePeriod = TimeSpan.FromSeconds(3);
 
     /// <summary>Announces the stored groups before the node contacts any peer. Returns false if there are none. The call blocks.</summary>
-    public bool AnnounceAtStart() => Announce(GroupStateFlags.None);
+    public bool TryAnnounceStoredGroups() => Announce(GroupStateFlags.None);
 
     /// <summary>Waits for <see cref="OpenGracePeriod"/>, and then announces the groups that are still not open as closed.</summary>
     public async Task AnnounceAfterGracePeriodAsync(CancellationToken cancellationToken)

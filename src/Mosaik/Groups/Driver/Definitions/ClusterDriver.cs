@@ -131,7 +131,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         }
     }
 
-    public ComponentReadiness CheckReadiness(ReadinessContext node)
+    public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
     {
         Refresh();
         lock (_lock)

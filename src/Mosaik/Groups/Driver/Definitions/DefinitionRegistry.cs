@@ -19,7 +19,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     /// <summary>The maximum number of closed groups (stored on disk but not open) that the peer entry announces.</summary>
     public const int MaxClosedGroups = 16;
 
-    private const int MaxFormerIds = 4096;
+    private const int MaxPreviouslyOpenIds = 4096;
 
     // Every update of the peer entry is verified and decoded by all peers. A node with more groups than this therefore batches its announcements
     // of group state changes.
@@ -33,8 +33,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _announcements = [];
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _closedGroups = [];
     private readonly SortedDictionary<GroupId, OpenGroupRegistration> _anchorCandidates = [];
-    private readonly HashSet<GroupId> _formerIds = [];
-    private readonly Queue<GroupId> _formerIdQueue = [];
+    private readonly HashSet<GroupId> _previouslyOpenIds = [];
+    private readonly Queue<GroupId> _previouslyOpenIdQueue = [];
     private (IReadOnlyList<Guid> Ids, bool IsConfirmed) _cluster = ([], false);
     private ITimer? _batchTimer;
     private Ticket? _definitionsTicket;
@@ -143,10 +143,10 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             _anchorCandidates.Remove(registration.Id);
             if (_byFamily[registration.Definition.Family] is var family && family.Remove(registration) && family.Count == 0)
                 _byFamily.Remove(registration.Definition.Family);
-            if (_formerIds.Add(registration.Id))
-                _formerIdQueue.Enqueue(registration.Id);
-            if (_formerIdQueue.Count > MaxFormerIds)
-                _formerIds.Remove(_formerIdQueue.Dequeue());
+            if (_previouslyOpenIds.Add(registration.Id))
+                _previouslyOpenIdQueue.Enqueue(registration.Id);
+            if (_previouslyOpenIdQueue.Count > MaxPreviouslyOpenIds)
+                _previouslyOpenIds.Remove(_previouslyOpenIdQueue.Dequeue());
         }
     }
 
@@ -200,7 +200,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     internal bool WasOpenByOther(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
-            return _formerIds.Contains(id) || IsOpenByOther(registration, id);
+            return _previouslyOpenIds.Contains(id) || IsOpenByOther(registration, id);
     }
 
     private bool IsRegistered(OpenGroupRegistration registration) => _byConfiguredId.GetValueOrDefault(registration.Definition.Id) == registration;

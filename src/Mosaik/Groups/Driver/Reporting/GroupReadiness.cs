@@ -39,7 +39,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     public bool IsAwaitingReplicas => group.Driver.Status.Current is { OnlineTransitionCount: 0, Core.QuorumStatus.QuorumSize: > 0 }
         && CheckReadiness(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
 
-    public ComponentReadiness CheckReadiness(ReadinessContext node)
+    public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
     {
         var inputs = CollectInputs();
         lock (_lock)
@@ -53,7 +53,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
                 BootstrapDuration = now - (_bootstrappingSince ?? now),
                 TimeWithoutLeader = now - (_leaderlessSince ?? now),
             };
-            var result = ReadinessRule.Evaluate(inputs, node);
+            var result = ReadinessRule.Evaluate(inputs, readinessContext);
             _wasReady |= result.State == ComponentState.Ready;
             _previousResult = result;
             _bootstrappingSince = result.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;

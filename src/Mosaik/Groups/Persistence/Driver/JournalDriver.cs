@@ -296,7 +296,7 @@ internal sealed class JournalDriver
 
         var layoutRecord = _context.Layouts?.GetInitialRecord(disk);
         var metadata = _context.Metadata with { ConvertedFrom = seedGroup?.ToString(null, null), Layout = layoutRecord?.Text };
-        var directory = new GroupDirectory(disk, _groupId, metadata, settings.InitialVoterCount) { MaxLevel = settings.MaxLevel };
+        var directory = new GroupDirectory(disk, _groupId, metadata, settings.InitialVoterCount) { MaxFeatureLevel = settings.MaxLevel };
         _groupDirectory = directory;
         _groupFileRecorder = new GroupFileRecorder(_context, _jobs, directory, layoutRecord);
         if (DiscardedHistory is { } discard)

@@ -34,7 +34,7 @@ internal sealed class SharedFlusher(
     private readonly List<BatchRequest> _round = [];
 
     // The groups that have records in the redo log, each with its BatchRequest.FlushLock.
-    private readonly Dictionary<GroupId, Lock> _dependents = [];
+    private readonly Dictionary<GroupId, Lock> _flushLocksOfLoggedGroups = [];
     private RedoLog? _log;
     private ITimer? _idleTimer;
     private Mode _mode;
@@ -96,7 +96,7 @@ internal sealed class SharedFlusher(
     {
         lock (_lock)
         {
-            if (!_dependents.ContainsKey(group))
+            if (!_flushLocksOfLoggedGroups.ContainsKey(group))
                 return;
         }
 
@@ -242,13 +242,13 @@ internal sealed class SharedFlusher(
     {
         foreach (var (directory, records) in RedoReplay.GroupByDirectory(root.OpenDirectory(NodeDataDirectory.GroupsDirectoryName), log.Records))
         {
-            lock (_dependents[records.First().Group])
+            lock (_flushLocksOfLoggedGroups[records.First().Group])
                 RedoReplay.Apply(directory, records);
         }
 
         log.End();
         lock (_lock)
-            _dependents.Clear();
+            _flushLocksOfLoggedGroups.Clear();
     }
 
     private void WriteQueuedBatches()
@@ -279,7 +279,7 @@ internal sealed class SharedFlusher(
                 return null;
             for (long free = log.FreeSpace.Length; _queue.TryPeek(out var next) && next.MaxBytes <= free; free -= next.MaxBytes + RedoRecord.HeaderLength)
             {
-                _dependents[next.Group] = next.FlushLock;
+                _flushLocksOfLoggedGroups[next.Group] = next.FlushLock;
                 _round.Add(_queue.Dequeue());
             }
 

@@ -19,7 +19,7 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     private GroupFile _metadata = metadata;
 
     /// <summary>The highest feature level (state machine version) to accept. Tools that do not apply commands set no limit.</summary>
-    public int MaxLevel { get; init; } = int.MaxValue;
+    public int MaxFeatureLevel { get; init; } = int.MaxValue;
 
     /// <summary>
     /// Replays the journal. In an empty directory, creates a journal with a new incarnation id, so that peers treat the node as a new
@@ -165,8 +165,8 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
                 IsNew = isNew,
                 History = _metadata.History,
             };
-            if (initialVoterCount > 0 && FindLastConfigEntry(journal) is { } last && last.Level > MaxLevel)
-                throw new JournalFormatException(last.Level, MaxLevel);
+            if (initialVoterCount > 0 && FindLastConfigEntry(journal) is { } last && last.Level > MaxFeatureLevel)
+                throw new JournalFormatException(last.Level, MaxFeatureLevel);
             if (_metadata with { Condition = condition } is var newMetadata && newMetadata != storedMetadata)
                 newMetadata.Write(disk);
             return journal;

@@ -97,7 +97,7 @@ internal sealed partial class JournalBatch
         if (HasEntryKinds && ConfigEntry.HasTargetSize(bytes.Span))
             _records.Add(new Record(Kind.Resized, default, default, 0));
         if (HasEntryKinds)
-            AddFeatureLevelMarker(ConfigEntry.ReadLevel(bytes.Span));
+            AddFeatureLevelMarker(ConfigEntry.ReadFeatureLevel(bytes.Span));
     }
 
     /// <summary>

@@ -206,7 +206,7 @@ internal sealed partial class JournalCore
             return;
         _segmentAtLastPreallocation = _usage.SegmentNumber;
         _isPreallocating = true;
-        var distanceToThreshold = Math.Abs(CompactionThreshold - _usage.LogBytes - _usage.FreeBytes);
-        Jobs.Enqueue(new JournalJob.Preallocate(_limits.Segments.LimitNearCheckpoint(bytes, distanceToThreshold)));
+        var distanceToCompactionThreshold = Math.Abs(CompactionThreshold - _usage.LogBytes - _usage.FreeBytes);
+        Jobs.Enqueue(new JournalJob.Preallocate(_limits.Segments.LimitNearCheckpoint(bytes, distanceToCompactionThreshold)));
     }
 }

@@ -58,15 +58,15 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public const ulong ReportsClock = 256;
 
     private const uint Version = 1;
-    private const uint RoleType = 1;
-    private const uint IncarnationType = 2;
-    private const uint StartIdType = 3;
-    private const uint DesiredVotersType = 4;
-    private const uint ZoneType = 5;
-    private const uint NameType = 9;
-    private const uint LayoutsType = 6;
-    private const uint HistoryType = 7;
-    private const uint LevelsType = 8;
+    private const uint RoleTlv = 1;
+    private const uint IncarnationTlv = 2;
+    private const uint StartIdTlv = 3;
+    private const uint DesiredVotersTlv = 4;
+    private const uint ZoneTlv = 5;
+    private const uint NameTlv = 9;
+    private const uint LayoutsTlv = 6;
+    private const uint HistoryTlv = 7;
+    private const uint FeatureLevelsTlv = 8;
     private const int MaxZoneBytes = 256;
     private const int InitialTlvBytes = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
 
@@ -107,16 +107,16 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         writer.WriteUInt64(Capabilities);
         var tlvs = new PostcardWriter(stackalloc byte[InitialTlvBytes]);
         if (Role is { } role)
-            WriteField(ref tlvs, RoleType, [(byte)role]);
+            WriteField(ref tlvs, RoleTlv, [(byte)role]);
 
-        Write(ref tlvs, IncarnationType, Incarnation);
-        Write(ref tlvs, StartIdType, StartId);
+        Write(ref tlvs, IncarnationTlv, Incarnation);
+        Write(ref tlvs, StartIdTlv, StartId);
         Write(ref tlvs, Profile);
         if (Layouts is not null)
-            WriteField(ref tlvs, LayoutsType, Layouts.Encode());
+            WriteField(ref tlvs, LayoutsTlv, Layouts.Encode());
 
         if (History is not null)
-            WriteField(ref tlvs, HistoryType, History.Encode());
+            WriteField(ref tlvs, HistoryTlv, History.Encode());
 
         writer.WriteBytes(tlvs.Written);
         tlvs.Dispose();
@@ -158,19 +158,19 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     {
         if (profile.DesiredVoters is { } voters)
         {
-            tlvs.WriteUInt32(DesiredVotersType);
+            tlvs.WriteUInt32(DesiredVotersTlv);
             tlvs.WriteCount(sizeof(int));
             BinaryPrimitives.WriteInt32LittleEndian(tlvs.Take(sizeof(int)), voters);
         }
 
         if (profile.Levels is var (max, active))
-            WriteField(ref tlvs, LevelsType, [(byte)max, (byte)active]);
+            WriteField(ref tlvs, FeatureLevelsTlv, [(byte)max, (byte)active]);
 
         if (profile.Zone is { } zone)
-            WriteField(ref tlvs, ZoneType, Encoding.UTF8.GetBytes(zone));
+            WriteField(ref tlvs, ZoneTlv, Encoding.UTF8.GetBytes(zone));
 
         if (profile.Name is { } name)
-            WriteField(ref tlvs, NameType, Encoding.UTF8.GetBytes(name));
+            WriteField(ref tlvs, NameTlv, Encoding.UTF8.GetBytes(name));
     }
 
     private static bool TryReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities, out BondExtension? extension)
@@ -188,35 +188,35 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                 return false;
             switch (type)
             {
-                case RoleType when value.Length == 1 && value[0] <= (byte)GroupRole.Voter:
+                case RoleTlv when value.Length == 1 && value[0] <= (byte)GroupRole.Voter:
                     role = (GroupRole)value[0];
                     break;
-                case IncarnationType when value.Length == Groups.Incarnation.Length:
+                case IncarnationTlv when value.Length == Groups.Incarnation.Length:
                     incarnation = Groups.Incarnation.FromRaw(value);
                     break;
-                case StartIdType when value.Length == Groups.Incarnation.Length:
+                case StartIdTlv when value.Length == Groups.Incarnation.Length:
                     startId = Groups.Incarnation.FromRaw(value);
                     break;
-                case DesiredVotersType when value.Length == sizeof(int)
+                case DesiredVotersTlv when value.Length == sizeof(int)
                     && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters:
                     profile = profile with { DesiredVoters = voters };
                     break;
-                case NameType when Encoding.UTF8.GetString(value) is var name && RecentNames.IsValidName(name):
+                case NameTlv when Encoding.UTF8.GetString(value) is var name && RecentNames.IsValidName(name):
                     profile = profile with { Name = name };
                     break;
-                case LevelsType when value is [var max, > 0 and var active, ..] && active <= max:
+                case FeatureLevelsTlv when value is [var max, > 0 and var active, ..] && active <= max:
                     profile = profile with { Levels = (max, active) };
                     break;
-                case ZoneType when value.Length <= MaxZoneBytes && Utf8.IsValid(value):
+                case ZoneTlv when value.Length <= MaxZoneBytes && Utf8.IsValid(value):
                     profile = profile with { Zone = Encoding.UTF8.GetString(value) };
                     break;
-                case LayoutsType:
+                case LayoutsTlv:
                     layouts = LayoutClaim.Decode(value);
                     break;
-                case HistoryType when HistoryClaim.Decode(value) is { } claim:
+                case HistoryTlv when HistoryClaim.Decode(value) is { } claim:
                     history = claim;
                     break;
-                case RoleType or IncarnationType or DesiredVotersType or ZoneType or HistoryType or LevelsType:
+                case RoleTlv or IncarnationTlv or DesiredVotersTlv or ZoneTlv or HistoryTlv or FeatureLevelsTlv:
                     return false;
             }
         }

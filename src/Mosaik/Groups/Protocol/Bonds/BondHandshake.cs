@@ -52,7 +52,7 @@ internal static class BondHandshake
         return true;
     }
 
-    public static bool TryReadResponse(ReadOnlyMemory<byte> payload, out Response response)
+    public static bool TryReadResponse(ReadOnlyMemory<byte> payload, out HandshakeBody response)
     {
         response = default;
         var reader = new PostcardReader(payload.Span);
@@ -73,7 +73,7 @@ internal static class BondHandshake
 
         if (!BondExtension.TryRead(ref reader, out var extension))
             return false;
-        response = new Response(proof, entries, extension);
+        response = new HandshakeBody(proof, entries, extension);
         return true;
     }
 
@@ -91,7 +91,7 @@ internal static class BondHandshake
     /// <param name="Proof">The proof that the sender has the group key.</param>
     /// <param name="Entries">The unverified peer entries of the sender's bonded members, as slices of the message.</param>
     /// <param name="Extension">The extension block, or null if the peer does not support the .NET extensions.</param>
-    internal readonly record struct Response(UniqueId Proof, IReadOnlyList<ParsedPeerEntry> Entries, BondExtension? Extension);
+    internal readonly record struct HandshakeBody(UniqueId Proof, IReadOnlyList<ParsedPeerEntry> Entries, BondExtension? Extension);
 
-    internal readonly record struct Request(NetworkId Network, GroupId Group, Response Body);
+    internal readonly record struct Request(NetworkId Network, GroupId Group, HandshakeBody Body);
 }

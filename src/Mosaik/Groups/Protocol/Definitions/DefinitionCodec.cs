@@ -130,9 +130,9 @@ internal static class DefinitionCodec
 
     private static void Write(ref PostcardWriter writer, UniqueId family, DiscoveredGroup group, bool hasDescription)
     {
-        var isStrict = group.Safety is null or Safety.StrictProfile;
+        var isStrictOrUnknown = group.Safety is null or Safety.StrictProfile;
         writer.WriteRaw(family.AsSpan()[..FamilyBytes]);
-        writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | (group.SeedPosition is null ? 0 : HasSeedFlag) | (isStrict ? IsStrictFlag : 0)));
+        writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | (group.SeedPosition is null ? 0 : HasSeedFlag) | (isStrictOrUnknown ? IsStrictFlag : 0)));
         writer.WriteRaw(group.Id.AsSpan()[..(group.HasFlags(GroupStateFlags.Suspended) ? UniqueId.Length : IdPrefixBytes)]);
         writer.WriteCount(group.Safety?.VoterCount ?? 0);
         writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);

@@ -24,7 +24,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private GroupHistory? _history = storedHistory;
     private UniqueId? _bootstrapEntryHash;
-    private bool _hasWrites, _hasUnsentClaims;
+    private bool _hasApplicationWrites, _hasUnsentClaims;
     private long _servingSinceUnixMs;
     private (Term Term, GroupMember Leader)? _followedLeader;
 
@@ -51,12 +51,12 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// a second one.
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
-        && (_bootstrapEntryHash is not null || (core.Committed.Term == core.Term && core.Voters.All(SupportsHistoryIds)));
+        && (_bootstrapEntryHash is not null || (core.Committed.Term == core.Term && core.Voters.All(IsConnectedWithHistorySupport)));
 
     /// <summary>Whether the driver must call <see cref="RecordWallTime"/>. This avoids reading the wall clock in every step.</summary>
-    public bool NeedsWallTime => (_hasWrites && _history is { AwaitsFirstWrite: true }) || (_servingSinceUnixMs == 0 && IsServing);
+    public bool NeedsWallTime => (_hasApplicationWrites && _history is { AwaitsFirstWrite: true }) || (_servingSinceUnixMs == 0 && HasReachableQuorum);
 
-    private bool IsServing => core.Voters.Count > 0 && core.CanReachQuorum;
+    private bool HasReachableQuorum => core.Voters.Count > 0 && core.CanReachQuorum;
 
     private bool IsFenced => _history?.FencedBy is not null || (_conflictingLeader is not null && !_isKeptByOperator);
 
@@ -119,22 +119,22 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         RefreshClaim(now, effects);
         var leader = FindLeader();
-        if (!IsServing)
+        if (!HasReachableQuorum)
             _servingSinceUnixMs = 0;
         else if (leader?.Claim is { ServingSince: > 0 and var since })
             _servingSinceUnixMs = since;
         if (_servingSinceUnixMs != Claim.ServingSince)
             RefreshClaim(now, effects);
         if (!core.IsVoter && leader is not null)
-            CheckLeader(leader.Member, now, effects);
+            DetectSecondLeaderInTerm(leader.Member, now, effects);
     }
 
     /// <summary>Records the wall-clock time of the first write, and the time at which the group gained its current quorum.</summary>
     public void RecordWallTime(DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
-        if (_hasWrites)
+        if (_hasApplicationWrites)
             _history = _history?.WithFirstWrite(wallTime);
-        if (_servingSinceUnixMs == 0 && IsServing)
+        if (_servingSinceUnixMs == 0 && HasReachableQuorum)
             _servingSinceUnixMs = GroupHistory.ToTimestamp(wallTime);
         RefreshClaim(now, effects);
     }
@@ -168,7 +168,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// <summary>Voluntarily discards the local copy of the log. The driver then restarts the member without data.</summary>
     public void Discard(TimeSpan now, RaftEffects effects)
     {
-        PendingDiscard = new HistoryDiscard(self.PeerId, Claim.Id, _hasWrites, AwaitsData: true);
+        PendingDiscard = new HistoryDiscard(self.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: true);
         Reevaluate(now, effects);
     }
 
@@ -191,7 +191,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         if (_history is not { } history || !core.EndsWithRecovery(history.RecoveryTerm) || machine.SkippableCounters is not { } counters)
             return;
         var skip = new NumberSkip(log.Last, history.StartedAt);
-        _hasWrites = _hasWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: false);
+        _hasApplicationWrites = _hasApplicationWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: false);
         _writeDetector.SkipTo(skip.Target);
         core.SkipLogTo(skip.Target, now, effects);
         var revision = counters.Revision ?? skip.RecoveryEntry.Index.Previous.Value;
@@ -244,7 +244,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     // Two different leaders in the same term prove that the group was bootstrapped twice, with overlapping terms and indices. A learner
     // checks this without waiting to come online, because it may never do so if its log is longer than the new leader's log.
-    private void CheckLeader(GroupMember leader, TimeSpan now, RaftEffects effects)
+    private void DetectSecondLeaderInTerm(GroupMember leader, TimeSpan now, RaftEffects effects)
     {
         if (_followedLeader?.Term == core.Term && _followedLeader?.Leader != leader)
             OnConflictingLeader(leader.PeerId, now, effects);
@@ -258,18 +258,18 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     // the same peer id, but is no longer the leader.
     private Peer? FindLeader() => core.FollowedLeader is { } leader && _peers.TryGetValue(leader.PeerId, out var peer) && peer.Member == leader ? peer : null;
 
-    private HistoryDiscard CreateDiscard(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasWrites, AwaitsData: winner.Claim?.HasWrites != false);
+    private HistoryDiscard CreateDiscard(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: winner.Claim?.HasWrites != false);
 
     /// <summary>Whether a voter is this member, or is connected and supports history ids.</summary>
-    public bool SupportsHistoryIds(GroupMember voter) =>
+    public bool IsConnectedWithHistorySupport(GroupMember voter) =>
         voter == self || (_peers.TryGetValue(voter.PeerId, out var peer) && peer.Member == voter && peer is { Claim: not null, IsHidden: false });
 
     private bool TryUpdateClaim()
     {
         // A member without entries belongs to a history only while it follows a leader.
         if (core.Leader is null && log.Last.Index.IsZero)
-            (_history, _hasWrites) = (null, false);
-        if (_history is null || !_hasWrites)
+            (_history, _hasApplicationWrites) = (null, false);
+        if (_history is null || !_hasApplicationWrites)
         {
             var leaderHistory = FindLeader() is { IsHidden: false, IsBeingAdmitted: false } peer
                 && peer.Claim is { } claim && IsConnectable(HistoryRule.Compare(Claim, self, claim, peer.Member)) ? claim.History : null;
@@ -277,18 +277,18 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             // Only a member without committed entries adopts the leader's history here. Other members need a shared voter as proof (see
             // ApplyClaim).
             _history ??= Claim.BelongsToHistory ? null : leaderHistory;
-            _hasWrites = _hasWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leaderHistory is not null);
+            _hasApplicationWrites = _hasApplicationWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leaderHistory is not null);
         }
 
         var isBootstrapping = _history is null && core.Voters.Count == 0;
         if (_history is null && !Claim.BelongsToHistory)
             _bootstrapEntryHash = isBootstrapping || core.Role == RaftRole.Leader ? HashBootstrapEntry() : null;
         var provisionalId = isBootstrapping ? _bootstrapEntryHash : null;
-        var isEmptyWithQuorum = !_hasWrites && IsServing;
+        var isEmptyWithQuorum = !_hasApplicationWrites && HasReachableQuorum;
         if (ReferenceEquals(_history, Claim.History) && ReferenceEquals(core.Voters, Claim.Voters) && _servingSinceUnixMs == Claim.ServingSince
-            && (provisionalId, _hasWrites, isEmptyWithQuorum, log.Last.Term) == (Claim.ProvisionalId, Claim.HasWrites, Claim.IsEmptyWithQuorum, Claim.LastTerm))
+            && (provisionalId, _hasApplicationWrites, isEmptyWithQuorum, log.Last.Term) == (Claim.ProvisionalId, Claim.HasWrites, Claim.IsEmptyWithQuorum, Claim.LastTerm))
             return false;
-        Claim = new HistoryClaim(_history, provisionalId, _hasWrites, isEmptyWithQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSinceUnixMs };
+        Claim = new HistoryClaim(_history, provisionalId, _hasApplicationWrites, isEmptyWithQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSinceUnixMs };
         return _hasUnsentClaims = true;
     }
 
@@ -333,7 +333,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         if (peer.Claim is not { } claim)
             return;
         peer.Relation = HistoryRule.Compare(Claim, self, claim, peer.Member);
-        _hasWrites |= peer.Relation == HistoryRelation.Same && claim.HasWrites;
+        _hasApplicationWrites |= peer.Relation == HistoryRelation.Same && claim.HasWrites;
         if (claim.History is not { } history)
             return;
         if (peer.Relation == HistoryRelation.Same)

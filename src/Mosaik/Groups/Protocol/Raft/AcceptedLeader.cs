@@ -55,7 +55,7 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     public Response? DeferredResponse { get; set; }
 
     /// <summary>Whether the leader has sent a message without <see cref="MessageTail.IsResponseOptional"/> since the last response.</summary>
-    public bool AwaitsResponse { get; set; }
+    public bool LeaderAwaitsResponse { get; set; }
 
     /// <summary>Queues <see cref="DeferredResponse"/> again after more entries have become durable.</summary>
     public void RequeueDeferredResponse() => PendingResponse ??= DeferredResponse;
@@ -71,9 +71,9 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// </summary>
     public FrameKind ClassifyResponse(Response response, TimeSpan now, TimeSpan maxSilence)
     {
-        if (!AwaitsResponse && response.Vote == Vote.Granted && response == _lastSentResponse.Response && now < _lastSentResponse.At + maxSilence)
+        if (!LeaderAwaitsResponse && response.Vote == Vote.Granted && response == _lastSentResponse.Response && now < _lastSentResponse.At + maxSilence)
             return FrameKind.RedundantResponse;
-        (AwaitsResponse, _lastSentResponse) = (false, (response, now));
+        (LeaderAwaitsResponse, _lastSentResponse) = (false, (response, now));
         return FrameKind.Message;
     }
 

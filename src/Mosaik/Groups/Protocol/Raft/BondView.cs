@@ -76,7 +76,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     public bool IsDepartureUrgent { get; set; }
 
     /// <summary>Whether the peer has the role Voter and is not leaving.</summary>
-    public bool IsStayingVoter => IsVoterOrStandby && Departure == DeparturePhase.None;
+    public bool IsStayingVoterOrStandby => IsVoterOrStandby && Departure == DeparturePhase.None;
 
     /// <summary>
     /// On the leader, the log index in the peer's latest response. Null if the peer rejected the request, or has not responded since the

@@ -53,7 +53,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     public static bool HasTargetSize(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, TargetSizeOperation, ..];
 
     /// <summary>The feature level that an entry carries; 1 if it carries none.</summary>
-    public static int ReadLevel(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, FeatureLevelOperation or SealedOperation, > 1 and var level, ..] ? level : 1;
+    public static int ReadFeatureLevel(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, FeatureLevelOperation or SealedOperation, > 1 and var level, ..] ? level : 1;
 
     /// <summary>
     /// Converts commands into log entries by prefixing the kind byte. The entries share buffers, because a call may have many small
@@ -74,10 +74,10 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
             }
 
             var count = 1;
-            var size = 1 + commands[0].Length;
-            while (count < commands.Length && size + commands[count].Length < CommandBlockBytes)
-                size += 1 + commands[count++].Length;
-            Memory<byte> block = new byte[size];
+            var targetSize = 1 + commands[0].Length;
+            while (count < commands.Length && targetSize + commands[count].Length < CommandBlockBytes)
+                targetSize += 1 + commands[count++].Length;
+            Memory<byte> block = new byte[targetSize];
             foreach (var command in commands[..count])
             {
                 var entry = block[..(1 + command.Length)];
@@ -114,11 +114,11 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         var writer = new PostcardWriter(buffer);
         if (Level > 1)
             writer.WriteRaw([(byte)EntryKind.ConfigChange, IsSealed ? SealedOperation : FeatureLevelOperation, (byte)Level]);
-        if (VoterSet.TargetSize is { } size)
+        if (VoterSet.TargetSize is { } targetSize)
         {
             writer.WriteRaw([(byte)EntryKind.ConfigChange, TargetSizeOperation, (byte)Change]);
             Subject.Write(ref writer);
-            writer.WriteUInt32((uint)size);
+            writer.WriteUInt32((uint)targetSize);
         }
         else if (Change == ConfigChangeKind.Bootstrap)
         {
@@ -146,20 +146,20 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     public static bool TryRead(ReadOnlySpan<byte> entry, int voterCount, out ConfigEntry? value)
     {
         value = null;
-        var level = ReadLevel(entry);
+        var level = ReadFeatureLevel(entry);
         var isSealed = level > 1 && entry[1] == SealedOperation;
         entry = level > 1 ? entry[LevelPrefixBytes..] : entry;
         if (level > 1 && !HasTargetSize(entry))
             return false;
         var reader = new PostcardReader(entry, PostcardForm.Canonical);
-        int? size = null;
-        if (!(HasTargetSize(entry) ? TryReadHeaderWithTargetSize(ref reader, out var change, out var subject, out size) : TryReadHeader(ref reader, out change, out subject)))
+        int? targetSize = null;
+        if (!(HasTargetSize(entry) ? TryReadHeaderWithTargetSize(ref reader, out var change, out var subject, out targetSize) : TryReadHeader(ref reader, out change, out subject)))
             return false;
         if (change is ConfigChangeKind.Activate or ConfigChangeKind.Seal && level == 1)
             return false;
         var expectedCount = change == ConfigChangeKind.Add ? voterCount + 1 : voterCount;
         if (!reader.TryReadCount(GroupMember.Length, out var count)
-            || (size is not null ? count == 0 : change == ConfigChangeKind.Rebuild ? count > expectedCount : count != expectedCount))
+            || (targetSize is not null ? count == 0 : change == ConfigChangeKind.Rebuild ? count > expectedCount : count != expectedCount))
             return false;
         var members = new GroupMember[count];
         for (var i = 0; i < count; i++)
@@ -168,7 +168,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
                 return false;
         }
 
-        var voterSet = new VoterSet(members, size);
+        var voterSet = new VoterSet(members, targetSize);
         if (!reader.IsAtEnd || (change != ConfigChangeKind.Bootstrap
             && voterSet.Contains(subject) != (change != ConfigChangeKind.Remove)))
             return false;
@@ -209,12 +209,12 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         return GroupMember.TryRead(ref reader, out subject);
     }
 
-    private static bool TryReadHeaderWithTargetSize(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject, out int? size)
+    private static bool TryReadHeaderWithTargetSize(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject, out int? targetSize)
     {
-        (change, subject, size) = (default, default, null);
+        (change, subject, targetSize) = (default, default, null);
         if (!reader.TryReadRaw(3, out var header) || !GroupMember.TryRead(ref reader, out subject) || !reader.TryReadUInt32(out var target))
             return false;
-        (change, size) = ((ConfigChangeKind)header[2], (int)target);
+        (change, targetSize) = ((ConfigChangeKind)header[2], (int)target);
         return change is >= ConfigChangeKind.Add and <= ConfigChangeKind.Seal && target is > 0 and < int.MaxValue;
     }
 }

@@ -116,7 +116,7 @@ internal sealed partial class RaftCore
         var blocker = FeatureLevelBlocker.Find(level, _settings, _bonds, _log.Configs);
         if (blocker is null && IsOnline)
         {
-            _leadership?.ActivateLevel(level, _settings);
+            _leadership?.ActivateFeatureLevel(level, _settings);
             if (LeaderBond is { } leader)
                 _step.Send(leader, RaftFrames.EncodeActivateLevel(level));
         }
@@ -129,24 +129,24 @@ internal sealed partial class RaftCore
     /// Asks the leader to seal the group (make it read-only), or reports that this node agrees to unseal it. The caller must repeat the
     /// request, as with <see cref="RequestFeatureLevel"/>.
     /// </summary>
-    public FeatureLevelBlocker? RequestSeal(bool isSealed, TimeSpan now, RaftEffects effects)
+    public FeatureLevelBlocker? RequestSeal(bool shouldSeal, TimeSpan now, RaftEffects effects)
     {
         if (_log.ActiveLevel < ConfigEntry.SealLevel)
-            return isSealed ? RequestFeatureLevel(ConfigEntry.SealLevel, now, effects) : null;
+            return shouldSeal ? RequestFeatureLevel(ConfigEntry.SealLevel, now, effects) : null;
         BeginInput(now, effects);
-        _leadership?.SetSealed(isSealed);
+        _leadership?.SetSealed(shouldSeal);
         if (LeaderBond is { } leader)
-            _step.Send(leader, RaftFrames.EncodeSealRequest(isSealed));
+            _step.Send(leader, RaftFrames.EncodeSealRequest(shouldSeal));
         EndInput();
         return null;
     }
 
     private bool OnSealRequest(BondView bond, ReadOnlySpan<byte> message)
     {
-        if (message is not [_, <= 1 and var isSealed, ..] || _settings.MaxLevel < ConfigEntry.SealLevel)
+        if (message is not [_, <= 1 and var shouldSeal, ..] || _settings.MaxLevel < ConfigEntry.SealLevel)
             return false;
-        bond.UnsealRequestedAt = isSealed == 0 ? _step.Now : null;
-        if (isSealed == 1)
+        bond.UnsealRequestedAt = shouldSeal == 0 ? _step.Now : null;
+        if (shouldSeal == 1)
             _leadership?.SetSealed(isSealed: true);
         return true;
     }
@@ -155,7 +155,7 @@ internal sealed partial class RaftCore
     {
         if (message is not [_, var level, ..] || level > _settings.MaxLevel)
             return false;
-        _leadership?.ActivateLevel(level, _settings);
+        _leadership?.ActivateFeatureLevel(level, _settings);
         return true;
     }
 

@@ -171,7 +171,7 @@ internal sealed partial class RaftCore
         _electionTimer.OnCandidacy();
         _electionTimer.Restart();
         _step.RaiseEvent(new RaftEvent.ElectionStarted(_term));
-        _step.Broadcast(RaftFrames.EncodeRequestVote(_term, _settings.LocalId, _log.Last, isSuccessor, _tieBreak.DescribeLocalSide(), _log.LineageToSend));
+        _step.Broadcast(RaftFrames.EncodeRequestVote(_term, _settings.LocalId, _log.Last, isSuccessor, _partitionTieBreak.DescribeLocalSide(), _log.LineageToSend));
         CountVotes(_election);
     }
 
@@ -180,7 +180,7 @@ internal sealed partial class RaftCore
         var progress = _quorum.CreateProgressTracker(election, _log.Last);
         _election = null;
         _preVote = null;
-        _leadership = new Leadership(_settings, _step, _bonds, _log, _pendingCalls, progress, _tieBreak, _departure, _term);
+        _leadership = new Leadership(_settings, _step, _bonds, _log, _pendingCalls, progress, _partitionTieBreak, _departure, _term);
         _electionTimer.Stop();
         _restartBarrier.OnElected();
         _step.RaiseEvent(new RaftEvent.LeaderElected(_settings.LocalId, _term));
@@ -279,7 +279,7 @@ internal sealed partial class RaftCore
     private Vote DecideVote(GroupMember candidate, in RequestVote request)
     {
         // If the logs conflict after a partition, the larger side wins, whichever log is newer. Larger and Smaller describe the candidate's side.
-        var (last, side) = (request.Last, _tieBreak.Compare(request.Side, request.Lineage));
+        var (last, side) = (request.Last, _partitionTieBreak.Compare(request.Side, request.Lineage));
         if (!_quorum.IsVoter)
             return Vote.Abstained;
         if (_votedFor is { } vote && vote != candidate)

@@ -36,7 +36,7 @@ internal sealed partial class RaftCore
             _pendingCalls.ExtendCommandDeadlines(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are delayed behind entries
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
-        leader.AwaitsResponse |= !message.Tail.IsResponseOptional;
+        leader.LeaderAwaitsResponse |= !message.Tail.IsResponseOptional;
         if (State != RaftState.Running)
             return true;
         if (!AppendOrCatchUp(leader, bond, message))
@@ -99,7 +99,7 @@ internal sealed partial class RaftCore
     // partition, or if it lacks committed entries and its log is older than the local log.
     private bool ShouldRejectLeader(BondView bond, in AppendEntries message)
     {
-        if (_tieBreak.Compare(bond.Side, message.Tail.Lineage) is var side and not PartitionSideOrder.None)
+        if (_partitionTieBreak.Compare(bond.Side, message.Tail.Lineage) is var side and not PartitionSideOrder.None)
             return side == PartitionSideOrder.Smaller && MayLead && !_quorum.NeverLeads;
         if (_settings.IsMajorityMode || !MayLead || message.EndIndex >= _log.Committed.Index)
             return false;

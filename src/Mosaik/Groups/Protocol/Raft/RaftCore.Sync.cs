@@ -40,16 +40,16 @@ internal sealed partial class RaftCore : ICatchUpHost
     /// </summary>
     public long LimitRetainedEntries(long bytes)
     {
-        if (!_settings.IsMajorityMode || _syncProvider.RetainedEntries is not { } tail)
+        if (!_settings.IsMajorityMode || _syncProvider.RetainedEntries is not { } retainedEntries)
             return 0;
-        tail.MemoryLimitBytes = bytes;
-        if (tail.FixedTailBytes > bytes)
+        retainedEntries.MemoryLimitBytes = bytes;
+        if (retainedEntries.FixedTailBytes > bytes)
         {
-            tail.Advance(Committed.Index);
-            _log.Prune(tail.MaxPrunableIndex);
+            retainedEntries.Advance(Committed.Index);
+            _log.Prune(retainedEntries.MaxPrunableIndex);
         }
 
-        return tail.FixedTailBytes;
+        return retainedEntries.FixedTailBytes;
     }
 
     void ICatchUpHost.FreeMemoryForSnapshot(LogIndex snapshotIndex, long bytes) => _log.FreeMemoryForSnapshot(snapshotIndex, bytes);

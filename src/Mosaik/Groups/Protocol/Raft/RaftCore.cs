@@ -59,7 +59,7 @@ internal sealed partial class RaftCore
     private readonly QuorumPolicy _quorum;
     private readonly ElectionTimer _electionTimer;
     private readonly EarlyElection _earlyElection; // skips the bootstrap delay once all expected members are connected
-    private readonly PartitionTieBreak _tieBreak;
+    private readonly PartitionTieBreak _partitionTieBreak;
     private readonly StaleCopyDetector _staleCopyDetector; // detects a start from an outdated copy of the data directory
     private readonly RestartBarrier _restartBarrier; // in Available mode, makes a restarted member wait for its last known peers
     private readonly KnownMembers _knownMembers;
@@ -106,7 +106,7 @@ internal sealed partial class RaftCore
         _electionTimer = new ElectionTimer(settings, _step, _bonds, machine, _quorum, random);
         _earlyElection = new EarlyElection(settings, _step, _bonds, machine, _quorum);
         _syncProvider = _syncScheme.CreateProvider(this);
-        _tieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _bootstrapHistory, _syncProvider);
+        _partitionTieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _bootstrapHistory, _syncProvider);
     }
 
     public RaftRole Role =>

@@ -15,7 +15,7 @@ internal sealed partial class RaftLog
     private readonly ILogStore _store;
     private readonly IRaftMachine _machine;
     private readonly PendingCalls _pendingCalls;
-    private readonly BootstrapHistory _history;
+    private readonly BootstrapHistory _bootstrapHistory;
     private readonly StepContext _step;
     private readonly bool _retainsFullLog;
     private readonly Action _onCommitted;
@@ -29,7 +29,7 @@ internal sealed partial class RaftLog
         bool retainsFullLog, Action onCommitted)
     {
         (_settings, _store, _machine, _pendingCalls) = (settings, store, machine, pendingCalls);
-        (_history, _step, _retainsFullLog, _onCommitted) = (history, step, retainsFullLog, onCommitted);
+        (_bootstrapHistory, _step, _retainsFullLog, _onCommitted) = (history, step, retainsFullLog, onCommitted);
     }
 
     public RaftState State { get; private set; }
@@ -54,7 +54,7 @@ internal sealed partial class RaftLog
     public int ActiveLevel => Configs.FindLastCommitted(Committed.Index.Value)?.Entry.Level ?? 1;
 
     /// <summary>The lineage (bootstrap id) to send with entries of this log; null while the log is empty.</summary>
-    public UniqueId? LineageToSend => Last.Index.IsZero ? null : _history.Lineage;
+    public UniqueId? LineageToSend => Last.Index.IsZero ? null : _bootstrapHistory.Lineage;
 
     private int MaxReportedLostEntries => _machine.NeedsAllRolledBackCommands ? int.MaxValue : 10_000;
 
@@ -77,7 +77,7 @@ internal sealed partial class RaftLog
 
     /// <summary>Whether the local entry at the cursor's index is known to equal the sender's entry.</summary>
     public bool IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage) =>
-        _store.TermAt(cursor.Index) == cursor.Term && (_history.HasLogMatching(cursor.Term) || _history.AgreesWith(sender, lineage));
+        _store.TermAt(cursor.Index) == cursor.Term && (_bootstrapHistory.HasLogMatching(cursor.Term) || _bootstrapHistory.AgreesWith(sender, lineage));
 
     /// <summary>
     /// Whether the log already contains the sender's entry at this index. Compares the payloads if equal terms are not sufficient proof.
@@ -86,7 +86,7 @@ internal sealed partial class RaftLog
     {
         if (_store.TermAt(new LogIndex(index)) != entry.Term)
             return false;
-        return _history.HasLogMatching(entry.Term) || _history.AgreesWith(sender, lineage)
+        return _bootstrapHistory.HasLogMatching(entry.Term) || _bootstrapHistory.AgreesWith(sender, lineage)
             || (_store.TryGet(new LogIndex(index), out var localEntry) && localEntry.Bytes.Span.SequenceEqual(entry.Bytes.Span));
     }
 
@@ -131,7 +131,7 @@ internal sealed partial class RaftLog
         }
 
         if (_store.TermAt(new LogIndex(index)) == Term.One)
-            _history.InvalidateComparisons(); // term 1 is not unique across bootstraps, so its entries had to be compared
+            _bootstrapHistory.InvalidateComparisons(); // term 1 is not unique across bootstraps, so its entries had to be compared
         _pendingCalls.FailTruncated(index, _store, _step.Effects);
         var oldLast = Last.Index;
         _store.Truncate(new LogIndex(index));
@@ -139,7 +139,7 @@ internal sealed partial class RaftLog
         LowerDurableIndex(Last.Index);
         Configs.Truncate(index);
         if (index == 1)
-            _history.ClearLineage();
+            _bootstrapHistory.ClearLineage();
         return true;
     }
 
@@ -169,7 +169,7 @@ internal sealed partial class RaftLog
                 throw new InvalidOperationException($"The snapshot of leader {leader} lacks committed entries of this node: the group has two histories.");
             var oldCommit = Committed;
             var lost = _store.GetRange(new LogRange(lastKeptEntry.Index.Next, oldCommit.Index));
-            _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, lastKeptEntry, leader, [.. lost.TakeLast(MaxReportedLostEntries)], IsRebuilt: true, _history.Lineage));
+            _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, lastKeptEntry, leader, [.. lost.TakeLast(MaxReportedLostEntries)], IsRebuilt: true, _bootstrapHistory.Lineage));
         }
 
         _pendingCalls.OnSnapshotInstalled(snapshotCursor.Index, _step.Effects);
@@ -211,7 +211,7 @@ internal sealed partial class RaftLog
         var oldCommit = Committed;
 
         // If the snapshot comes from a different bootstrap, no local entry survives.
-        if (_history.IsDifferentLineage(lineage) && !oldCommit.Index.IsZero)
+        if (_bootstrapHistory.IsDifferentLineage(lineage) && !oldCommit.Index.IsZero)
             return LogCursor.Zero;
 
         // lastCommonEntry is the leader's upper bound for the last common entry. If the logs diverged within the compacted prefix, use that
@@ -235,7 +235,7 @@ internal sealed partial class RaftLog
         var entries = _store.GetRange(new LogRange(new LogIndex(firstReportedIndex), oldCommit.Index));
         var newCommit = new LogCursor(index == 1 ? Term.Zero : GetTerm(index - 1), new LogIndex(index - 1));
         var isRebuilt = _machine.TryReset();
-        _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, newCommit, leader, entries, isRebuilt, _history.Lineage));
+        _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, newCommit, leader, entries, isRebuilt, _bootstrapHistory.Lineage));
         if (isRebuilt)
         {
             Committed = LogCursor.Zero;

@@ -47,7 +47,7 @@ internal sealed partial class LogReplayCatchUp
         var isAnyBusy = false;
         if (!_usesOnlyLeader && start > _lastIndexToCompare && GetRequestStart(start) < start)
         {
-            foreach (var (peer, offer) in _offers)
+            foreach (var (peer, offer) in _availableRangesByPeer)
             {
                 var canServe = !_conflictingPeers.Contains(peer) && offer.Start.Value + 1 < start && offer.End.Value >= start;
                 if (!canServe || Host.Now < _ranges.GetOrAddSource(peer).BackoffUntil || !Host.Bonds.Contains(peer))

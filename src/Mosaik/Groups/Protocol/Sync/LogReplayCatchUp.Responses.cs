@@ -91,7 +91,7 @@ internal sealed partial class LogReplayCatchUp
         if (sender.Peer == Leader.Peer)
             _leaderBackoffUntil = Host.Now + RetryInterval;
         else
-            _offers.Remove(sender.Peer);
+            _availableRangesByPeer.Remove(sender.Peer);
     }
 
     // An entry with a higher term than the catch-up target comes from a newer leader, which this node does not know yet.

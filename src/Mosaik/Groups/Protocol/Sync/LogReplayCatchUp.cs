@@ -25,7 +25,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     private readonly RangeFetcher<EntryBlock> _ranges;
 
     // The entries that followers can serve. The start of each range is exclusive.
-    private readonly SortedDictionary<PeerId, LogRange> _offers = [];
+    private readonly SortedDictionary<PeerId, LogRange> _availableRangesByPeer = [];
 
     // Members that have sent entries that conflict with the leader's log. No more entries are requested from them.
     private readonly HashSet<PeerId> _conflictingPeers = [];
@@ -65,7 +65,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     public override void OnBondDown(BondView bond)
     {
         _ranges.RemoveSource(bond.Peer);
-        _offers.Remove(bond.Peer);
+        _availableRangesByPeer.Remove(bond.Peer);
         _conflictingPeers.Remove(bond.Peer);
         SendRequests();
     }
@@ -91,7 +91,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         {
             case ReplayMessage.AvailabilityResponse availability:
                 if (sender.Peer != Leader.Peer)
-                    _offers[sender.Peer] = availability.Range;
+                    _availableRangesByPeer[sender.Peer] = availability.Range;
                 break;
             case ReplayMessage.FetchResponse fetchResponse:
                 if (!OnFetchResponse(sender, fetchResponse))
@@ -111,9 +111,9 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         var last = Host.Log.Last.Index;
         _comparesBytes = NeedsByteComparison;
         _lastIndexToCompare = last.Value;
-        var lowest = Math.Min(Math.Min(Host.Committed.Index.Value, TargetIndex), last.Value);
+        var firstProbeIndex = Math.Min(Math.Min(Host.Committed.Index.Value, TargetIndex), last.Value);
         _startWithVerifiedOverlap = 0;
-        _probeIndex = _comparesBytes || lowest <= 1 ? 0 : lowest;
+        _probeIndex = _comparesBytes || firstProbeIndex <= 1 ? 0 : firstProbeIndex;
         _ranges.Restart(1, TargetIndex + 1);
     }
 

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// receiver asks for it.
 /// </summary>
 /// <remarks>Each member has at most one transfer, which expires when it is idle.</remarks>
-internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail tail, TermHistory terms) : SyncProvider
+internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail retainedEntries, TermHistory termHistory) : SyncProvider
 {
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
@@ -16,9 +16,9 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     private readonly SortedDictionary<PeerId, Transfer> _transfers = [];
     private readonly ChunkRequestQueue<ulong> _requests = new(host);
 
-    public override TermHistory? Terms => terms;
+    public override TermHistory? Terms => termHistory;
 
-    public override RetainedTail? RetainedEntries => tail;
+    public override RetainedTail? RetainedEntries => retainedEntries;
 
     public override TimeSpan NextDeadline
     {
@@ -61,7 +61,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     {
         base.OnCommitted(committed);
         if (!host.Settings.IsMajorityMode)
-            terms.Advance(host.Log, committed);
+            termHistory.Advance(host.Log, committed);
     }
 
     public override void OnBondDown(BondView bond)
@@ -116,7 +116,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         _transfers.Add(sender.Peer, new Transfer(id, reader) { ExpiresAt = host.Now + IdleTimeout });
         Send(sender, new StateMessage.Offer(id, host.Committed, host.CommittedConfigEntry, host.LineageToSend)
         {
-            Terms = terms.Last == host.Committed ? terms : null,
+            Terms = termHistory.Last == host.Committed ? termHistory : null,
         });
     }
 

@@ -77,7 +77,7 @@ internal sealed partial class GroupQuota
     }
 
     private (long FreeBytes, MemberUsage? Member, bool IsDisk) GetFreeCapacity(MemberUsage? member, Usage memory, Usage disk, long growth) =>
-        IsStored && disk.FreeBytes / QuotaRules.DiskAmplification is var freeBytes && freeBytes < memory.FreeBytes ? (freeBytes - growth, member, true) : (memory.FreeBytes - growth, member, false);
+        IsStoredOnDisk && disk.FreeBytes / QuotaRules.DiskAmplification is var freeBytes && freeBytes < memory.FreeBytes ? (freeBytes - growth, member, true) : (memory.FreeBytes - growth, member, false);
 
     private QuotaExceededException ReportQuotaExceeded(long bytes)
     {

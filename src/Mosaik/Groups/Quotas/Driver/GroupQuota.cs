@@ -24,7 +24,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     private volatile bool _isLoading = true;
     private MemberUsage? _leaderUsage;
     private PeerId? _leader;
-    private bool _isOnline, _isLearner, _isUnloaded;
+    private bool _isOnline, _isLearner, _hasFreedStateForSnapshot;
 
     public GroupSize Size => new(GroupSize.GetKey(context.GroupId), Volatile.Read(ref _stateBytes), Volatile.Read(ref _snapshotBytes));
 
@@ -35,7 +35,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
     private NodeBudget Budget => context.NodeContext.Budget;
 
-    private bool IsStored => context.Options.IsStored != false;
+    private bool IsStoredOnDisk => context.Options.IsStored != false;
 
     /// <summary>
     /// Records the current sizes. Runs at the end of each loop iteration, before completed calls release their reserved capacity.
@@ -43,7 +43,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     public void Update(RaftCore core, long logBytes, bool isCompactionEnabled, long diskBytes, bool isSavingSnapshot)
     {
         (_isOnline, _isLoading, _isLearner) = (core.IsOnline, core.IsCatchingUp, context.RequiresQuorum && !core.IsVoter);
-        (_leader, _isUnloaded) = (core.Leader, core.IsUnloaded);
+        (_leader, _hasFreedStateForSnapshot) = (core.Leader, core.IsUnloaded);
         var stateBytes = (machine?.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes);
         if (stateBytes != _stateBytes)
             context.Metrics.RecordStateSize(stateBytes);
@@ -81,7 +81,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
         // Writers ignore a learner's quota, so a learner is also suspended when the group grows beyond that quota. A voter that has
         // unloaded its state to receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
-        var cause = (mustFetch && !_isUnloaded) || _isLearner ? DescribeShortage(size) : null;
+        var cause = (mustFetch && !_hasFreedStateForSnapshot) || _isLearner ? DescribeShortage(size) : null;
         Budget.IncomingState.Set(ref _incomingBytes, mustFetch && cause is null ? size.Memory - _stateBytes : 0);
         return _suspension = cause is null ? null : _suspension ?? new(SuspensionKind.Rejoining, cause) { LacksState = true };
     }
@@ -95,7 +95,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
         // A replica can operate if its disk fits two snapshots. The disk quota then prevents further growth.
         var (requiredDisk, limit) = (2 * (Budget.Snapshots.Bytes - _snapshotBytes + size.SnapshotBytes), Budget.Disk.Limit);
-        return IsStored && size.SnapshotBytes > limit / 64 && requiredDisk > limit ? Describe("disk", requiredDisk, limit, "enlarge its volume or Mosaik:DiskQuota") : null;
+        return IsStoredOnDisk && size.SnapshotBytes > limit / 64 && requiredDisk > limit ? Describe("disk", requiredDisk, limit, "enlarge its volume or Mosaik:DiskQuota") : null;
 
         static string Describe(string resource, long requiredBytes, long quota, string fix) =>
             $"this replica is too small: the data needs {Usage.FormatBytes(requiredBytes)}, and its {resource} quota is {Usage.FormatBytes(quota)}; {fix}, or remove data";

@@ -35,7 +35,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     public void OnCommitted(string queue)
     {
         lock (_lock)
-            _core.OnCommitted(queue);
+            _core.OnRowsCommitted(queue);
         _signal.Set();
     }
 
@@ -69,7 +69,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         }
         catch (Exception error)
         {
-            var blocker = ReportFailure(error, _core.PollBlocker, stopToken);
+            var blocker = ReportFailure(error, _core.PollFailureReason, stopToken);
             lock (_lock)
                 _core.OnPollFailed(blocker, _context.Now);
         }

@@ -15,9 +15,9 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
 
     public TimeSpan NextPollAt { get; private set; }
 
-    public string? PollBlocker { get; private set; }
+    public string? PollFailureReason { get; private set; }
 
-    public void OnCommitted(string queue)
+    public void OnRowsCommitted(string queue)
     {
         // After a failure only polls cause retries, so that a busy application does not flood a full queue with batches.
         if (GetOrAdd(queue) is { Blocker: null } destination)
@@ -27,7 +27,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     /// <summary>Records the result of a poll: the creation time of each queue's oldest row. Wall times are Unix milliseconds.</summary>
     public void OnPolled(Dictionary<string, long> oldestRowTimes, TimeSpan now, long wallTime)
     {
-        (_lastPollAt, NextPollAt, PollBlocker) = (now, now + pollInterval, null);
+        (_lastPollAt, NextPollAt, PollFailureReason) = (now, now + pollInterval, null);
         foreach (var (queue, destination) in _queues.Where(entry => !oldestRowTimes.ContainsKey(entry.Key)).ToList())
         {
             destination.OldestRow = null;
@@ -45,7 +45,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
         }
     }
 
-    public void OnPollFailed(string blocker, TimeSpan now) => (NextPollAt, PollBlocker) = (now + pollInterval, blocker);
+    public void OnPollFailed(string blocker, TimeSpan now) => (NextPollAt, PollFailureReason) = (now + pollInterval, blocker);
 
     /// <summary>Returns the queues to forward to now, each with the reason why its last attempt failed.</summary>
     public List<(string Queue, string? Blocker)> TakeDueQueues()
@@ -72,7 +72,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     /// <summary>Returns the queues whose rows are overdue. A null queue means that the outbox itself cannot be read.</summary>
     public IEnumerable<(string? Queue, TimeSpan Age, string? Blocker)> FindStuckQueues(TimeSpan now) => _queues
         .Select(entry => (Queue: (string?)entry.Key, Age: now - (entry.Value.OldestRow?.Since ?? now), Blocker: entry.Value.Blocker))
-        .Prepend((Queue: null, Age: now - _lastPollAt, Blocker: PollBlocker))
+        .Prepend((Queue: null, Age: now - _lastPollAt, Blocker: PollFailureReason))
         .Where(static candidate => candidate.Age >= StuckThreshold);
 
     private Destination GetOrAdd(string queue) => _queues.TryGetValue(queue, out var destination) ? destination : _queues[queue] = new();

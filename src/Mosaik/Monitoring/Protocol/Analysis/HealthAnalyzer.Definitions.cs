@@ -107,7 +107,7 @@ internal sealed partial class HealthAnalyzer
                 + "writes there do not reach the other nodes, and are not merged later.",
             conflictsWithoutLeader.Count == 0 ? "" : $"Calls to {Phrases.FormatList(conflictsWithoutLeader.Select(static conflict => conflict.Outlier.Name))} fail on {nodes}.");
         var groupsMissingVoters = conflicts.Select(static conflict => conflict.Baseline?.Group).OfType<GroupView>()
-            .Where(group => !IsExplained(group.Id) && CountMissingVoters(group) is > 0 and var missingCount && missingCount <= outlier.Nodes.Count && !HasUnexplainedOutage(group));
+            .Where(group => !HasReportedProblem(group.Id) && CountMissingVoters(group) is > 0 and var missingCount && missingCount <= outlier.Nodes.Count && !HasUnexplainedOutage(group));
         AddRootCause(
             new Problem(conflictsWithLeader.Count > 0 || baseline is null ? Level.Unhealthy : Level.Degraded, summary, cause, impact, fix) { Nodes = outlier.Nodes, Subjects = ToSubjects(separateGroups, Level.Unhealthy) },
             [.. groupsMissingVoters]);

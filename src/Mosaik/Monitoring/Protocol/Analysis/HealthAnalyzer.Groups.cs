@@ -248,7 +248,7 @@ internal sealed partial class HealthAnalyzer
     {
         foreach (var item in GetRecentEvents(NodeEventKind.TakenBack, TimeSpan.FromMinutes(1)).DistinctBy(static item => item.Data.Subject))
         {
-            if (FindGroup(item) is not { Store: null } group || IsExplained(group.Id))
+            if (FindGroup(item) is not { Store: null } group || HasReportedProblem(group.Id))
                 continue;
             _problems.Add(new Problem(
                 Level.Degraded,

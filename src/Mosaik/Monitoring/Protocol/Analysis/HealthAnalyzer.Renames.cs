@@ -21,7 +21,7 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindRenamedStreams()
     {
-        var streams = _overview.Streams.Where(stream => IsNamedAfterClass(stream) && !IsExplained(stream.Id))
+        var streams = _overview.Streams.Where(stream => IsNamedAfterClass(stream) && !HasReportedProblem(stream.Id))
             .Select(stream => (View: stream, Nodes: stream.Producers.Union(stream.Consumers.Select(static c => c.Node)).Where(IsUp).ToList()))
             .Where(static stream => stream.Nodes.Count > 0).OrderBy(static stream => stream.Nodes.Count).Take(MaxRenameCandidates).ToList();
         var pairs =

@@ -24,7 +24,7 @@ internal sealed partial class HealthAnalyzer
     private HealthAnalyzer(NetworkOverview overview) =>
         (_overview, _nodes, _brokenPaths) = (overview, overview.Nodes.ToDictionary(static node => node.Id), new BrokenPaths(overview.Nodes, overview.Paths));
 
-    private IEnumerable<GroupView> UnexplainedGroups => _overview.Groups.Where(group => !IsExplained(group.Id));
+    private IEnumerable<GroupView> UnexplainedGroups => _overview.Groups.Where(group => !HasReportedProblem(group.Id));
 
     public static HealthAssessment Analyze(NetworkOverview overview)
     {
@@ -138,7 +138,7 @@ internal sealed partial class HealthAnalyzer
         });
     }
 
-    private bool IsExplained(UniqueId subject) => _problems.Exists(problem => problem.Subjects.Any(entry => entry.Id == subject));
+    private bool HasReportedProblem(UniqueId subject) => _problems.Exists(problem => problem.Subjects.Any(entry => entry.Id == subject));
 
     private bool IsUnresponsive(PeerId node) => _nodes.GetValueOrDefault(node)?.State == NodeState.Unresponsive;
 

@@ -35,9 +35,9 @@ internal static class RedoReplay
             throw CreateDamageError();
         List<RedoRecord> records = [];
         var reader = new SegmentReader(bytes, header);
-        for (var at = reader.Position; reader.TryRead(out var batch, out _); at = reader.Position)
+        for (var batchOffset = reader.Position; reader.TryRead(out var batch, out _); batchOffset = reader.Position)
         {
-            var body = bytes.AsMemory((int)at + BatchHeader.Length, batch.BodyLength);
+            var body = bytes.AsMemory((int)batchOffset + BatchHeader.Length, batch.BodyLength);
             for (; RedoRecord.TryRead(body, out var record); body = body[(RedoRecord.HeaderLength + record.Batch.Length)..])
                 records.Add(record);
             if (!body.IsEmpty)

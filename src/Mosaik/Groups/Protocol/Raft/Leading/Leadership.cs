@@ -105,7 +105,7 @@ internal sealed class Leadership
     }
 
     /// <summary>Appends the entry that activates a feature level, if that is possible now.</summary>
-    public void ActivateLevel(int level, RaftSettings settings)
+    public void ActivateFeatureLevel(int level, RaftSettings settings)
     {
         if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted || _isTransferringLeadership
             || !voterSet.Contains(settings.Member) || FeatureLevelBlocker.Find(level, settings, _bonds, _log.Configs) is not null)

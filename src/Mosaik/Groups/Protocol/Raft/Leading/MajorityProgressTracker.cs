@@ -17,9 +17,9 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     private readonly StepContext _step;
     private readonly BondTable _bonds;
     private readonly VoterProgress _progress;
-    private readonly VoterReplacement _replacement;
-    private readonly VoteHandover _handover;
-    private TimeSpan? _minoritySince;
+    private readonly VoterReplacement _voterReplacement;
+    private readonly VoteHandover _leavingVoterHandover;
+    private TimeSpan? _belowMajoritySince;
 
     public MajorityProgressTracker(
         RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, MajorityQuorumPolicy quorumPolicy, LostVoters lostVoters,
@@ -27,8 +27,8 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     {
         (_settings, _step, _bonds, _configs, _quorumPolicy) = (settings, step, bonds, configs, quorumPolicy);
         _progress = new VoterProgress(step.Now);
-        _handover = new VoteHandover(settings, step, bonds, configs, quorumPolicy.Departure, _progress);
-        _replacement = new VoterReplacement(settings, step, bonds, configs, lostVoters, _progress, quorumPolicy.Departure, _handover);
+        _leavingVoterHandover = new VoteHandover(settings, step, bonds, configs, quorumPolicy.Departure, _progress);
+        _voterReplacement = new VoterReplacement(settings, step, bonds, configs, lostVoters, _progress, quorumPolicy.Departure, _leavingVoterHandover);
         FirstEntry = firstEntry;
     }
 
@@ -91,25 +91,25 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override void OnHeartbeat(ulong commitIndex)
     {
-        _replacement.OnHeartbeat(commitIndex);
+        _voterReplacement.OnHeartbeat(commitIndex);
         _quorumPolicy.ReportSurplusVoters();
 
         // Warn only if the voter set stays below a majority of its target size. That state is normal for a short time while a cluster shuts
         // down.
-        _minoritySince = _configs.IsBelowMajority ? _minoritySince ?? _step.Now : null;
-        if (_step.Now - _minoritySince >= _settings.FallbackElectionTimeout)
+        _belowMajoritySince = _configs.IsBelowMajority ? _belowMajoritySince ?? _step.Now : null;
+        if (_step.Now - _belowMajoritySince >= _settings.FallbackElectionTimeout)
             _quorumPolicy.ReportMissingQuorum();
     }
 
     public override bool CanBeSuccessor(BondView bond) => base.CanBeSuccessor(bond) && bond.IsVoterOrStandby && GetMatchIndex(bond) is not null;
 
-    public override bool TryRecordLeavingVoters(ulong commitIndex) => _handover.TryRecordLeaveRequest(commitIndex);
+    public override bool TryRecordLeavingVoters(ulong commitIndex) => _leavingVoterHandover.TryRecordLeaveRequest(commitIndex);
 
-    public override bool MayRelease(GroupMember member, bool isConfigCommitted) => _handover.MayRelease(member, isConfigCommitted);
+    public override bool MayRelease(GroupMember member, bool isConfigCommitted) => _leavingVoterHandover.MayRelease(member, isConfigCommitted);
 
-    public override ConfigEntry? GetNextConfigChange(ulong commitIndex) => _replacement.GetNextConfigChange(commitIndex);
+    public override ConfigEntry? GetNextConfigChange(ulong commitIndex) => _voterReplacement.GetNextConfigChange(commitIndex);
 
-    public override VoterRemoval? OnVoterRemoved(GroupMember member) => _replacement.OnVoterRemoved(member);
+    public override VoterRemoval? OnVoterRemoved(GroupMember member) => _voterReplacement.OnVoterRemoved(member);
 
     /// <summary>The highest value that a quorum of the voter set has reached. All of the leader's quorums are computed here.</summary>
     /// <param name="leaderValue">The leader's value, which counts only if the leader is in the set.</param>

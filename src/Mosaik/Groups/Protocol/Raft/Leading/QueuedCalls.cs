@@ -44,7 +44,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
             var previous = log.Last;
             _batch.Clear();
             long bytes = 0;
-            var first = callIndex;
+            var firstCallIndex = callIndex;
             do
             {
                 var queuedCall = _calls[callIndex];
@@ -61,7 +61,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
             while (callIndex < _calls.Count && bytes + _calls[callIndex].Bytes <= settings.MaxBatchBytes
                 && _batch.Count + _calls[callIndex].Count <= settings.MaxBatchCommands);
             replicator.Send(previous, CollectionsMarshal.AsSpan(_batch));
-            OnAppended(first, callIndex, previous.Index.Value, term);
+            OnAppended(firstCallIndex, callIndex, previous.Index.Value, term);
         }
 
         _batch.Clear();
@@ -112,9 +112,9 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         }
     }
 
-    private void OnAppended(int first, int end, ulong previous, Term term)
+    private void OnAppended(int firstCallIndex, int end, ulong previous, Term term)
     {
-        for (var i = first; i < end; i++)
+        for (var i = firstCallIndex; i < end; i++)
         {
             var call = _calls[i];
             var assignedRange = LogRange.FromBounds(previous + 1, previous + (ulong)call.Count);

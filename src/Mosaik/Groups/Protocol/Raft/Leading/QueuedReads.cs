@@ -15,7 +15,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     /// <summary>
     /// How long a read waits for the fastest quorum (the voters that responded first to earlier rounds) before the leader asks all members.
     /// </summary>
-    public static readonly TimeSpan ProbeTimeout = TimeSpan.FromMilliseconds(10);
+    public static readonly TimeSpan FastestQuorumTimeout = TimeSpan.FromMilliseconds(10);
 
     // Ordered by arrival, so reads that have been assigned a heartbeat round precede unassigned reads (round 0).
     private readonly List<QueuedRead> _reads = [];
@@ -42,7 +42,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     {
         var deadline = TimeSpan.MaxValue;
         for (var i = _reads.Count - 1; i >= 0 && _reads[i].Round > broadcastRound; i--)
-            deadline = _reads[i].AssignedAt + ProbeTimeout;
+            deadline = _reads[i].AssignedAt + FastestQuorumTimeout;
         return deadline;
     }
 

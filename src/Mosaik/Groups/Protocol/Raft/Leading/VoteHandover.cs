@@ -75,7 +75,7 @@ internal sealed class VoteHandover(
         return false;
     }
 
-    private bool IsStandby(BondView bond, VoterSet voterSet) => bond.IsStayingVoter && !voterSet.Contains(bond.Member)
+    private bool IsStandby(BondView bond, VoterSet voterSet) => bond.IsStayingVoterOrStandby && !voterSet.Contains(bond.Member)
         && (voterSet.Count < settings.GetTargetSize(voterSet)
             ? departure.Selection.MayFillVacancy(bond, voterSet)
             : departure.MembersAwaitingRelease.Exists(member => voterSet.Contains(member) && departure.Selection.MayReplace(bond, member)));

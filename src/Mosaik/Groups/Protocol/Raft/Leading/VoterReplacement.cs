@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// </summary>
 internal sealed class VoterReplacement(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters lostVoters, VoterProgress progress, DepartureTracker departure,
-    VoteHandover handover)
+    VoteHandover leavingVoterHandover)
 {
     private readonly VoterSelection _selection = departure.Selection;
     private readonly VoterCountAgreement _agreement = new(settings, bonds);
@@ -37,7 +37,7 @@ internal sealed class VoterReplacement(
         var size = settings.GetTargetSize(voterSet);
         if (ProposeResize(voterSet, size, commitIndex) is { } resize)
             return resize;
-        if (voterSet.Count <= size && handover.MayShrinkVoterSet(voterSet) && ProposeReduction(voterSet, size) is { } reduction && CanCommit(reduction))
+        if (voterSet.Count <= size && leavingVoterHandover.MayShrinkVoterSet(voterSet) && ProposeRemovalWithoutReplacement(voterSet, size) is { } reduction && CanCommit(reduction))
             return reduction;
         if (voterSet.Count < size)
             return ProposeFillVacancy(voterSet, commitIndex);
@@ -58,25 +58,25 @@ internal sealed class VoterReplacement(
     // A resize entry changes only the target size and keeps the same voters. Later entries then add or remove one voter at a time.
     private ConfigEntry? ProposeResize(VoterSet voterSet, int size, ulong commitIndex)
     {
-        var targetSize = _agreement.GetTargetCount(size);
+        var desiredSize = _agreement.GetTargetCount(size);
 
         // A reduced voter set (one that lost voters without replacement) uses special quorum rules, which a resize entry turns off. Resize
         // such a set only if its ordinary quorum is a majority of the new size.
-        if (targetSize == size || (configs.IsReduced && voterSet.QuorumSize <= targetSize / 2) || !CanCommit(CreateResizeEntry(voterSet, targetSize)))
+        if (desiredSize == size || (configs.IsReduced && voterSet.QuorumSize <= desiredSize / 2) || !CanCommit(CreateResizeEntry(voterSet, desiredSize)))
             return null;
         var availableCount = 0;
         foreach (var member in voterSet.Members)
             availableCount += departure.GetPhase(member) == DeparturePhase.None ? 1 : 0;
         foreach (var bond in bonds)
             availableCount += IsCaughtUpStandby(bond, voterSet, commitIndex) && _selection.MayEnlarge(bond, voterSet) ? 1 : 0;
-        return targetSize < size || availableCount >= targetSize ? CreateResizeEntry(voterSet, targetSize) : null;
+        return desiredSize < size || availableCount >= desiredSize ? CreateResizeEntry(voterSet, desiredSize) : null;
     }
 
     private ConfigEntry CreateResizeEntry(VoterSet voterSet, int size) => new(ConfigChangeKind.Resize, settings.Member, new VoterSet(voterSet.Members, size));
 
     // A voter can be removed without replacement only if the configuration has an explicit target size. If it has none, propose that size
     // first.
-    private ConfigEntry? ProposeReduction(VoterSet voterSet, int size)
+    private ConfigEntry? ProposeRemovalWithoutReplacement(VoterSet voterSet, int size)
     {
         if (_selection.FindVoterToDrop(voterSet) is not { } voterToDrop)
             return null;
@@ -90,7 +90,7 @@ internal sealed class VoterReplacement(
         BondView? choice = null;
         foreach (var bond in bonds)
         {
-            if ((IsCaughtUpStandby(bond, voterSet, commitIndex) || handover.CanTakeOver(bond, voterSet)) && _selection.MayFillVacancy(bond, voterSet)
+            if ((IsCaughtUpStandby(bond, voterSet, commitIndex) || leavingVoterHandover.CanTakeOver(bond, voterSet)) && _selection.MayFillVacancy(bond, voterSet)
                 && CanCommit(CreateAddEntry(bond)))
                 choice = ChooseBetter(choice, bond, voterSet);
         }
@@ -130,12 +130,12 @@ internal sealed class VoterReplacement(
 
     private BondView? FindStandbyForLeavingVoter(VoterSet voterSet)
     {
-        if (!handover.HasLeaveRequest)
+        if (!leavingVoterHandover.HasLeaveRequest)
             return null;
         BondView? choice = null;
         foreach (var bond in bonds)
         {
-            if (handover.CanTakeOver(bond, voterSet))
+            if (leavingVoterHandover.CanTakeOver(bond, voterSet))
                 choice = ChooseBetter(choice, bond, voterSet);
         }
 

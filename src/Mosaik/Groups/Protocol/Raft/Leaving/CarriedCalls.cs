@@ -25,12 +25,12 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
 
     /// <summary>Records that the leader of the current term is transferring leadership.</summary>
     /// <param name="term">The current term.</param>
-    /// <param name="leader">The connection to the leader; null if this node is the leader or is not connected to it.</param>
+    /// <param name="leaderBond">The connection to the leader; null if this node is the leader or is not connected to it.</param>
     /// <param name="lastIndex">The last index of the leader's log, if the leader itself has reported it.</param>
-    public void OnHandoverAnnounced(Term term, BondView? leader, LogIndex? lastIndex)
+    public void OnHandoverAnnounced(Term term, BondView? leaderBond, LogIndex? lastIndex)
     {
-        if (_latestHandover?.Term != term || _latestHandover.Leader != leader)
-            _latestHandover = new Handover(term, leader);
+        if (_latestHandover?.Term != term || _latestHandover.LeaderBond != leaderBond)
+            _latestHandover = new Handover(term, leaderBond);
         _latestHandover.LastAcknowledgedIndex = lastIndex ?? _latestHandover.LastAcknowledgedIndex;
         Deadline = step.Now + settings.ForwardTimeout;
     }
@@ -38,12 +38,12 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <summary>Handles the old leader's final heartbeat if it arrives after the successor's RequestVote.</summary>
     public void OnLateHeartbeat(Term term, BondView bond, LogIndex lastIndex)
     {
-        if (_pendingHandover is { } handover && handover.Term == term && handover.Leader == bond)
+        if (_pendingHandover is { } handover && handover.Term == term && handover.LeaderBond == bond)
             handover.LastAcknowledgedIndex = lastIndex;
     }
 
     /// <summary>Returns the old leader's term if carried calls are waiting for acknowledgements on this connection; otherwise null.</summary>
-    public Term? GetAwaitedAckTerm(BondView bond) => _pendingHandover?.Leader == bond ? _pendingHandover.Term : null;
+    public Term? GetAwaitedAckTerm(BondView bond) => _pendingHandover?.LeaderBond == bond ? _pendingHandover.Term : null;
 
     /// <summary>
     /// Keeps the pending calls when the leader changes. Returns false if no transfer was announced, in which case the calls must fail.
@@ -70,7 +70,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// </summary>
     public void EndStep()
     {
-        if (_pendingHandover is { Leader: { } bond } handover && handover.LastSurvivingIndex <= handover.LastAcknowledgedIndex)
+        if (_pendingHandover is { LeaderBond: { } bond } handover && handover.LastSurvivingIndex <= handover.LastAcknowledgedIndex)
             pendingCalls.RedirectCommands(bond, step.Effects);
         if (step.Now >= Deadline)
         {
@@ -83,11 +83,11 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
             _pendingHandover = null;
     }
 
-    private sealed class Handover(Term term, BondView? leader)
+    private sealed class Handover(Term term, BondView? leaderBond)
     {
         public Term Term => term;
 
-        public BondView? Leader => leader;
+        public BondView? LeaderBond => leaderBond;
 
         /// <summary>The index up to which the leader's acknowledgements have arrived.</summary>
         public LogIndex? LastAcknowledgedIndex { get; set; }

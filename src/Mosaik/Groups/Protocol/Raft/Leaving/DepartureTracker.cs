@@ -53,7 +53,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     /// applies only while at least one voter or standby (a member that could replace a voter) is not leaving.
     /// </summary>
     public bool ShouldPreserveQuorum => settings.PreservesQuorumOnShutdown && !configs.IsBelowMajority
-        && (Phase == DeparturePhase.None || AnyBondMatches(static (_, bond) => bond.IsStayingVoter));
+        && (Phase == DeparturePhase.None || AnyBondMatches(static (_, bond) => bond.IsStayingVoterOrStandby));
 
     // Long enough for the leader to respond, and for announcements from members that are leaving at the same time to arrive.
     private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
@@ -131,13 +131,13 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             return;
         }
 
-        var isNeeded = voterSet is not null && IsNeeded(voterSet);
+        var isLocalVoteNeeded = voterSet is not null && IsLocalVoteNeeded(voterSet);
         var canLeaderRelease = leader is { } leaderMember && bonds.Find(leaderMember) is not { AnnouncesDeparture: false };
         if (awaitsSuccessor)
             _graceDeadline = null;
-        else if (!isNeeded && !canLeaderRelease)
+        else if (!isLocalVoteNeeded && !canLeaderRelease)
             MarkFinal();
-        else if (!isNeeded || (leader is not null && !canLeaderRelease && IsNextToLeave(voterSet!))) // a needed vote implies a voter set
+        else if (!isLocalVoteNeeded || (leader is not null && !canLeaderRelease && IsNextToLeave(voterSet!))) // a needed vote implies a voter set
             MarkFinalAfterGracePeriod();
         else
             _graceDeadline = null;
@@ -161,20 +161,20 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
 
     private int CountPresentNonFinalVoters(VoterSet voterSet) => voterSet.Members.Count(member => GetPhase(member) < DeparturePhase.Final);
 
-    private bool IsChanging(VoterSet voterSet) => voterSet != configs.Committed || voterSet.Count > settings.GetTargetSize(voterSet);
+    private bool IsMembershipChanging(VoterSet voterSet) => voterSet != configs.Committed || voterSet.Count > settings.GetTargetSize(voterSet);
 
-    private bool IsNeeded(VoterSet voterSet) => HasVote(settings.Member)
-        && (IsChanging(voterSet) || ShouldPreserveQuorum || AnyBondMatches(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
+    private bool IsLocalVoteNeeded(VoterSet voterSet) => HasVote(settings.Member)
+        && (IsMembershipChanging(voterSet) || ShouldPreserveQuorum || AnyBondMatches(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
             || Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null);
 
     // Whether a staying voter could permanently lose its quorum if this node stopped without a release.
-    private bool DependsOnRelease(BondView bond) => Selection.NeedsPermissionToStop(settings.Member) && bond is { IsStayingVoter: true, SupportsReducedVoterSets: true };
+    private bool DependsOnRelease(BondView bond) => Selection.NeedsPermissionToStop(settings.Member) && bond is { IsStayingVoterOrStandby: true, SupportsReducedVoterSets: true };
 
-    private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
+    private bool IsStandby(BondView bond) => bond.IsStayingVoterOrStandby && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 
     // A leader that runs an earlier version replaces a voter only after the voter has stopped. Leaving voters therefore stop one at a time,
     // in id order. Each waits until the remaining voters plus one standby can commit the entry that adds the standby.
-    private bool IsNextToLeave(VoterSet voterSet) => !IsChanging(voterSet) && CountPresentNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
+    private bool IsNextToLeave(VoterSet voterSet) => !IsMembershipChanging(voterSet) && CountPresentNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
         && !voterSet.Members.Any(member => member < settings.Member && GetPhase(member) == DeparturePhase.Announced);
 
     private bool AnyBondMatches(Func<DepartureTracker, BondView, bool> isMatch)

@@ -62,7 +62,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
             return;
         var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable);
         _absentMembers.RemoveAll(entry => entry.Record.Member == bond.Member);
-        _absentMembers.Add((record, bond is { IsStayingVoter: true, HasDeparted: false } ? step.Now + ReconnectTimeout : TimeSpan.MinValue));
+        _absentMembers.Add((record, bond is { IsStayingVoterOrStandby: true, HasDeparted: false } ? step.Now + ReconnectTimeout : TimeSpan.MinValue));
         if (_absentMembers.Count > MaxAbsentMembers + (configs.Current?.Count ?? 0))
             _absentMembers.RemoveAt(_absentMembers.FindIndex(entry => configs.Current?.Contains(entry.Record.Member) != true));
     }

@@ -16,14 +16,14 @@ internal sealed class MajorityQuorumPolicy(
 
     private readonly LostVoters _lostVoters = new(settings, step, configs);
     private readonly BootstrapQuorum _bootstrapRule = new(settings, configs);
-    private bool _isVoter = settings.IsVoter;
+    private bool _hasVoterRole = settings.IsVoter;
     private Term _termToExceed; // the highest term of a candidate that cannot win; this node campaigns above it
     private TimeSpan _nextSurplusReportAt;
     private TimeSpan _nextNoQuorumReportAt;
 
-    public override bool IsVoter => _isVoter;
+    public override bool IsVoter => _hasVoterRole;
 
-    public override bool CountsTowardQuorum => _isVoter;
+    public override bool CountsTowardQuorum => _hasVoterRole;
 
     public override bool IsCommittedVoter => configs.Committed?.Contains(settings.Member) == true;
 
@@ -51,14 +51,14 @@ internal sealed class MajorityQuorumPolicy(
     /// member, so a single further failure can cause a loss of quorum.
     /// </remarks>
     public override bool IsSettled => !_bootstrapRule.IsActive
-        && (!_isVoter || configs.Committed is not { } voterSet || IsVoterSetComplete || (IsCommittedVoter && voterSet.Count <= settings.GetTargetSize(voterSet)));
+        && (!_hasVoterRole || configs.Committed is not { } voterSet || IsVoterSetComplete || (IsCommittedVoter && voterSet.Count <= settings.GetTargetSize(voterSet)));
 
     public override QuorumStatus QuorumStatus
     {
         get
         {
             if (configs.Current is not { } voterSet || _bootstrapRule.IsActive)
-                return new QuorumStatus(0, _bootstrapRule.BootstrapQuorumSize, ConnectedVoterCount + (_isVoter ? 1 : 0), 0, settings.AllowBootstrap || configs.Current is not null);
+                return new QuorumStatus(0, _bootstrapRule.BootstrapQuorumSize, ConnectedVoterCount + (_hasVoterRole ? 1 : 0), 0, settings.AllowBootstrap || configs.Current is not null);
             var (presentCount, restartedWithoutStateCount) = (0, 0);
             foreach (var member in voterSet.Members)
             {
@@ -93,7 +93,7 @@ internal sealed class MajorityQuorumPolicy(
         }
     }
 
-    public override void BecomeVoter() => _isVoter = true;
+    public override void BecomeVoter() => _hasVoterRole = true;
 
     public override Term GetNextTerm(Term current) => _termToExceed > current ? _termToExceed.Next : current.Next;
 
@@ -169,7 +169,7 @@ internal sealed class MajorityQuorumPolicy(
     /// <summary>Raises an event if more voters are running than are allowed after the bootstrap.</summary>
     public void ReportSurplusVoters()
     {
-        var voters = ConnectedVoterCount + (_isVoter ? 1 : 0);
+        var voters = ConnectedVoterCount + (_hasVoterRole ? 1 : 0);
         var limit = _bootstrapRule.MaxVotersAfterBootstrap;
         if (voters > limit)
             ReportTooManyVoters(voters, limit);
@@ -183,7 +183,7 @@ internal sealed class MajorityQuorumPolicy(
 
     public override void OnBondDown(GroupMember member, bool hasDeparted) => _lostVoters.RecordDisconnect(member, hasDeparted);
 
-    private bool IsPresent(GroupMember member) => member == settings.Member ? _isVoter : bonds.HasVoter(member);
+    private bool IsPresent(GroupMember member) => member == settings.Member ? _hasVoterRole : bonds.HasVoter(member);
 
     private bool HasEveryVote(Election election)
     {

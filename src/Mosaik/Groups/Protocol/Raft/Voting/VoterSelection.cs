@@ -48,7 +48,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         var (achievableSize, isDiskAvailable) = (voterSet.Count, false);
         foreach (var bond in bonds)
         {
-            if (bond.IsStayingVoter && !voterSet.Contains(bond.Member))
+            if (bond.IsStayingVoterOrStandby && !voterSet.Contains(bond.Member))
                 (achievableSize, isDiskAvailable) = (achievableSize + 1, isDiskAvailable || bond.IsDurable);
         }
 

@@ -33,7 +33,7 @@ internal sealed class ZoneCounter(RaftSettings settings, BondTable bonds)
         {
             var isInZone = other == settings.Member
                 ? countsSelf && IsSameZone(settings.Zone, zone)
-                : bonds.Find(other) is { IsStayingVoter: true } bond && IsSameZone(bond.Profile.Zone, zone);
+                : bonds.Find(other) is { IsStayingVoterOrStandby: true } bond && IsSameZone(bond.Profile.Zone, zone);
             count += isInZone && other != member ? 1 : 0;
         }
 
