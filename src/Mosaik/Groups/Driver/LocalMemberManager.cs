@@ -228,7 +228,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         try
         {
             // With many groups, scans wait in the queue for openings. They then share listings, and do not occupy all disk threads.
-            var (listings, isQueued) = (dataDirectory.Index.ListingCount, context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups);
+            var (listings, isQueued) = (dataDirectory.GroupFiles.ListingCount, context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups);
             await _diskJobs.RunAsync(() => _definitionDriver.Scan = DirectoryScan.Run(dataDirectory, context, registration, listings), isQueued).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

@@ -46,6 +46,22 @@ public sealed class OverloadedStartTests : IDisposable
     });
 
     [Fact]
+    public void A_trickle_of_new_groups_does_not_prolong_the_pacing_of_stuck_groups() => _world.Run(async () =>
+    {
+        var hosts = await _world.StartAsync(3);
+        Join(hosts[..2], DefinitionRegistry.MaxUnbatchedGroups + 1, "incomplete");
+        for (var i = 0; i < 7; i++)
+        {
+            await UntilCompleteAsync(Join(hosts, 1, $"tenant {i}"));
+            await _world.World.DelayAsync(15);
+        }
+
+        var groups = Join(hosts, 1);
+        await UntilCompleteAsync(groups);
+        Assert.All(groups, static node => Assert.Equal(TimeSpan.Zero, node[0].Driver.Context.Loop.TimeoutExtension));
+    });
+
+    [Fact]
     public void The_work_for_a_new_group_does_not_grow_with_the_number_of_existing_groups() => _world.Run(async () =>
     {
         var hosts = await _world.StartAsync(3);

@@ -8,9 +8,10 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// </summary>
 internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> startingGroups)
 {
-    private static readonly TimeSpan ProgressTimeout = TimeSpan.FromSeconds(20), ActiveExtension = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ProgressTimeout = TimeSpan.FromSeconds(20), ActiveExtension = TimeSpan.FromSeconds(5), JoinPeriod = TimeSpan.FromMinutes(1);
 
     private readonly HashSet<GroupId> _pendingGroups = [.. startingGroups];
+    private readonly long _startedAt = time.GetTimestamp();
     private long _lastProgressAt = time.GetTimestamp();
     private volatile bool _isComplete;
 
@@ -25,7 +26,8 @@ internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> start
     /// <summary>Records a change of a group's announcement. Calls must not overlap.</summary>
     public void OnGroupChanged(GroupId group, bool isStarting)
     {
-        if (isStarting && _pendingGroups.Count > DefinitionRegistry.MaxUnbatchedGroups)
+        // Without the time limit, each new group would prolong a burst whose other groups never bootstrap.
+        if (isStarting && _pendingGroups.Count > DefinitionRegistry.MaxUnbatchedGroups && time.GetElapsedTime(_startedAt) < JoinPeriod)
             _pendingGroups.Add(group);
         if (isStarting ? _pendingGroups.Contains(group) : _pendingGroups.Remove(group))
             Volatile.Write(ref _lastProgressAt, time.GetTimestamp());

@@ -24,6 +24,12 @@ internal sealed class StartupPacing(PeerId localId, TimeProvider time)
     /// <summary>Records a change of a group's announcement. Calls must not overlap.</summary>
     public void UpdateBurst(GroupId group, bool isStarting)
     {
+        if (Burst is { IsActive: false })
+        {
+            _startingGroups.Clear(); // groups that are stuck must not start another burst
+            Burst = null;
+        }
+
         _ = isStarting ? _startingGroups.Add(group) : _startingGroups.Remove(group);
         if (Burst is { IsActive: true })
             Burst.OnGroupChanged(group, isStarting);

@@ -109,7 +109,7 @@ internal static class DefinitionCodec
         var changes = SplitRecords(previous);
         changes.SymmetricExceptWith(SplitRecords(current));
         families.UnionWith(changes.Select(static record => GetFamilyKey(Convert.FromBase64String(record))));
-        return !families.Contains(ConfirmedCluster) && !families.Contains(UnconfirmedCluster);
+        return !families.Contains(ConfirmedClusterFamilyKey) && !families.Contains(UnconfirmedClusterFamilyKey);
     }
 
     private static HashSet<string> SplitRecords(ReadOnlySpan<byte> bytes)

@@ -67,6 +67,9 @@ internal sealed record RaftSettings
     /// <summary>The minimum time without a leader before a node campaigns.</summary>
     public TimeSpan ElectionTimeout { get => _configuredTimeouts.Normal + TimeoutExtension; init => _configuredTimeouts.Normal = value; }
 
+    /// <summary>The election timeout without <see cref="TimeoutExtension"/>. Heartbeats must fit it, because followers may have no extension.</summary>
+    public TimeSpan BaseElectionTimeout => _configuredTimeouts.Normal;
+
     /// <summary>A temporary addition to <see cref="ElectionTimeout"/> and <see cref="FallbackElectionTimeout"/>.</summary>
     public TimeSpan TimeoutExtension { get; set; }
 

@@ -134,8 +134,8 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
 
         // Followers with pre-vote may use a short election timeout, so send at least four heartbeats per timeout. HeartbeatInterval itself
         // cannot be lowered for this purpose, because it is hashed into the group id.
-        if (settings.ElectionTimeout / 4 < settings.HeartbeatInterval && bonds is { Count: > 0, AllSupportPreVote: true })
-            NextHeartbeatAt = step.Now + (settings.ElectionTimeout / 4);
+        if (settings.BaseElectionTimeout / 4 < settings.HeartbeatInterval && bonds is { Count: > 0, AllSupportPreVote: true })
+            NextHeartbeatAt = step.Now + (settings.BaseElectionTimeout / 4);
         _announcedCommit = log.Committed.Index.Value;
         BroadcastRound = Round;
         _isHeartbeatRequested = false;
