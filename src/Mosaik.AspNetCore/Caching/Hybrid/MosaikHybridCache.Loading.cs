@@ -103,7 +103,7 @@ internal sealed partial class MosaikHybridCache
         // This call skipped the cache read to force a refresh. Remove the value that an earlier SetAsync replicated, or it would be served
         // again after the refreshed value expires.
         if (!request.CanReadSharedValues && settings.IsFlagClear(request.L2 is null ? DisableLocalCacheWrite : DisableDistributedCacheWrite))
-            await AwaitSendAsync(_sharedValues.RemoveAsync(dependencies[0])).ConfigureAwait(false);
+            await WarnIfNodeStoppedAsync(_sharedValues.RemoveAsync(dependencies[0])).ConfigureAwait(false);
         return payload;
     }
 

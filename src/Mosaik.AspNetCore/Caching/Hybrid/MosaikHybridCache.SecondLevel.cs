@@ -76,7 +76,7 @@ internal sealed partial class MosaikHybridCache
         }
         finally
         {
-            await AwaitSendAsync(_generations.InvalidateAsync(Generations.GetTagId(tag))).ConfigureAwait(false);
+            await WarnIfNodeStoppedAsync(_generations.InvalidateAsync(Generations.GetTagId(tag))).ConfigureAwait(false);
         }
     }
 

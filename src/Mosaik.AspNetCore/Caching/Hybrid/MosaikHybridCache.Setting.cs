@@ -92,7 +92,7 @@ internal sealed partial class MosaikHybridCache
     {
         var previousGeneration = _generations.Find(Generations.GetKeyId(key));
         await PublishAsync(change(), legacyKind, key).ConfigureAwait(false);
-        _ = AwaitSendAsync(_sharedValues.RemoveAsync(previousGeneration));
+        _ = WarnIfNodeStoppedAsync(_sharedValues.RemoveAsync(previousGeneration));
     }
 
     /// <summary>

@@ -25,8 +25,15 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// value is valid only while the generations of its key and tags are unchanged.
 /// </summary>
 /// <remarks>
+/// <para>
+/// This class, the <i>hybrid cache</i>, combines three kinds of storage. The <i>memory cache</i> ("local" in names) belongs to one server.
+/// The <i>L2 cache</i> ("second level" in names) is an <see cref="IDistributedCache"/>, such as Redis. Mosaik collections, opened with
+/// <c>Collections.Cache</c>, replicate the generations and the values passed to <c>SetAsync</c>.
+/// </para>
+/// <para>
 /// Every update or removal first invalidates a generation, so that it takes effect without waiting for the L2 cache. It then updates the L2
 /// cache, and finally invalidates any old values that servers read from the L2 cache in the meantime.
+/// </para>
 /// </remarks>
 internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable, IDisposable
 {
@@ -78,7 +85,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         _legacyPeers = new LegacyPeers(channel, _generations, OnLegacyInvalidation, OnLegacyGap);
     }
 
-    /// <summary>Whether this is a keyed cache, which shares the <see cref="IMemoryCache"/> with other caches.</summary>
+    /// <summary>
+    /// Whether this hybrid cache is registered as a keyed service, and so shares the memory cache with other hybrid caches.
+    /// </summary>
     public bool IsKeyed { get; }
 
     private long NowTicks => _time.GetUtcNow().UtcTicks;
@@ -110,9 +119,13 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         await WaitForPendingSetAsync(key).ConfigureAwait(false);
         _memory.Remove(GetLocalKey(key));
 
+        // Only legacy servers read the kind. Replaced makes them drop their copy in memory; Key also makes them undo a recent write to the
+        // L2 cache. With an L2 cache, Key is therefore sent only once, after the L2 removal below.
+        var legacyKind = secondLevel is null ? InvalidationKind.Key : InvalidationKind.Replaced;
+
         // Invalidate before removing the key from the L2 cache. If another server writes an old value to the L2 cache after the removal,
         // that server has already received the invalidation and undoes its write.
-        await ChangeGenerationAsync(key, secondLevel is null ? InvalidationKind.Key : InvalidationKind.Replaced, () => _generations.InvalidateAsync(Generations.GetKeyId(key))).ConfigureAwait(false);
+        await ChangeGenerationAsync(key, legacyKind, () => _generations.InvalidateAsync(Generations.GetKeyId(key))).ConfigureAwait(false);
         if (secondLevel is not null)
             await RemoveSecondLevelAsync(secondLevel, key, InvalidationKind.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -124,8 +137,9 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         var (id, secondLevel) = (Generations.GetTagId(tag), SecondLevelCache.AcceptsTag(tag) ? _secondLevel : null);
         var recordTask = secondLevel is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, GetNextTimestamp());
 
-        // Invalidate before writing the tag's removal time to the L2 cache, so that a server that concurrently overwrites this time detects
-        // the conflict.
+        // Invalidate before writing the tag's removal time to the L2 cache. Another server that found no removal time there may
+        // concurrently write an older timestamp over the new one. That server then sees the changed generation and records the removal
+        // again.
         await PublishAsync(Task.WhenAll(recordTask, _generations.InvalidateAsync(id)), InvalidationKind.Tag, tag).ConfigureAwait(false);
         if (secondLevel is not null)
             await MarkRemovedAsync(secondLevel, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -172,8 +186,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         return new Request(key, Generations.GetKeyId(key), distinctTags, settings, isEncodable, isEncodable ? _secondLevel : null);
     }
 
-    // Keyed caches share the memory cache but have separate generations. Qualify the key with the cache instance, or their entries for the
-    // same key would keep overwriting each other.
+    // Keyed hybrid caches share the memory cache but have separate generations. Qualify the key with this instance, or their entries for
+    // the same key would keep overwriting each other.
     private object GetLocalKey(string key)
     {
         if (IsKeyed)
@@ -221,13 +235,13 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             return _lastTimestamp = Math.Max(_lastTimestamp + 1, NowTicks);
     }
 
-    private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) => AwaitSendAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
+    private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) => WarnIfNodeStoppedAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
 
     /// <summary>
-    /// Awaits a send. If the node has stopped, logs a warning instead of throwing, so that a request that outlives the node still updates
-    /// the L2 cache.
+    /// Awaits a task that sends a change to other servers. If the node has stopped, logs a warning instead of throwing, so that a request
+    /// that outlives the node still updates the L2 cache.
     /// </summary>
-    private async Task AwaitSendAsync(Task sendTask)
+    private async Task WarnIfNodeStoppedAsync(Task sendTask)
     {
         try
         {
@@ -253,7 +267,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             HybridLog.NotCached(_logger, error, reason, suppressed);
     }
 
-    /// <summary>The arguments of a <c>SetAsync</c> call, or of a lookup that has missed the local cache.</summary>
+    /// <summary>The arguments of a <c>SetAsync</c> call, or of a lookup that has missed the memory cache.</summary>
     /// <param name="Key">The key.</param>
     /// <param name="KeyId">The id under which the key's generation is stored.</param>
     /// <param name="Tags">The tags.</param>
@@ -282,7 +296,11 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     {
         public Dependency[] Dependencies => dependencies;
 
-        /// <summary>The <see cref="MemoryHandover.Epoch"/> of the storing cache, checked before a later cache reuses the entry.</summary>
+        /// <summary>
+        /// The <see cref="MemoryHandover.Epoch"/> when this entry was stored: how often the memory cache had passed from a disposed service
+        /// provider to a new provider. A provider with a higher epoch has inherited the entry, and serves it only if no invalidation can
+        /// have been missed.
+        /// </summary>
         public int Epoch { get; set; }
 
         /// <summary>The <see cref="TimeProvider.GetTimestamp"/> value when this server finished writing the value to L2, or 0.</summary>

@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Services.Driver;
 
 /// <summary>
-/// Tracks the open instances of replicated data types (such as maps and work queues) on a node, and reference-counts their handles. This
-/// class is thread-safe.
+/// Tracks the services that are open on a node. A <i>service</i> is a named instance of a replicated data type, such as one map or one work
+/// queue. Each caller that opens a service gets a handle, and releasing the last handle closes the service. This class is thread-safe.
 /// </summary>
 internal sealed class ServiceRegistry(NetworkGroups groups)
 {
@@ -35,23 +35,25 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
     public T Open<T>(ServiceDefinition definition, ReplicationOptions options, Func<GroupOptions, T> create, Action<T>? onAlreadyOpen = null)
         where T : ServiceInstance
     {
-        var (type, store, types, wireNames) = definition;
-        var groupOptions = type.CreateGroupOptions($"{store:N}", options, groups.DefaultSafety);
+        var (dataType, storeId, typeArguments, typeArgumentWireNames) = definition;
+        var groupOptions = dataType.CreateGroupOptions($"{storeId:N}", options, groups.DefaultSafety);
 
-        // All data types that store application values share one namespace. Reusing a map's name for a queue is therefore reported as a
-        // conflict.
-        if (wireNames.Length > 0)
-            groupOptions = groupOptions with { Label = type.FormatLabel(store, wireNames), Collection = (store.Name, IsReported: options.Secret is null) };
-        var id = GroupIdentity.WithSafety(type.ComputeBaseId(store, wireNames, groupOptions), groupOptions.Safety);
+        // A wire name identifies a type argument to other nodes, so only data types that store application values have wire names. These
+        // data types share one namespace: reusing a map's name for a queue is reported as a conflict.
+        var storesApplicationValues = typeArgumentWireNames.Length > 0;
+        var mayShareNameWithPeers = options.Secret is null;
+        if (storesApplicationValues)
+            groupOptions = groupOptions with { Label = dataType.FormatLabel(storeId, typeArgumentWireNames), Collection = (storeId.Name, IsReported: mayShareNameWithPeers) };
+        var id = GroupIdentity.WithSafety(dataType.ComputeBaseId(storeId, typeArgumentWireNames, groupOptions), groupOptions.Safety);
         lock (_lock)
         {
             if (_openInstances.TryGetValue(id, out var instance) && Array.Exists(groups.Drivers, driver => driver.Options.OwningService == instance))
             {
                 if (instance.HandleCount == 0)
-                    throw new InvalidOperationException($"\"{store:N}\" is still closing on this node. Await its DisposeAsync before you open it again.");
+                    throw new InvalidOperationException($"\"{storeId:N}\" is still closing on this node. Await its DisposeAsync before you open it again.");
                 OptionCheck.Require(
-                    instance.Definition.TypeArguments.SequenceEqual(types), FormatTypeNames(types),
-                    $"cannot be used for \"{store:N}\", which is already open on this node with {FormatTypeNames(instance.Definition.TypeArguments)}. Use the same types, or another name");
+                    instance.Definition.TypeArguments.SequenceEqual(typeArguments), FormatTypeNames(typeArguments),
+                    $"cannot be used for \"{storeId:N}\", which is already open on this node with {FormatTypeNames(instance.Definition.TypeArguments)}. Use the same types, or another name");
                 onAlreadyOpen?.Invoke((T)instance);
             }
             else

@@ -37,13 +37,15 @@ internal sealed class KeyVersions
     public void OnAnnounced(IEnumerable<KeyVersion> versions)
     {
         _announcedVersions.Clear();
-        foreach (var (keyHash, writes) in versions)
+        foreach (var (keyHash, version) in versions)
         {
             var state = this[keyHash];
-            _announcedVersions[keyHash] = (writes, writes[^1].IsCoveredBy(state.SeenWrites) && state.GetWritesSince(writes[^1]).Any(write => !write.IsCoveredBy(writes)));
-            if (state.IsOlderThan(writes))
+            var origin = version[^1];
+            var isStale = origin.IsCoveredBy(state.SeenWrites) && state.GetWritesSince(origin).Any(write => !write.IsCoveredBy(version));
+            _announcedVersions[keyHash] = (version, isStale);
+            if (state.IsOlderThan(version))
                 state.StaleOverwrite = null;
-            state.AddSeenWrites(writes);
+            state.AddSeenWrites(version);
         }
     }
 
@@ -92,11 +94,18 @@ internal sealed class KeyState
     public IEnumerable<EntryId> GetWritesSince(EntryId write) => SeenWrites.Skip(Array.FindIndex(SeenWrites, seenWrite => seenWrite.Term == write.Term));
 
     /// <summary>
-    /// Whether an announced version supersedes this version. It must contain a write that is new to this log, have another origin, and
-    /// cover either a later write in the term of <see cref="Origin"/> or every write that this log has seen from <see cref="Origin"/> on.
+    /// Whether an announced version supersedes this log's value. Three conditions must hold. First, the version lists a write that this log
+    /// has not seen. Second, the version's origin (its final element) differs from <see cref="Origin"/>. Third, the version covers a later
+    /// write in the term of <see cref="Origin"/>, or covers <see cref="Origin"/> and every write that this log has seen since.
     /// </summary>
-    public bool IsOlderThan(EntryId[] writes) => !writes.All(write => write.IsCoveredBy(SeenWrites)) && writes[^1] != Origin
-        && (new EntryId(Origin.Term, Origin.Index + 1).IsCoveredBy(writes) || GetWritesSince(Origin).All(write => write.IsCoveredBy(writes)));
+    public bool IsOlderThan(EntryId[] version)
+    {
+        var hasUnseenWrite = !version.All(write => write.IsCoveredBy(SeenWrites));
+        if (!hasUnseenWrite || version[^1] == Origin)
+            return false;
+        var coversLaterWriteInOriginTerm = new EntryId(Origin.Term, Origin.Index + 1).IsCoveredBy(version);
+        return coversLaterWriteInOriginTerm || GetWritesSince(Origin).All(write => write.IsCoveredBy(version));
+    }
 
     public void AddSeenWrites(EntryId[] writes)
     {
@@ -108,7 +117,11 @@ internal sealed class KeyState
 
     public void SetOrigin(EntryId origin) => (Origin, SeenWrites) = (origin, GetWritesEndingWith(origin));
 
-    /// <summary>Returns <see cref="SeenWrites"/> with <paramref name="write"/> added and its term moved to the end.</summary>
+    /// <summary>
+    /// Returns <see cref="SeenWrites"/> with <paramref name="write"/> appended, without changing this state. Each term is listed once: if
+    /// the write's term is already listed, only the later of the two writes is kept, at the end. The oldest terms are dropped so that at
+    /// most <see cref="KeyVersions.MaxTerms"/> remain. A <c>default</c> write appends nothing.
+    /// </summary>
     public EntryId[] GetWritesEndingWith(EntryId write) => write == default ? SeenWrites
         : SeenWrites is [] ? [write]
         : [.. SeenWrites.Where(seenWrite => seenWrite.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), write.IsCoveredBy(SeenWrites) ? GetWritesSince(write).First() : write];

@@ -3,6 +3,12 @@ using System.Collections.Immutable;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>An immutable copy of a queue's schedules, which is cheap to take and can be read without the driver's lock.</summary>
+/// <remarks>
+/// A <i>declaration</i> defines a schedule in application code. An <i>occurrence</i> is a time at which the schedule is due, and a
+/// <i>run</i> is the job enqueued for that time. Feature level 1 stores a schedule as <i>records</i>: one for the occurrence that ran last,
+/// and one for each declaration. Both kinds have the type <see cref="ScheduleOccurrence"/>. When the application stops declaring a
+/// schedule, the schedule is <i>retired</i>: it no longer runs, but is kept in case the application is rolled back.
+/// </remarks>
 /// <param name="levelTwoSchedules">The schedules written at feature level 2, the newer command format.</param>
 /// <param name="levelOneRecords">The schedule records in the format of level 1, which older library versions can read.</param>
 /// <param name="level">The queue's feature level.</param>
@@ -14,10 +20,16 @@ internal sealed class ScheduleSet(ImmutableSortedDictionary<string, StoredSchedu
 
     /// <summary>Returns whether a change needs a new record for which level 1 has no space. A run reuses the record of the previous run.</summary>
     /// <remarks>Level 1 evicts its oldest record at the limit, which would lose an occurrence. The changes that are in flight need space too.</remarks>
-    public bool ExceedsLevelOneCapacity(ScheduleChange change) =>
-        level < 2 && levelOneRecords.Length + ScheduleCore.MaxInFlight >= JobLimits.MaxSchedules && change is not { RunAt: > 0, ExpectedVersion.LastOccurrenceAt: > 0 };
+    public bool ExceedsLevelOneCapacity(ScheduleChange change)
+    {
+        var reusesRecordOfPreviousRun = change is { RunAt: > 0, ExpectedVersion.LastOccurrenceAt: > 0 };
+        return level < 2 && levelOneRecords.Length + ScheduleCore.MaxInFlight >= JobLimits.MaxSchedules && !reusesRecordOfPreviousRun;
+    }
 
-    /// <summary>Converts a change to a request of feature level 1. Returns two nulls if the change must be written at level 2.</summary>
+    /// <summary>
+    /// Converts a change to a request of feature level 1. A run becomes a job that carries its occurrence record. Any other change becomes
+    /// an operation that adds a declaration record. Returns two nulls if the change must be written at level 2.
+    /// </summary>
     public (NewJob? Job, QueueOperation? Operation) ToLevelOne(ScheduleChange change, long wallTime, long queueTime)
     {
         if (level >= 2 || ExceedsLevelOneCapacity(change) || (change.Job is { Body: var body } && JobBody.HasCustomHeaders(body)))

@@ -4,9 +4,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names. A fault is a
-// failed connection that a node reports, and its target is the other side. Level.Healthy marks a mere notice. Later rules skip the nodes
-// and groups that a problem has explained. A group with TargetVoterCount == 0 needs no quorum.
+// These rules find settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names. Most rules
+// start from the failed connections (faults) that nodes report, each with the other side as its target. A rule that finds the cause marks
+// the affected nodes and groups as explained, so that later rules do not report them again.
 internal sealed partial class HealthAnalyzer
 {
     private const string DiscoveryLogHint = "The log of each node says why it finds no peer (events 2022, 2040, 2041).";
@@ -36,7 +36,7 @@ internal sealed partial class HealthAnalyzer
         if (persistentFaults.Except(memberFaults).ToList() is { Count: > 0 } clientFaults)
         {
             _problems.Add(new Problem(
-                Level.Healthy,
+                Level.Healthy, // only a notice
                 $"{FormatTargets(clientFaults)} {Phrases.Pluralize(CountTargets(clientFaults), "keeps", "keep")} connecting with the wrong network key.",
                 $"{FormatNames(clientFaults.Select(static fault => fault.Node))} refused the connections.",
                 "A client without the network key has no access to the network.",
@@ -57,13 +57,13 @@ internal sealed partial class HealthAnalyzer
 
         // If only one node is visible, there is no way to determine which side has the wrong key.
         var isAlone = RunningNodes.ToList() is [var onlyNode] && reporters.Contains(onlyNode);
-        var isMutual = knownPeers.Exists(IsUp);
+        var areBothSidesUp = knownPeers.Exists(IsUp);
         var summary = nodesWithoutKey.Count > 0 ? $"{FormatNames(nodesWithoutKey)} {Phrases.Pluralize(nodesWithoutKey.Count, "has", "have")} no network key, but {targetNames} {Phrases.Pluralize(count, "requires", "require")} one."
             : peerHasNoKey ? $"{targetNames} {Phrases.Pluralize(count, "has", "have")} no network key."
             : isAlone ? $"{FormatNames(RunningNodes)} does not have the same network key as {targetNames}."
-            : isMutual ? $"{FormatNames(reporters.Concat(knownPeers).Where(_nodes.ContainsKey))} do not have the same network key."
+            : areBothSidesUp ? $"{FormatNames(reporters.Concat(knownPeers).Where(_nodes.ContainsKey))} do not have the same network key."
             : $"{targetNames} {Phrases.Pluralize(count, "has", "have")} a different network key.";
-        var fix = isAlone || isMutual || nodesWithoutKey.Count > 0
+        var fix = isAlone || areBothSidesUp || nodesWithoutKey.Count > 0
             ? "Set the same Mosaik:Key (NetworkOptions.Key) on all nodes, and restart those that you change."
             : $"Set Mosaik:Key (NetworkOptions.Key) on {targetNames} to the key of the other nodes, then restart {Phrases.Pluralize(count, "it", "them")}.";
         AddRootCause(
@@ -74,7 +74,7 @@ internal sealed partial class HealthAnalyzer
                 "Nodes with different network keys cannot work together.",
                 fix)
             { Since = keyFaults.Min(static fault => fault.Since), Nodes = isAlone ? [.. RunningNodes] : [.. _explainedNodes.Order()] },
-            FindGroupsMissingVotersUpTo(isAlone ? int.MaxValue : count));
+            isAlone ? FindGroupsMissingAnyVoters() : FindGroupsMissingVotersUpTo(count));
     }
 
     /// <summary>
@@ -82,16 +82,18 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindSharedIdentities()
     {
+        // Of two processes with one identity, the network excludes the process that started later. NodeStartedLater is true if that is
+        // Node, false if it is the process at Address, and null if the order is unknown.
         var fromFaults = _overview.Faults.Where(static fault => fault.Data.IsIdentityFault)
-            .Select(static fault => (fault.Node, Address: fault.Data.Target, fault.Since, IsLater: (bool?)(fault.Data.Kind == ContactFaultKind.IdentityTaken)));
+            .Select(static fault => (fault.Node, Address: fault.Data.Target, fault.Since, NodeStartedLater: (bool?)(fault.Data.Kind == ContactFaultKind.IdentityTaken)));
         var fromEvents =
             from item in _overview.Events.Where(static item => item.Data.Kind is NodeEventKind.IdentityShared or NodeEventKind.IdentityFree).DistinctBy(static item => item.Data.Peer)
             let node = item.Data.Peer.GetValueOrDefault()
             where item.Data.Kind == NodeEventKind.IdentityShared && HasRunSince(node, item) && _nodes[node].Configuration is null
-            select (Node: node, Address: item.Data.Text, Since: item.At, IsLater: (bool?)null);
-        foreach (var (node, address, since, isLater) in fromFaults.Concat(fromEvents).DistinctBy(static entry => entry.Node).ToList())
+            select (Node: node, Address: item.Data.Text, Since: item.At, NodeStartedLater: (bool?)null);
+        foreach (var (node, address, since, nodeStartedLater) in fromFaults.Concat(fromEvents).DistinctBy(static entry => entry.Node).ToList())
         {
-            var (name, laterProcessName) = (_overview.GetNodeName(node), isLater switch { true => _overview.GetNodeName(node), false => $"the process at {address}", null => "the process that started later" });
+            var (name, laterProcessName) = (_overview.GetNodeName(node), nodeStartedLater switch { true => _overview.GetNodeName(node), false => $"the process at {address}", null => "the process that started later" });
             _explainedNodes.UnionWith(_overview.Nodes.Where(other => other.Address == address).Select(static other => other.Id));
             AddRootCause(
                 new Problem(
@@ -101,7 +103,7 @@ internal sealed partial class HealthAnalyzer
                     $"The network excludes {laterProcessName} from all groups.",
                     $"Stop {laterProcessName}, then start it with an empty data directory or its own Mosaik:Secret. It fetches the data from the other nodes.")
                 { Since = since, Nodes = [node] },
-                [.. FindGroupsMissingVotersUpTo(1).Union(isLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [])]);
+                [.. FindGroupsMissingVotersUpTo(1).Union(nodeStartedLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [])]);
         }
     }
 
@@ -112,6 +114,8 @@ internal sealed partial class HealthAnalyzer
         var nodes = clusters.SelectMany(static cluster => cluster).ToList();
         var nameLists = clusters.Select(FormatNames).Order(Phrases.NaturalOrder).ToList();
         var (cause, fix) = ExplainSeparation(nodes);
+
+        // A group with a TargetVoterCount of 0 needs no quorum, so it keeps running in each cluster.
         var splitBrainGroups = UnexplainedGroups.Where(group => group is { TargetVoterCount: 0 } && clusters.Count(cluster => cluster.Any(node => IsMember(group, node))) > 1).ToList();
         AddRootCause(
             new Problem(
@@ -167,7 +171,7 @@ internal sealed partial class HealthAnalyzer
                 isAlone ? $"{FormatNames(nodes)} has found no other node." : "The nodes are connected now, but a node with this setting may not find the others after a restart.",
                 fix)
             { Since = faults.Min(static fault => fault.Since), Nodes = nodes },
-            isAlone ? FindGroupsMissingVotersUpTo(int.MaxValue) : []);
+            isAlone ? FindGroupsMissingAnyVoters() : []);
     }
 
     /// <summary>
@@ -207,8 +211,9 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>
-    /// Finds nodes with skewed clocks, and groups whose replicated clock is in the future. Recent events suffice, because a node repeats
-    /// these events every minute while the problem persists.
+    /// Finds nodes with skewed clocks, and groups whose replicated clock is in the future. A group derives its replicated clock from the
+    /// clocks of its voters, so the messages say "the time of the voters" and "the agreed time". Recent events suffice, because a node
+    /// repeats these events every minute while the problem persists.
     /// </summary>
     private void FindClockSkew()
     {
@@ -229,6 +234,12 @@ internal sealed partial class HealthAnalyzer
             _problems.Add(problem with { Since = item.At });
         }
     }
+
+    /// <summary>
+    /// Returns the groups that are missing any number of voters for no other known reason. Used when a node is alone, because its isolation
+    /// explains every missing voter.
+    /// </summary>
+    private List<GroupView> FindGroupsMissingAnyVoters() => FindGroupsMissingVotersUpTo(int.MaxValue);
 
     private static int CountTargets(List<FaultView> faults) => faults.DistinctBy(static fault => fault.Data.Target, StringComparer.Ordinal).Count();
 
