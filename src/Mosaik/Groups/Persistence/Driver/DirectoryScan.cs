@@ -15,7 +15,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// The last known members of the seed group, or empty if there is none. The seed group is a stored group in Available mode whose data can
 /// be converted to Majority mode.
 /// </param>
-/// <remarks><paramref name="RelatedGroups"/> is the ids of all other stored groups that have the same key or name, whether or not they conflict.</remarks>
+/// <param name="RelatedGroups">The ids of all other stored groups that have the same key or name, whether or not they conflict.</param>
 internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
 {
     /// <summary>Scans the data directory, skipping the groups that are currently open on this node. The call blocks.</summary>
