@@ -10,18 +10,18 @@ internal static class ConfigurationPage
         var node = LoadType("NodeSettings");
         yield return "\n## Node settings";
         yield return Markdown.FormatHeader("Key", "Description");
-        foreach (var key in ReadKeys(node).Except(["Groups", "Collections", "Locks", "Networks"])) // the introduction describes these sections
+        foreach (var key in ReadKeys(node, "Names").Except(["Groups", "Collections", "Locks", "Networks"])) // the introduction describes these sections
             yield return DescribeKey(node, key);
 
         yield return "\n## Replication settings";
         yield return Markdown.FormatHeader("Key", "Description");
-        foreach (var key in ReadKeys(LoadType("ReplicationSettings")))
+        foreach (var key in ReadKeys(LoadType("ReplicationSettings"), "Keys"))
             yield return DescribeKey(typeof(ReplicationOptions), key);
     }
 
     private static Type LoadType(string name) => Assert.IsType<Type>(Type.GetType($"Mosaik.Hosting.Settings.{name}, Mosaik.Hosting"), exactMatch: false);
 
-    private static string[] ReadKeys(Type type) => Assert.IsType<string[]>(type.GetField("Names")?.GetValue(null));
+    private static string[] ReadKeys(Type type, string field) => Assert.IsType<string[]>(type.GetField(field)?.GetValue(null));
 
     private static string DescribeKey(Type type, string key)
     {

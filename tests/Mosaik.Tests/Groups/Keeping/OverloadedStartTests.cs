@@ -56,9 +56,8 @@ public sealed class OverloadedStartTests : IDisposable
             await _world.World.DelayAsync(15);
         }
 
-        var groups = Join(hosts, 1);
-        await UntilCompleteAsync(groups);
-        Assert.All(groups, static node => Assert.Equal(TimeSpan.Zero, node[0].Driver.Context.Loop.TimeoutExtension));
+        await UntilCompleteAsync(Join(hosts, 1));
+        Assert.All(hosts.SelectMany(static host => host.Node.Groups.Drivers), static driver => Assert.Equal(TimeSpan.Zero, driver.Context.Loop.TimeoutExtension));
     });
 
     [Fact]

@@ -175,7 +175,7 @@ internal sealed partial class RaftLog
         _pendingCalls.OnSnapshotInstalled(snapshotCursor.Index, _step.Effects);
         var previousIndex = Committed.Index;
         Committed = snapshotCursor;
-        IsUnloaded = false; // the state machine may have freed its data to make room for the snapshot
+        IsUnloaded = false; // the state machine may have dropped its data to free memory for the snapshot
         if (_settings.IsMajorityMode && _store.TermAt(snapshotCursor.Index) == snapshotCursor.Term)
         {
             // Keep the entries after the snapshot: this member may have acknowledged them, and the leader relies on that.
