@@ -42,9 +42,10 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         await UntilAsync(() => _nodes[0].Groups.Drivers.All(static group => group.Bonds.IsEmpty && group.Status.Current.Leader is null));
         await RunAsync(4, "mosaik cluster recover", "status");
 
-        // Only a process shows its log. The wait outlasts the 15 s after which an offline collection warns.
-        await using var rows = ToolProcess.Mosaik(["table", "export", "orders", "-", .. ConnectArguments, "--wait", "17s"]);
-        Assert.Equal(0, await rows.ExitAsync());
+        // Only a process shows its log. The wait outlasts the 15 s after which an offline collection warns. It also
+        // limits the discovery of the table, which is slow on a busy machine.
+        await using var rows = ToolProcess.Mosaik(["table", "export", "orders", "-", .. ConnectArguments, "--wait", "45s"]);
+        Assert.True(await rows.ExitAsync() == 0, rows.Errors);
         Assert.DoesNotContain("is still offline", rows.Errors, StringComparison.Ordinal);
         Assert.Contains("the data may be stale. It is the copy on a", rows.Errors, StringComparison.Ordinal);
         Assert.Equal("""{"key":"x","value":1,"expiresAt":"2100-01-01T00:00:00.000Z"}""" + "\n", rows.Output.ReplaceLineEndings("\n"));
