@@ -32,6 +32,9 @@ public sealed record NodeReady(string Address, string Key);
 /// <summary>Requests a warm-up or a measurement. If both durations are zero, the node shuts down.</summary>
 public sealed record MeasureRequest(double WarmUpSeconds, double WindowSeconds, long MaxBytes)
 {
+    /// <summary>Whether a node with a continuous load pauses until the next request, so that another system can be measured.</summary>
+    public bool PausesAfterwards { get; init; }
+
     public static MeasureRequest Shutdown { get; } = new(0, 0, 0);
 
     /// <summary>The variant to measure, for a node that serves several variants.</summary>

@@ -41,10 +41,12 @@ public sealed class ClusterSide(
     {
         ArgumentNullException.ThrowIfNull(plan);
         await MeasureAllAsync(new MeasureRequest(plan.WarmUp.TotalSeconds, 0, 0));
-        if (HasLongWarmUp && !_isWarm)
+        if (_isWarm)
+            await MeasureAllAsync(new MeasureRequest(0, WindowSeconds: 0.2, 0)); // resumes the load
+        else if (HasLongWarmUp)
             await JitWarmUp.RepeatUntilIdleAsync(async work => (await MeasureAllAsync(work)).Select(static m => m.Resources).Aggregate(static (a, b) => a.Plus(b)));
         _isWarm = true;
-        var measured = await MeasureAllAsync(new MeasureRequest(0, plan.Window.TotalSeconds, 0));
+        var measured = await MeasureAllAsync(new MeasureRequest(0, plan.Window.TotalSeconds, 0) { PausesAfterwards = true });
         var leader = measured.MaxBy(static m => m.Operations)!; // there is at least one node
         if (leader.Operations == 0)
             throw new InvalidDataException("nothing was committed during the measurement");

@@ -13,6 +13,7 @@ public abstract class ConsensusMember : INodeRole
     private readonly CancellationTokenSource _stop = new();
     private Task _load = Task.CompletedTask;
     private long _completed;
+    private volatile TaskCompletionSource? _pause;
 
     protected ConsensusPlan Plan { get; private set; } = ConsensusPlan.Parse("");
 
@@ -38,6 +39,8 @@ public abstract class ConsensusMember : INodeRole
         ArgumentNullException.ThrowIfNull(measure);
         if (_load.IsFaulted)
             await _load;
+        _pause?.SetResult();
+        _pause = null;
         _latencies.Reset();
         var meter = new ResourceMeter();
         var cpu = ExternalCpuSeconds();
@@ -47,6 +50,8 @@ public abstract class ConsensusMember : INodeRole
         var done = CompletedCount - before;
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
         var resources = meter.Stop().Plus(new Resources(CpuSeconds: ExternalCpuSeconds() - cpu));
+        if (measure.PausesAfterwards)
+            _pause = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         return new MeasureResult(done, seconds, resources, Plan.InFlight == 1 ? _latencies.Summary() : null) { Details = Details };
     }
 
@@ -106,6 +111,8 @@ public abstract class ConsensusMember : INodeRole
         var command = NewCommand();
         while (!stop.IsCancellationRequested)
         {
+            if (_pause is { } pause)
+                await pause.Task.WaitAsync(stop);
             var start = Stopwatch.GetTimestamp();
             await ExecuteAsync(command);
             if (Plan.InFlight == 1)
@@ -121,6 +128,8 @@ public abstract class ConsensusMember : INodeRole
         var inFlight = new ValueTask[Plan.InFlight];
         for (var i = 0; !stop.IsCancellationRequested; i = (i + 1) % inFlight.Length)
         {
+            if (_pause is { } pause)
+                await pause.Task.WaitAsync(stop);
             await inFlight[i];
             inFlight[i] = ExecuteAsync(command);
         }
