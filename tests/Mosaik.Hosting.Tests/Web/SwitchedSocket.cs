@@ -36,7 +36,8 @@ internal sealed class SwitchedSocket : IDatagramSocket
         return DatagramSendResult.Sent;
     }
 
-    public void Dispose() => _socket.Dispose();
+    // UdpClient.Dispose sets its socket to null, which a concurrent Receive would dereference.
+    public void Dispose() => _socket.Client.Dispose();
 
     private void Receive(IDatagramReceiver receiver)
     {
