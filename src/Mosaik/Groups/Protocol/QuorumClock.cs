@@ -4,7 +4,8 @@ namespace Mosaik.Groups.Protocol;
 
 /// <summary>
 /// The wall-clock time according to a quorum of voters (docs/protocol/groups.md#agreed-time). It advances with this node's monotonic time,
-/// and jumps only as far as the clocks of a quorum have jumped.
+/// and jumps only as far as the clocks of a quorum have jumped. For example, if one of three voters sets its clock a day ahead, this time
+/// does not move, so no data expires early.
 /// </summary>
 /// <remarks>A clock is represented by its offset: its Unix time minus this node's monotonic time, in milliseconds.</remarks>
 /// <param name="initialOffset">The offset of this node's clock, which applies until a quorum has been sampled.</param>
@@ -56,12 +57,15 @@ internal sealed class QuorumClock(long initialOffset)
 
         // The initial offset came from the local clock alone, so the first quorum of samples replaces it, capped at the highest offset that
         // a quorum may have reached. With just enough samples for a quorum, that cap is the slowest clock, so no data expires prematurely.
-        _offset = _hasSampledQuorum ? Math.Clamp(_offset, quorumLowerBound, quorumUpperBound) : Math.Clamp(localOffset, quorumLowerBound, GetHighestOffsetReachedByQuorum(clocks));
+        _offset = _hasSampledQuorum
+            ? Math.Clamp(_offset, quorumLowerBound, quorumUpperBound)
+            : Math.Clamp(localOffset, quorumLowerBound, GetHighestOffsetReachedByQuorum(clocks));
         _hasSampledQuorum |= _peerSamples.Length > 0;
         UpperBound = quorumUpperBound;
     }
 
-    private long GetHighestOffsetReachedByQuorum(ClockSample[] clocks) => clocks.Select(static clock => clock.MaxOffset).OrderDescending().ElementAt(_quorumSize - 1);
+    private long GetHighestOffsetReachedByQuorum(ClockSample[] clocks) =>
+        clocks.Select(static clock => clock.MaxOffset).OrderDescending().ElementAt(_quorumSize - 1);
 }
 
 /// <summary>

@@ -91,8 +91,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
 
     /// <summary>The flags that the Raft core needs.</summary>
     public BondTraits Traits => (StartId is null ? BondTraits.None : BondTraits.Durable)
-        | MapCapability(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | MapCapability(IsNew, BondTraits.New) | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly)
-        | MapCapability(AnnouncesDeparture, BondTraits.AnnouncesDeparture) | MapCapability(PreVote, BondTraits.PreVote) | MapCapability(ReducedVoterSets, BondTraits.ReducedVoterSets);
+        | MapCapability(SupportsBootstrapQuorum, BondTraits.SupportsBootstrapQuorum) | MapCapability(IsNew, BondTraits.New)
+        | MapCapability(BootstrapsEarly, BondTraits.BootstrapsEarly) | MapCapability(AnnouncesDeparture, BondTraits.AnnouncesDeparture)
+        | MapCapability(PreVote, BondTraits.PreVote) | MapCapability(ReducedVoterSets, BondTraits.ReducedVoterSets);
 
     private static ReadOnlySpan<byte> Magic => "MNX1"u8;
 
@@ -132,7 +133,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         if (reader.Remaining <= Magic.Length || !reader.Unread.StartsWith(Magic))
             return true;
         if (!reader.TryReadRaw(Magic.Length, out _)
-            || !reader.TryReadUInt64(out _)
+            || !reader.TryReadUInt64(out _) // any version is accepted
             || !reader.TryReadUInt64(out var capabilities)
             || !reader.TryReadBytes(out var tlvs))
             return false;
@@ -176,7 +177,8 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private static bool TryReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities, out BondExtension? extension)
     {
         extension = null;
-        var (role, incarnation, startId) = ((GroupRole?)null, (Incarnation?)null, (Incarnation?)null);
+        GroupRole? role = null;
+        Incarnation? incarnation = null, startId = null;
         MemberProfile profile = default;
         LayoutClaim? layouts = null;
         HistoryClaim? history = null;
@@ -217,7 +219,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
                     history = claim;
                     break;
                 case RoleTlv or IncarnationTlv or DesiredVotersTlv or ZoneTlv or HistoryTlv or FeatureLevelsTlv:
-                    return false;
+                    return false; // the value failed its check above; an invalid name or start id is only ignored
             }
         }
 

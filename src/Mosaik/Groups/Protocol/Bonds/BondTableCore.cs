@@ -49,7 +49,8 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
             TimeSpan? next = null;
             for (var i = 0; i < _peers.Count; i++) // an enumerator would allocate in every iteration of the group's event loop
             {
-                if (_peers.GetValueAtIndex(i) is { Phase: DialPhase.Delayed or DialPhase.Backoff } peer && !(next <= peer.NextDialAt))
+                var peer = _peers.GetValueAtIndex(i);
+                if (peer.Phase is DialPhase.Delayed or DialPhase.Backoff && (next is null || peer.NextDialAt < next))
                     next = peer.NextDialAt;
             }
 
@@ -102,7 +103,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
     /// <summary>Starts the dials that are due.</summary>
     public void Advance(TimeSpan now)
     {
-        if (!(NextDeadline <= now))
+        if (NextDeadline is not { } deadline || now < deadline)
             return;
         foreach (var (peer, state) in _peers)
         {
@@ -172,9 +173,11 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
     /// </summary>
     public bool RecordCapacity(PeerId peer, bool hasCapacity)
     {
-        if (!_peers.TryGetValue(peer, out var state) || state.IsAtCapacity != hasCapacity)
+        var isAtCapacity = !hasCapacity;
+        if (!_peers.TryGetValue(peer, out var state) || state.IsAtCapacity == isAtCapacity)
             return false;
-        return state.IsAtCapacity = !hasCapacity;
+        state.IsAtCapacity = isAtCapacity;
+        return isAtCapacity;
     }
 
     /// <summary>Records a failed dial, and schedules a retry. A persistent rejection lasts until the peer entry changes.</summary>

@@ -18,7 +18,7 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// this class completes are added to the core's effects.</para>
 /// </remarks>
 /// <param name="core">The Raft core.</param>
-/// <param name="isCommitFinal">Whether a committed entry can never be rolled back, as in Majority mode.</param>
+/// <param name="isCommitFinal">True in Majority mode. False in Available mode, where a healing partition can roll back commits.</param>
 /// <param name="resubmitLimit">The maximum number of commands and bytes to resubmit at a time.</param>
 internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Commands, long Bytes) resubmitLimit)
 {
@@ -38,7 +38,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private int _inDoubtCount;
     private bool _hasCallWithoutTimeout;
     private TimeSpan _inDoubtSince;
-    private TimeSpan? _stalledSince;
+    private TimeSpan? _stalledSince; // when a call first had to wait; null again after any attempt succeeds
 
     /// <summary>When the waiting calls have to be checked for timeouts.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
@@ -50,15 +50,19 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     public bool HasWork => CanResumeCommands || (_waitingQueries.Count > 0 && CanSendToLeader);
 
     /// <summary>
-    /// Whether a call without a timeout is waiting for a leader. Such a call may never free its queue slot, so later calls must not block
-    /// on that slot.
+    /// Whether a call without a timeout is waiting for a leader, for more voters, or for the end of a migration that has sealed the group
+    /// (made it read-only). Such a call may never free its queue slot, so later calls must not block on that slot.
     /// </summary>
     public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.HasTooFewVotersForWrites || _core.IsSealed);
 
     private bool CanSendToLeader => _core.IsOnline && !_core.ShouldPauseCalls;
 
-    private bool CanResumeCommands => !_core.IsSealed && _waitingWrites.Count > 0 && _inFlightCount == 0 && CanSendToLeader && HasAppliedEarlierTerms
-        && (_inDoubtCount == 0 || IsSameLeaderAlive || _core.FindSurvivingEntries(_submissionTerm) is not null);
+    private bool CanResumeCommands => _waitingWrites.Count > 0 && _inFlightCount == 0 && IsGroupReadyForRetries && CanDecideInDoubtCalls;
+
+    private bool IsGroupReadyForRetries => !_core.IsSealed && CanSendToLeader && HasAppliedEarlierTerms;
+
+    // In-doubt calls are looked up in the entries that survived the leader change. If the leader has not changed after all, they fail.
+    private bool CanDecideInDoubtCalls => _inDoubtCount == 0 || IsSameLeaderAlive || _core.FindSurvivingEntries(_submissionTerm) is not null;
 
     // Retries wait until all entries from earlier terms are applied, which reveals whether a deduplicated call survived the leader change.
     // A retry sent sooner could be applied after the call's id was evicted from the deduplication table.
@@ -74,7 +78,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         foreach (var call in _waitingWrites.Where(static call => call.Phase == RetryPhase.InDoubt))
             Complete(call, call.Failure, effects);
         _waitingWrites.RemoveAll(static call => call.Phase == RetryPhase.Completed);
-        (_core, _inDoubtCount) = (next, 0);
+        _inDoubtCount = 0;
+        _core = next;
     }
 
     /// <summary>Submits the commands of a new call, or queues them after the calls that are waiting.</summary>
@@ -82,7 +87,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         call.SequenceNumber = ++_lastSequenceNumber;
         if (_core.IsSealed)
-            call.Failure = call.Failure with { Reason = OfflineReason.MigrationPending }; // sealed: read-only for a migration
+            call.Failure = call.Failure with { Reason = OfflineReason.MigrationPending };
         if (_waitingWrites.Count > 0 || (_inFlightCount > 0 && _core.Term != _submissionTerm))
             EnqueueForRetry(_waitingWrites, call, _stalledSince ??= now, now);
         else
@@ -100,16 +105,24 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         _inFlightCount--;
         if (completion.Failure is not { } failure)
         {
-            (call.Phase, _lastExecutedNumber, _stalledSince) = (RetryPhase.Completed, Math.Max(_lastExecutedNumber, call.SequenceNumber), null);
+            call.Phase = RetryPhase.Completed;
+            _lastExecutedNumber = Math.Max(_lastExecutedNumber, call.SequenceNumber);
+            _stalledSince = null;
             return true;
         }
 
+        // If an earlier attempt may have been executed, the outcome stays unknown however this attempt failed.
         call.Failure = call.Failure.Outcome == OfflineOutcome.Unknown ? failure with { Outcome = OfflineOutcome.Unknown } : failure;
         call.WasSent |= failure.Outcome != OfflineOutcome.NotSubmitted;
         call.AssignedRange = completion.AssignedRange;
         call.Phase = RetryPhase.Waiting;
         if (failure.Outcome == OfflineOutcome.Unknown && call.Policy == RetryPolicy.IfNotExecuted)
-            (call.Phase, _inDoubtCount, _inDoubtSince) = (RetryPhase.InDoubt, _inDoubtCount + 1, now);
+        {
+            call.Phase = RetryPhase.InDoubt;
+            _inDoubtCount++;
+            _inDoubtSince = now;
+        }
+
         EnqueueForRetry(_waitingWrites, call, _stalledSince ??= now, now);
         if (CannotRetry(call))
             NextDeadline = now;
@@ -121,7 +134,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         if (now >= query.Deadline || query.IsAbandoned)
             return false;
-        EnqueueForRetry(_waitingQueries, query, TimeSpan.Zero, now);
+        EnqueueForRetry(_waitingQueries, query, stalledSince: TimeSpan.Zero, now);
         return true;
     }
 
@@ -134,7 +147,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             ResumeCommands(now, effects);
         if (NextDeadline <= now)
             FailExpiredCalls(now, effects);
-        if (CanSendToLeader || _core.State == RaftState.Diverged)
+        if (CanSendToLeader || _core.State == RaftState.Diverged) // a core whose state has diverged from the group's fails the queries
         {
             foreach (var query in _waitingQueries)
                 _core.Query(query.Token, query.Payload[0], isStrong: true, now, effects);
@@ -164,7 +177,12 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         _core.Submit(call.Token, call.Payload, SubmitMode.WaitForCommit, now, effects);
     }
 
-    private void OnSubmitted(RetriedCall call) => (call.Phase, _inFlightCount, _submissionTerm) = (RetryPhase.Submitted, _inFlightCount + 1, _core.Term);
+    private void OnSubmitted(RetriedCall call)
+    {
+        call.Phase = RetryPhase.Submitted;
+        _inFlightCount++;
+        _submissionTerm = _core.Term;
+    }
 
     private void EnqueueForRetry(List<RetriedCall> queue, RetriedCall call, TimeSpan stalledSince, TimeSpan now)
     {
@@ -174,6 +192,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         NextDeadline = Min(NextDeadline, Min(call.Deadline, now + MaxCheckInterval));
     }
 
+    // First decides the in-doubt calls, then resubmits the waiting calls in their original order, up to the resubmit limit.
     private void ResumeCommands(TimeSpan now, RaftEffects effects)
     {
         _waitingWrites.Sort(static (left, right) => left.SequenceNumber.CompareTo(right.SequenceNumber));
@@ -194,9 +213,10 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
                 bytes += command.Length;
             if (_inFlightCount > 0 && (commands > resubmitLimit.Commands || bytes > resubmitLimit.Bytes))
                 break;
+            var wouldBeReordered = call.SequenceNumber < lastExecuted && call.Policy == RetryPolicy.IfNotExecuted;
             if (call.GetRetryBlocker?.Invoke() is { } reason)
                 Complete(call, call.Failure with { Reason = reason }, effects);
-            else if ((call.SequenceNumber < lastExecuted && call.Policy == RetryPolicy.IfNotExecuted) || CannotRetry(call) || (call.WasSent && now >= call.Deadline))
+            else if (wouldBeReordered || CannotRetry(call) || (call.WasSent && now >= call.Deadline))
                 Complete(call, call.Failure, effects);
             else
                 Send(call, now, effects);
@@ -213,11 +233,12 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private bool TryRequeueInDoubtCall(RetriedCall call, EntrySearch? survivingEntries, RaftEffects effects)
     {
         // A call's commands are contiguous in the log. If the last command is present, all are. If the first command is absent, all are.
-        if (call.AssignedRange is { } assignedRange && survivingEntries?.ContainsCommand(new LogCursor(call.Term, assignedRange.End), call.Payload[^1]) == true)
+        if (call.AssignedRange is { } assignedRange && survivingEntries is not null
+            && survivingEntries.ContainsCommand(new LogCursor(call.Term, assignedRange.End), call.Payload[^1]))
         {
             if (assignedRange.End <= _core.Committed.Index)
             {
-                Complete(call, null, effects);
+                Complete(call, failure: null, effects);
                 return false;
             }
 
@@ -228,13 +249,15 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
         // A cumulative command (such as a list append) would take effect twice if both sides of a partition applied it. Finding identical
         // bytes in the log does not prove success, because they may be an older command from another member.
-        if ((call.IsCumulative && !isCommitFinal) || survivingEntries?.IsAbsent(new LogIndex(call.IndexLowerBound), call.Payload[0]) != true)
+        var couldApplyTwice = call.IsCumulative && !isCommitFinal;
+        if (couldApplyTwice || survivingEntries is null || !survivingEntries.IsAbsent(new LogIndex(call.IndexLowerBound), call.Payload[0]))
         {
             Complete(call, call.Failure, effects);
             return false;
         }
 
-        (call.Phase, call.AssignedRange) = (RetryPhase.Waiting, null);
+        call.Phase = RetryPhase.Waiting;
+        call.AssignedRange = null;
         if (isCommitFinal)
             call.Failure = call.Failure with { Outcome = OfflineOutcome.Lost };
         return true;
@@ -262,7 +285,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         _waitingQueries.RemoveAll(static call => call.Phase == RetryPhase.Completed);
         foreach (var call in _waitingWrites.Concat(_waitingQueries))
             next = Min(next, call.Deadline);
-        NextDeadline = next > now + MinCheckInterval ? next : now + MinCheckInterval;
+        NextDeadline = Max(next, now + MinCheckInterval);
 
         bool MustFail(RetriedCall call) => now >= call.Deadline || CannotRetry(call);
     }

@@ -78,10 +78,12 @@ internal sealed class SessionTable(int capacity = 4096)
         _sessions.Clear();
         for (var i = 0; i < chunks.Count; i++)
         {
-            (_position, _lastEvictedPosition, var entries, var isLast) = PostcardSerializer.Default.Decode<SavedSessions>(chunks[i].Span, PostcardForm.Canonical);
-            foreach (var entry in entries)
+            var saved = PostcardSerializer.Default.Decode<SavedSessions>(chunks[i].Span, PostcardForm.Canonical);
+            _position = saved.Position;
+            _lastEvictedPosition = saved.Evicted;
+            foreach (var entry in saved.Entries)
                 _sessions[entry.Session] = entry;
-            if (isLast)
+            if (saved.IsLast)
                 return i + 1;
         }
 

@@ -4,8 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Decides whether a voter may bootstrap a quorum-based group (docs/protocol/definitions.md#bootstrapping). A seed is a log that the group
-/// stored while it ran in Available mode (without the <c>Replicas</c> setting), and that can be converted into its initial state.
+/// Decides whether a voter may bootstrap a quorum-based group. The danger is to start the group empty although its data exists elsewhere:
+/// on a peer, in a backup, or in a seed (docs/protocol/definitions.md#bootstrapping). A seed is a log that the group stored while it ran
+/// without a quorum (Available mode, no <c>Replicas</c> setting). The voter with the newest seed converts it into the initial state.
 /// </summary>
 internal sealed record BootstrapCheck
 {
@@ -63,9 +64,10 @@ internal sealed record BootstrapCheck
         var needsAllVoters = isSeeded || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
         if ((DescribeBusyPeer() ?? (needsAllVoters ? DescribeMissingVoters(expectedVoters, isSeeded) : null)) is { } waitReason)
             return new(waitPermit, waitReason);
-        return isSeeded
-            ? new(BootstrapPermit.Refuse, "the replica with the latest data from the time without Replicas is converting it") { ConvertsSeed = HasLatestSeed(members) }
-            : new(needsAllVoters ? BootstrapPermit.Unanimous : BootstrapPermit.Bounded, null);
+        if (!isSeeded)
+            return new(needsAllVoters ? BootstrapPermit.Unanimous : BootstrapPermit.Bounded, Reason: null);
+        const string ConversionReason = "the replica with the latest data from the time without Replicas is converting it";
+        return new(BootstrapPermit.Refuse, ConversionReason) { ConvertsSeed = HasLatestSeed(members) };
     }
 
     private static string FormatPeers(List<PeerId> peers) =>
@@ -79,25 +81,35 @@ internal sealed record BootstrapCheck
     {
         if ((ConnectedVoterWithData ?? members.Find(static s => s.HasFlags(GroupStateFlags.Bootstrapped))?.Peer) is { } dataOwner)
             return new(BootstrapPermit.Refuse, $"it exists on {dataOwner:N}, and this node waits for a leader that has its data");
-        var absentVoters = members.Select(static s => s.Peer).OfType<PeerId>().Except(ConnectedVoters).ToList();
-        var reason = !backup.ShouldRestore ? backup.Reason
-            : absentVoters.Count > 0 ? $"its restore waits for {FormatPeers(absentVoters)}, which is downloading the backup or cannot be reached"
-            : ConnectedVoters.Count + 1 < RequiredVoters ? $"its restore starts when {RequiredVoters} replicas are connected"
-            : ConnectedVoters.Append(LocalId).Min() is var restorer && restorer != LocalId ? $"{restorer:N} restores it, and needs the same Mosaik:RestoreFrom as this node"
-            : DescribeBusyPeer();
+        var reason = backup.ShouldRestore ? DescribeRestoreObstacle(members) : backup.Reason;
         return new(BootstrapPermit.Refuse, reason ?? backup.Reason) { AwaitsBackup = true, ShouldRestore = reason is null };
+    }
+
+    // Returns null if this node should restore now. The voter with the smallest id restores.
+    private string? DescribeRestoreObstacle(List<DiscoveredGroup> members)
+    {
+        var absentVoters = members.Select(static s => s.Peer).OfType<PeerId>().Except(ConnectedVoters).ToList();
+        if (absentVoters.Count > 0)
+            return $"its restore waits for {FormatPeers(absentVoters)}, which is downloading the backup or cannot be reached";
+        if (ConnectedVoters.Count + 1 < RequiredVoters)
+            return $"its restore starts when {RequiredVoters} replicas are connected";
+        return ConnectedVoters.Append(LocalId).Min() is var restorer && restorer != LocalId
+            ? $"{restorer:N} restores it, and needs the same Mosaik:RestoreFrom as this node"
+            : DescribeBusyPeer();
     }
 
     private string? DescribeExistingGroup()
     {
         var dataOwner = PeerGroups.Where(s => s.Id == Group.Id && HasGroupData(s)).MaxBy(static s => s.HasFlags(GroupStateFlags.Voter));
-        if (dataOwner?.HasFlags(GroupStateFlags.Voter) == false)
+        if (dataOwner is not null && !dataOwner.HasFlags(GroupStateFlags.Voter))
             return $"{dataOwner.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
-        return dataOwner is not null || (Group.Id != Definition.Id && Group.SeedGroup is null)
+        var joinsExistingVariant = Group.Id != Definition.Id && Group.SeedGroup is null;
+        return dataOwner is not null || joinsExistingVariant
             ? $"it exists on {dataOwner?.Peer?.ToString("N", null) ?? "other nodes"}, and this node waits for a leader that has its data"
             : null;
     }
 
+    // Stored: the peer has log entries on disk. Suspended: it is not participating. Bootstrapped: the group has had a leader.
     private bool HasGroupData(DiscoveredGroup s) => s.HasFlags(GroupStateFlags.Stored | GroupStateFlags.Suspended)
         || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (IsClusterConfigured || s.HasFlags(GroupStateFlags.Stored)));
 
@@ -116,13 +128,20 @@ internal sealed record BootstrapCheck
         .GroupBy(static s => s.Id)
         .FirstOrDefault(static g => g.Count() >= g.First().Safety?.VoterCount)?.First();
 
-    private string? DescribeMissingVoters(List<PeerId> expectedVoters, bool isSeeded) => expectedVoters.Except(ConnectedVoters).ToList() is not [_, ..] missing ? null
-        : isSeeded ? $"this node waits for {FormatPeers(missing)}, which may have later data from the time without Replicas"
-        : $"{expectedVoters.Count + 1} replicas have it open, so bootstrapping needs all of them, and {FormatPeers(missing)} cannot be reached; restore "
-            + $"the connection, or set Safety to Majority:{Group.Safety.VoterCount}:{expectedVoters.Count + 1} so that more than half are enough";
+    private string? DescribeMissingVoters(List<PeerId> expectedVoters, bool isSeeded)
+    {
+        var missing = expectedVoters.Except(ConnectedVoters).ToList();
+        if (missing.Count == 0)
+            return null;
+        if (isSeeded)
+            return $"this node waits for {FormatPeers(missing)}, which may have later data from the time without Replicas";
+        var replicaCount = expectedVoters.Count + 1;
+        return $"{replicaCount} replicas have it open, so bootstrapping needs all of them, and {FormatPeers(missing)} cannot be reached; restore "
+            + $"the connection, or set Safety to Majority:{Group.Safety.VoterCount}:{replicaCount} so that more than half are enough";
+    }
 
-    private bool HasLatestSeed(List<DiscoveredGroup> members) =>
-        Group.SeedGroup?.SeedPosition is { } localSeed && members.TrueForAll(s => s.SeedPosition is not { } seed || seed < localSeed || (seed == localSeed && s.Peer > LocalId));
+    private bool HasLatestSeed(List<DiscoveredGroup> members) => Group.SeedGroup?.SeedPosition is { } localSeed
+        && members.TrueForAll(s => s.SeedPosition is not { } seed || seed < localSeed || (seed == localSeed && s.Peer > LocalId));
 }
 
 /// <summary>The decision on whether a voter may bootstrap a group.</summary>

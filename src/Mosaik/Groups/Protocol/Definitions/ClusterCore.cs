@@ -48,7 +48,8 @@ internal sealed class ClusterCore(Guid? configuredId)
     /// Whether a peer with these ids belongs to another cluster. Always false if <c>ClusterId</c> is not set, so such clusters merge when
     /// they connect.
     /// </summary>
-    public bool IsForeign(IReadOnlyList<Guid> ids) => configuredId is { } expectedId && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(expectedId)).Any();
+    public bool IsForeign(IReadOnlyList<Guid> ids) =>
+        configuredId is { } expectedId && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(expectedId)).Any();
 
     /// <summary>Adds the ids that were read from the data directory or from a restored backup.</summary>
     public void Restore(IEnumerable<Guid> ids, bool hasData)
@@ -91,6 +92,7 @@ internal sealed class ClusterCore(Guid? configuredId)
 
     private void Add(IEnumerable<Guid> ids)
     {
+        // If there are too many ids, keep the configured id and the oldest others.
         Guid[] merged = [.. Ids.Union(ids).OrderBy(id => (id != configuredId, id)).Take(MaxIds).Order()];
         if (!merged.SequenceEqual(Ids))
             Ids = merged;

@@ -8,7 +8,8 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
 /// Encodes and decodes the definitions (safety mode, types and state) of a node's groups. The node publishes them as a ticket (an opaque
-/// attachment) in its peer entry (docs/protocol/definitions.md#announcements).
+/// attachment) in its peer entry (docs/protocol/definitions.md#announcements). The ticket is a list of length-prefixed records, one per
+/// group. Each record starts with a family key, which all groups of the same name share. The keys 0 and 1 mark a record of cluster ids.
 /// </summary>
 internal static class DefinitionCodec
 {
@@ -49,7 +50,8 @@ internal static class DefinitionCodec
             if (clusterIds.Count > 0)
                 writer.WriteBytes([reservedFamilyKey, .. new byte[FamilyBytes - 1], .. clusterIds.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
             var textBytes = 0;
-            foreach (var (family, group) in records.Take(MaxRecords - Math.Sign(clusterIds.Count)))
+            var maxGroups = clusterIds.Count > 0 ? MaxRecords - 1 : MaxRecords;
+            foreach (var (family, group) in records.Take(maxGroups))
             {
                 var length = Encoding.UTF8.GetByteCount(group.Description);
                 var hasDescription = textBytes + length <= MaxDescriptionBytes;
@@ -80,7 +82,8 @@ internal static class DefinitionCodec
         var reader = new PostcardReader(bytes);
         for (var i = 0; i < MaxRecords && !reader.IsAtEnd && reader.TryReadBytes(out var record); i++)
         {
-            if (record.Length > FamilyBytes && GetFamilyKey(record) > UnconfirmedClusterFamilyKey && Read(record[FamilyBytes..], listedGroups) is { } group)
+            var isGroupRecord = record.Length > FamilyBytes && GetFamilyKey(record) > UnconfirmedClusterFamilyKey;
+            if (isGroupRecord && Read(record[FamilyBytes..], listedGroups) is { } group)
                 records.Add((GetFamilyKey(record), group with { Peer = entry.Id }));
         }
 
@@ -130,9 +133,11 @@ internal static class DefinitionCodec
 
     private static void Write(ref PostcardWriter writer, UniqueId family, DiscoveredGroup group, bool hasDescription)
     {
-        var isStrictOrUnknown = group.Safety is null or Safety.StrictProfile;
+        var seedFlag = group.SeedPosition is null ? 0 : HasSeedFlag;
+        var strictFlag = group.Safety is null or Safety.StrictProfile ? IsStrictFlag : 0; // Strict is decoded as null: its voters are not sent
         writer.WriteRaw(family.AsSpan()[..FamilyBytes]);
-        writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | (group.SeedPosition is null ? 0 : HasSeedFlag) | (isStrictOrUnknown ? IsStrictFlag : 0)));
+        writer.WriteUInt32((uint)(((int)group.Flags & AnnouncedFlagsMask) | seedFlag | strictFlag));
+        // The peer entry lists the ids of active groups, so a prefix identifies them. A suspended (inactive) group needs its full id.
         writer.WriteRaw(group.Id.AsSpan()[..(group.HasFlags(GroupStateFlags.Suspended) ? UniqueId.Length : IdPrefixBytes)]);
         writer.WriteCount(group.Safety?.VoterCount ?? 0);
         writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);

@@ -3,10 +3,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Decides which group a node joins, by comparing its definition (the configured settings) with the groups of the same name on disk and on
-/// peers (docs/protocol/definitions.md#resolution). The node joins an existing group that differs only in its voter count. Any other
-/// difference is a conflict, which prevents the node from starting an empty group.
+/// Decides which group a node joins (docs/protocol/definitions.md#resolution). A group's id is derived from its definition (its name and
+/// settings), so a changed setting would silently start a new, empty group. This class therefore looks for groups of the same name on disk
+/// and on peers. The node joins one that differs only in its voter count. Any other difference is a conflict, which prevents an empty start.
 /// </summary>
+/// <remarks>
+/// The safety mode is Majority (with a quorum) or Available (voter count 0, id <c>IdWithoutSafety</c>). A seed is the stored log of an
+/// Available group, which can be converted into the Majority group's initial state. Two groups that one process uses do not conflict.
+/// </remarks>
 internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroups localGroups)
 {
     // The last conflict is remembered after the peers that announced it are gone. Otherwise this node would start an empty group while they
@@ -22,19 +26,21 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     public ResolvedGroup Resolve(IReadOnlyList<DiscoveredGroup> diskGroups, IReadOnlyList<DiscoveredGroup> peerGroups, LocalProgress progress)
     {
         var (id, safety) = progress == LocalProgress.HasEntries ? (Current.Id, Current.Safety) : ChooseGroup(diskGroups, peerGroups);
-        var existsLocally = (id == Current.Id && progress != LocalProgress.None) || diskGroups.Any(candidate => candidate.Id == id && candidate.HasFlags(GroupStateFlags.Bootstrapped));
-        var storedGroups = diskGroups.Where(candidate => candidate.Id != id && candidate.HasFlags(GroupStateFlags.Stored) && !localGroups.IsOpen(candidate.Id)).ToList();
-        // IdWithoutSafety is the group's id in Available mode. A stored group with that id can seed the Majority group with its data.
-        var seed = safety is Safety.MajorityProfile ? storedGroups.Find(candidate => candidate.Id == definition.IdWithoutSafety) : null;
+        var existsLocally = (id == Current.Id && progress != LocalProgress.None)
+            || diskGroups.Any(group => group.Id == id && group.HasFlags(GroupStateFlags.Bootstrapped));
+        var storedGroups = diskGroups
+            .Where(group => group.Id != id && group.HasFlags(GroupStateFlags.Stored) && !localGroups.IsOpen(group.Id)).ToList();
+        var seed = safety is Safety.MajorityProfile ? storedGroups.Find(group => group.Id == definition.IdWithoutSafety) : null;
         var conflict = definition.AllowsEmptyStart
             ? null
-            : FindConflictOnDisk(id, storedGroups, seed, existsLocally) ?? FindConflictOnPeers(id, safety, peerGroups, existsLocally, hasSeed: seed is not null);
+            : FindConflictOnDisk(id, storedGroups, seed, existsLocally)
+                ?? FindConflictOnPeers(id, safety, peerGroups, existsLocally, hasSeed: seed is not null);
         return Current = new ResolvedGroup(id, safety) { Conflict = conflict, SeedGroup = seed };
     }
 
     /// <summary>
-    /// Returns an existing variant of the definition, which is a group that differs only in its voter count. If there is none, returns the
-    /// configured group.
+    /// Chooses among the groups that differ only in their voter count: the only one on disk, or, with none on disk, the one that most peers
+    /// have. In all other cases, returns the configured group.
     /// </summary>
     private (GroupId Id, Safety Safety) ChooseGroup(IReadOnlyList<DiscoveredGroup> diskGroups, IReadOnlyList<DiscoveredGroup> peerGroups)
     {
@@ -44,37 +50,41 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         if (storedGroups.Count > 0)
             return storedGroups is [{ Safety: { } safety } onlyGroup] ? (onlyGroup.Id, safety) : (definition.Id, definition.Safety);
         var best = peerGroups
-            .Where(candidate => candidate.HasFlags(GroupStateFlags.Bootstrapped) && IsAdoptable(candidate) && (candidate.Id == definition.Id || !PeerHasBoth(peerGroups, candidate, definition.Id)))
+            .Where(group => group.HasFlags(GroupStateFlags.Bootstrapped) && IsAdoptable(group))
+            .Where(group => group.Id == definition.Id || !PeerHasBoth(peerGroups, group, definition.Id))
             .GroupBy(static candidate => candidate.Id)
             .OrderByDescending(g => (g.Count(), g.Key == definition.Id, g.Key))
             .FirstOrDefault()?.First();
         return best is { Safety: { } bestSafety } ? (best.Id, bestSafety) : (definition.Id, definition.Safety);
     }
 
-    private bool IsAdoptable(DiscoveredGroup other) => other.Safety is Safety.MajorityProfile && definition.MatchesIgnoringSafety(other) && !localGroups.IsOpen(other.Id);
+    private bool IsAdoptable(DiscoveredGroup other) =>
+        other.Safety is Safety.MajorityProfile && definition.MatchesIgnoringSafety(other) && !localGroups.IsOpen(other.Id);
 
     private DiscoveredGroup? FindConflictOnDisk(GroupId id, List<DiscoveredGroup> storedGroups, DiscoveredGroup? seed, bool existsLocally)
     {
         // An Available group's directory is kept after its conversion to Majority. Opening it again would serve stale data.
-        if (id == definition.IdWithoutSafety && storedGroups.Find(candidate => candidate.HasFlags(GroupStateFlags.Converted) && definition.MatchesIgnoringSafety(candidate)) is { } successor)
+        if (id == definition.IdWithoutSafety
+            && storedGroups.Find(group => group.HasFlags(GroupStateFlags.Converted) && definition.MatchesIgnoringSafety(group)) is { } successor)
             return successor;
         return existsLocally || seed is not null ? null : storedGroups.Find(candidate => !localGroups.WasOpen(candidate.Id));
     }
 
     private DiscoveredGroup? FindConflictOnPeers(GroupId id, Safety safety, IReadOnlyList<DiscoveredGroup> peerGroups, bool existsLocally, bool hasSeed)
     {
-        var others = peerGroups.Where(candidate => candidate.Id != id && !localGroups.WasOpen(candidate.Id) && !PeerHasBoth(peerGroups, candidate, id)).ToList();
-        var conflicts = others.Where(static candidate => candidate.HasFlags(GroupStateFlags.Bootstrapped)).GroupBy(static candidate => candidate.Id)
+        bool CanConflict(DiscoveredGroup group) => group.Id != id && !localGroups.WasOpen(group.Id) && !PeerHasBoth(peerGroups, group, id);
+
+        var others = peerGroups.Where(CanConflict).ToList();
+        var conflicts = others.Where(static group => group.HasFlags(GroupStateFlags.Bootstrapped)).GroupBy(static group => group.Id)
             .Select(static g => new ConflictingGroup(g.First(), g.Count()))
             .ToList();
-        if (_lastConflict is { Group: var earlier } && earlier.Id != id && !localGroups.WasOpen(earlier.Id) && !PeerHasBoth(peerGroups, earlier, id))
+        if (_lastConflict is not null && CanConflict(_lastConflict.Group))
             conflicts.Add(_lastConflict);
         var memberCount = peerGroups.Count(candidate => candidate.Id == id && candidate.HasFlags(GroupStateFlags.Bootstrapped));
         var exists = existsLocally || memberCount > 0;
         var conflict = conflicts.Where(rival => !exists || ShouldYield(rival, safety, memberCount + 1)).MaxBy(static rival => rival.MemberCount);
 
-        // Do not remember a conflict with the Available group if this node has a stored copy of that group's log (a seed). Once the
-        // Available members stop, their data is still on disk and can be converted.
+        // With a seed, do not remember a conflict with the Available group: once its members stop, the seed can be converted.
         _lastConflict = hasSeed && conflict?.Group.Id == definition.IdWithoutSafety ? null : conflict;
         if (conflict is not null || exists || id != definition.IdWithoutSafety)
             return conflict?.Group;
@@ -93,7 +103,9 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         // An Inferred group is known only by its id, because its peer announces no settings.
         if (safety.VoterCount > 1 || conflict.Group.HasFlags(GroupStateFlags.AllowsEmptyStart) || conflict.Group.HasFlags(GroupStateFlags.Inferred))
             return false;
-        return conflict.MemberCount > memberCount || (conflict.MemberCount == memberCount && safety.VoterCount == 0 && definition.MatchesIgnoringSafety(conflict.Group));
+        if (conflict.MemberCount != memberCount)
+            return conflict.MemberCount > memberCount;
+        return safety.VoterCount == 0 && definition.MatchesIgnoringSafety(conflict.Group); // in a tie, only an Available group stops
     }
 
     private static bool PeerHasBoth(IReadOnlyList<DiscoveredGroup> peerGroups, DiscoveredGroup group, GroupId other) =>

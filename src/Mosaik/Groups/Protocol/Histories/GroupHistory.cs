@@ -44,8 +44,8 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     public ImmutableArray<UniqueId> SupersededIds { get; init; } = [];
 
     /// <summary>
-    /// The ranges of revisions that the latest restores and recoveries have skipped because lost entries may have used them, oldest first.
-    /// Both bounds are exclusive.
+    /// The ranges of revisions (version numbers of the data) that the latest restores and recoveries have skipped because lost entries may
+    /// have used them, oldest first. Both bounds are exclusive.
     /// </summary>
     public ImmutableArray<(ulong After, ulong Before)> SkippedRanges { get; init; } = [];
 
@@ -141,12 +141,14 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// The order of two nearly simultaneous bootstraps is arbitrary, so in that case the history with the earlier first write counts as
     /// older.
     /// </remarks>
-    public bool IsOlderThan(GroupHistory other) => Origin != other.Origin && Math.Abs(CreatedAt - other.CreatedAt) <= SimultaneousWindowMs && FirstWriteAt != other.FirstWriteAt
-        ? FirstWriteAt < other.FirstWriteAt
-        : (CreatedAt, StartedAt, Id, FirstWriteAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.FirstWriteAt)) < 0;
+    public bool IsOlderThan(GroupHistory other) =>
+        Origin != other.Origin && Math.Abs(CreatedAt - other.CreatedAt) <= SimultaneousWindowMs && FirstWriteAt != other.FirstWriteAt
+            ? FirstWriteAt < other.FirstWriteAt
+            : (CreatedAt, StartedAt, Id, FirstWriteAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.FirstWriteAt)) < 0;
 
-    public GroupHistory WithSkippedRange(ulong after, ulong before) =>
-        SkippedRanges.Contains((after, before)) ? this : this with { SkippedRanges = [.. SkippedRanges.TakeLast(MaxSkippedRanges - 1), (after, before)] };
+    public GroupHistory WithSkippedRange(ulong after, ulong before) => SkippedRanges.Contains((after, before))
+        ? this
+        : this with { SkippedRanges = [.. SkippedRanges.TakeLast(MaxSkippedRanges - 1), (after, before)] };
 
     public bool HasSkipped(ulong revision) => SkippedRanges.Any(range => range.After < revision && revision < range.Before);
 
@@ -155,6 +157,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// <summary>Whether this history replaces <paramref name="other"/>, whose members must then discard their logs.</summary>
     public bool Supersedes(UniqueId other) => SupersededIds.Contains(other) && FencedBy != other;
 
+    /// <summary>Sets <see cref="FencedBy"/>, unless it is already set or this history has definitely replaced the older history.</summary>
     public GroupHistory Fence(UniqueId older) =>
         FencedBy is not null || (SupersededIds.Contains(older) && !IsUnconfirmedRestore) ? this : this with { FencedBy = older };
 
@@ -167,7 +170,12 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         var supersededIds = SupersededIds.AddRange(discardedIds.Except([Id, .. SupersededIds]).Take(MaxSuperseded - SupersededIds.Length));
         return supersededIds.Length == SupersededIds.Length && !IsUnconfirmedRestore
             ? this
-            : this with { SupersededIds = supersededIds, IsUnconfirmedRestore = false, FencedBy = FencedBy is { } fencingId && supersededIds.Contains(fencingId) ? null : FencedBy };
+            : this with
+            {
+                SupersededIds = supersededIds,
+                IsUnconfirmedRestore = false,
+                FencedBy = FencedBy is { } fencingId && supersededIds.Contains(fencingId) ? null : FencedBy
+            };
     }
 
     /// <summary>Merges another member's copy of this history's metadata. All members converge on the same value.</summary>

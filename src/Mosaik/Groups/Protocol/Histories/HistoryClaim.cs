@@ -45,10 +45,10 @@ internal sealed record HistoryClaim(
         var history = reader.ReadBytes();
         var claim = new HistoryClaim(
             GroupHistory.Decode(history),
-            reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
-            reader.ReadBool(),
-            reader.ReadBool(),
-            new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)),
+            ProvisionalId: reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
+            HasWrites: reader.ReadBool(),
+            IsEmptyWithQuorum: reader.ReadBool(),
+            LastTerm: new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)),
             reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length))
         {
             ServingSince = (long)reader.ReadUInt64(long.MaxValue),

@@ -7,10 +7,12 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
-/// Prevents the <see cref="RaftCore"/> of a quorum-based group from communicating with members of a different history, which is an
-/// independent log started by another bootstrap, restore or recovery (docs/protocol/histories.md). Members describe their histories to each
-/// other in claims. The bond (connection) to a member of another history is hidden from Raft but stays open for claims, so that conflicts
-/// and their resolution reach every member.
+/// Keeps Raft from mixing two unrelated logs of the same quorum-based group (docs/protocol/histories.md). For example, if three replicas
+/// bootstrap the group again while the original three are unreachable, both logs use the same terms and indices. Each such log is a
+/// history, and every bootstrap, restore or recovery starts one. A member describes its history to its peers in a message called a claim.
+/// <para>Whenever a claim changes, this class compares the claims. The bond (connection) to a member of another history is hidden from Raft,
+/// but stays open for claims. A history loses and is discarded if it has no writes, or if the other history supersedes (explicitly replaces)
+/// it. Otherwise the younger history is fenced: its members follow no leader and start no election until an operator chooses.</para>
 /// </summary>
 /// <remarks>
 /// The driver routes all bond events and Raft messages through this class. In each iteration of its event loop (a step), the driver calls
@@ -36,10 +38,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// <summary>The description of the local log that is sent to peers. The instance is replaced only when its content changes.</summary>
     public HistoryClaim Claim { get; private set; } = HistoryClaim.Empty;
 
-    /// <summary>
-    /// The conflict that an operator has to resolve, or null. Until then, the younger history is fenced: its members follow no leader and
-    /// start no election.
-    /// </summary>
+    /// <summary>The conflict that an operator has to resolve, or null.</summary>
     public HistoryConflict? Conflict { get; private set; }
 
     /// <summary>Set when the local history has lost to another history. The driver must then discard this member's state and rejoin.</summary>
@@ -51,7 +50,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// a second one.
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
-        && (_bootstrapEntryHash is not null || (core.Committed.Term == core.Term && core.Voters.All(IsConnectedWithHistorySupport)));
+        && (_bootstrapEntryHash is not null // a new group; otherwise, an upgraded one
+            || (core.Committed.Term == core.Term && core.Voters.All(IsConnectedWithHistorySupport)));
 
     /// <summary>Whether the driver must call <see cref="RecordWallTime"/>. This avoids reading the wall clock in every step.</summary>
     public bool NeedsWallTime => (_hasApplicationWrites && _history is { AwaitsFirstWrite: true }) || (_servingSinceUnixMs == 0 && HasReachableQuorum);
@@ -141,7 +141,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     public void AssignId(RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
-        _history = _bootstrapEntryHash is { } id ? GroupHistory.CreateBootstrapped(id, wallTime) : GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime);
+        _history = _bootstrapEntryHash is { } id
+            ? GroupHistory.CreateBootstrapped(id, wallTime)
+            : GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime);
         Reevaluate(now, effects);
     }
 
@@ -183,8 +185,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     }
 
     /// <summary>
-    /// Skips the log indexes and revisions that discarded entries may have used, if this member has just been restored or recovered. The
-    /// driver calls this method before the member's first election.
+    /// After a restore or recovery, jumps past the log indexes and revisions (version numbers of the data) that lost entries may have used,
+    /// so that no number is issued twice. The driver calls this method before the member's first election.
     /// </summary>
     public void SkipDiscardedNumbers(TimeSpan now, RaftEffects effects)
     {
@@ -214,7 +216,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         var keptHistory = (_history ?? GroupHistory.CreateWithRetroactiveId(UniqueId.Random(random), wallTime)).Supersede(discardedIds);
         if (!discardedIds.All(keptHistory.SupersededIds.Contains))
             return "a history cannot replace itself, or more than 64 others";
-        (_history, _isKeptByOperator) = (keptHistory.Supersede(inheritedIds), true);
+        _history = keptHistory.Supersede(inheritedIds);
+        _isKeptByOperator = true;
         Reevaluate(now, effects);
         return null;
     }
@@ -227,7 +230,11 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         _hasUnsentClaims = false;
         List<OutgoingFrame> frames = [];
         foreach (var peer in _peers.Values.Where(peer => peer.Claim is not null && !ReferenceEquals(peer.LastSentClaim, Claim)))
-            frames.Add(new OutgoingFrame(peer.BondNumber, IsBroadcast: false, (peer.LastSentClaim = Claim).ToFrame(), FrameKind.Message));
+        {
+            peer.LastSentClaim = Claim;
+            frames.Add(new OutgoingFrame(peer.BondNumber, IsBroadcast: false, Claim.ToFrame(), FrameKind.Message));
+        }
+
         return frames;
     }
 
@@ -235,6 +242,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private void OnConflictingLeader(PeerId leader, TimeSpan now, RaftEffects effects)
     {
         effects.ConflictingLeader = null;
+        // A voter is fenced until an operator decides. A learner discards its copy and rejoins, instead of terminating.
         if (core.IsVoter)
             (_conflictingLeader, _isKeptByOperator) = (_peers[leader].Member, false);
         else
@@ -256,14 +264,24 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     // Compare the whole member identity, not just the peer id. A leader that restarts without its log can reconnect in the same term with
     // the same peer id, but is no longer the leader.
-    private Peer? FindLeader() => core.FollowedLeader is { } leader && _peers.TryGetValue(leader.PeerId, out var peer) && peer.Member == leader ? peer : null;
+    private Peer? FindLeader() =>
+        core.FollowedLeader is { } leader && _peers.TryGetValue(leader.PeerId, out var peer) && peer.Member == leader ? peer : null;
 
-    private HistoryDiscard CreateDiscard(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: winner.Claim?.HasWrites != false);
+    private GroupHistory? FindCompatibleLeaderHistory()
+    {
+        if (FindLeader() is not { IsHidden: false, IsBeingAdmitted: false, Claim: { } claim } leader)
+            return null;
+        return IsConnectable(HistoryRule.Compare(Claim, self, claim, leader.Member)) ? claim.History : null;
+    }
+
+    private HistoryDiscard CreateDiscard(Peer winner) =>
+        new(winner.Member.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: winner.Claim is null or { HasWrites: true });
 
     /// <summary>Whether a voter is this member, or is connected and supports history ids.</summary>
     public bool IsConnectedWithHistorySupport(GroupMember voter) =>
         voter == self || (_peers.TryGetValue(voter.PeerId, out var peer) && peer.Member == voter && peer is { Claim: not null, IsHidden: false });
 
+    // Recomputes the local claim from the log and the Raft core. Returns whether the claim has changed.
     private bool TryUpdateClaim()
     {
         // A member without entries belongs to a history only while it follows a leader.
@@ -271,30 +289,35 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             (_history, _hasApplicationWrites) = (null, false);
         if (_history is null || !_hasApplicationWrites)
         {
-            var leaderHistory = FindLeader() is { IsHidden: false, IsBeingAdmitted: false } peer
-                && peer.Claim is { } claim && IsConnectable(HistoryRule.Compare(Claim, self, claim, peer.Member)) ? claim.History : null;
-
-            // Only a member without committed entries adopts the leader's history here. Other members need a shared voter as proof (see
-            // ApplyClaim).
-            _history ??= Claim.BelongsToHistory ? null : leaderHistory;
-            _hasApplicationWrites = _hasApplicationWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leaderHistory is not null);
+            // Only a member without committed entries adopts the leader's history here. Others do so in ApplyClaim, given proof that it is theirs.
+            var leaderHistory = FindCompatibleLeaderHistory();
+            if (!Claim.BelongsToHistory)
+                _history ??= leaderHistory;
+            if (!_hasApplicationWrites)
+                _hasApplicationWrites = _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leaderHistory is not null);
         }
 
+        // A new history's id is the hash of its bootstrap entry. The id is provisional until that entry commits the first voters.
         var isBootstrapping = _history is null && core.Voters.Count == 0;
         if (_history is null && !Claim.BelongsToHistory)
             _bootstrapEntryHash = isBootstrapping || core.Role == RaftRole.Leader ? HashBootstrapEntry() : null;
         var provisionalId = isBootstrapping ? _bootstrapEntryHash : null;
         var isEmptyWithQuorum = !_hasApplicationWrites && HasReachableQuorum;
-        if (ReferenceEquals(_history, Claim.History) && ReferenceEquals(core.Voters, Claim.Voters) && _servingSinceUnixMs == Claim.ServingSince
-            && (provisionalId, _hasApplicationWrites, isEmptyWithQuorum, log.Last.Term) == (Claim.ProvisionalId, Claim.HasWrites, Claim.IsEmptyWithQuorum, Claim.LastTerm))
+        var hasSameIdentity = ReferenceEquals(_history, Claim.History) && provisionalId == Claim.ProvisionalId;
+        var hasSameLog = ReferenceEquals(core.Voters, Claim.Voters) && _hasApplicationWrites == Claim.HasWrites && log.Last.Term == Claim.LastTerm;
+        var hasSameQuorum = _servingSinceUnixMs == Claim.ServingSince && isEmptyWithQuorum == Claim.IsEmptyWithQuorum;
+        if (hasSameIdentity && hasSameLog && hasSameQuorum)
             return false;
-        Claim = new HistoryClaim(_history, provisionalId, _hasApplicationWrites, isEmptyWithQuorum, log.Last.Term, core.Voters) { ServingSince = _servingSinceUnixMs };
-        return _hasUnsentClaims = true;
+        Claim = new(_history, provisionalId, _hasApplicationWrites, isEmptyWithQuorum, log.Last.Term, core.Voters)
+        {
+            ServingSince = _servingSinceUnixMs,
+        };
+        _hasUnsentClaims = true;
+        return true;
     }
 
     // Hashing the bootstrap entry gives every leader the same id. The id is unique, because the entry contains the voters' random
-    // incarnation ids. The entry can be committed and compacted within one step. In that case, reuse the hash computed in the previous
-    // step.
+    // incarnation ids. If the entry is already compacted (the log no longer starts at zero), reuse the hash from the previous step.
     private UniqueId? HashBootstrapEntry() => !log.Available.Start.IsZero ? _bootstrapEntryHash
         : log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
 
@@ -302,6 +325,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private void Reevaluate(TimeSpan now, RaftEffects effects)
     {
+        // A peer's claim can change the local claim, and with it the comparison with other peers. Repeat until nothing changes.
         TryUpdateClaim();
         do
         {
@@ -316,16 +340,21 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         core.SetFenced(isStopped, now, effects);
         foreach (var peer in _peers.Values)
             UpdateVisibility(peer, !isStopped && IsConnectable(peer.Relation) && peer.Member != _conflictingLeader, now, effects);
+        Conflict = PendingDiscard is null ? FindConflict() : null;
+    }
 
-        var conflictingPeer = _peers.Values.FirstOrDefault(static peer => peer is { IsVoter: true, Relation: HistoryRelation.LocalIsOlder or HistoryRelation.LocalIsYounger });
+    private HistoryConflict? FindConflict()
+    {
+        var rival = _peers.Values.FirstOrDefault(
+            static peer => peer is { IsVoter: true, Relation: HistoryRelation.LocalIsOlder or HistoryRelation.LocalIsYounger });
 
-        // A learner adopts a restored history once it detects that its own voters are gone. If those voters are alive, they report the
-        // conflict.
-        if (!core.IsVoter && conflictingPeer?.Claim?.History?.Supersedes(Claim.Id) == true)
-            conflictingPeer = null;
-        Conflict = PendingDiscard is null && (IsFenced || conflictingPeer is not null)
-            ? new HistoryConflict(_history?.FencedBy ?? conflictingPeer?.Claim?.Id ?? GroupHistory.NoId, (conflictingPeer?.Member ?? _conflictingLeader)?.PeerId, IsFenced)
-            : null;
+        // A learner reports no conflict with a restore of its history. Either its voters are alive and report it, or it adopts the restore.
+        if (!core.IsVoter && rival?.Claim?.History is { } rivalHistory && rivalHistory.Supersedes(Claim.Id))
+            rival = null;
+        if (rival is null && !IsFenced)
+            return null;
+        var otherHistoryId = _history?.FencedBy ?? rival?.Claim?.Id ?? GroupHistory.NoId;
+        return new HistoryConflict(otherHistoryId, (rival?.Member ?? _conflictingLeader)?.PeerId, IsFenced);
     }
 
     private void ApplyClaim(Peer peer)
@@ -348,6 +377,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         || (peer.IsVoter && peer.Relation == HistoryRelation.LocalLoses)
         || (peer.IsVoter && !core.IsVoter && IsOrphanedLearner(peer));
 
+    // Whether the voter has another history that is neither fenced nor superseded, and no voter of the local history is connected.
     private bool IsOrphanedLearner(Peer voter) => !IsConnectable(voter.Relation) && voter.Claim is { History.FencedBy: null } claim
         && HistoryRule.Compare(claim, voter.Member, Claim, self) != HistoryRelation.LocalSuperseded
         && !_peers.Values.Any(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Same });

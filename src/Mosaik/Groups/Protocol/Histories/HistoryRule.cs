@@ -21,14 +21,16 @@ internal static class HistoryRule
         // are related.
         var sharesVoter = local.Voters.Intersect(other.Voters).Any();
         var isOlder = local.History is null || (other.History is { } otherHistory && local.History.IsOlderThan(otherHistory));
-        var (localSupersedes, otherSupersedes) = (Supersedes(local, other, sharesVoter), Supersedes(other, local, sharesVoter));
+        var localSupersedes = Supersedes(local, other, sharesVoter);
+        var otherSupersedes = Supersedes(other, local, sharesVoter);
+        if (localSupersedes && otherSupersedes)
+            return isOlder ? HistoryRelation.LocalWins : HistoryRelation.LocalSuperseded;
         if (localSupersedes || otherSupersedes)
-            return (localSupersedes == otherSupersedes ? isOlder : localSupersedes) ? HistoryRelation.LocalWins : HistoryRelation.LocalSuperseded;
+            return localSupersedes ? HistoryRelation.LocalWins : HistoryRelation.LocalSuperseded;
         if (sharesVoter && (HasMissingOrRetroactiveId(local) || HasMissingOrRetroactiveId(other)))
             return HistoryRelation.Same;
 
-        // A member that was offline when its upgraded group was assigned an id cannot prove that it shares the history. Allow it to rejoin
-        // anyway.
+        // A member that was offline when its upgraded group got an id cannot prove that it shares the history. Let it rejoin anyway.
         if (HasMissingOrRetroactiveId(local) && HasMissingOrRetroactiveId(other) && (local.History is null || other.History is null))
             return HistoryRelation.Compatible;
         if (local.HasWrites && other.HasWrites)
@@ -36,21 +38,28 @@ internal static class HistoryRule
 
         // A history with writes wins. If neither has writes, the history with a quorum wins, so that a node with an old, unused data
         // directory cannot replace a running group. Otherwise the older history wins.
-        var localWins = local.HasWrites != other.HasWrites ? local.HasWrites : local.IsEmptyWithQuorum != other.IsEmptyWithQuorum ? local.IsEmptyWithQuorum : isOlder;
+        var localWins = local.HasWrites != other.HasWrites ? local.HasWrites
+            : local.IsEmptyWithQuorum != other.IsEmptyWithQuorum ? local.IsEmptyWithQuorum
+            : isOlder;
         return localWins ? HistoryRelation.LocalWins : HistoryRelation.LocalLoses;
     }
 
     private static bool HasMissingOrRetroactiveId(HistoryClaim claim) => claim.History is null or { HasRetroactiveId: true };
 
-    // A provisional id is the hash of a member's uncommitted bootstrap entry, and a group's origin is the hash of its committed bootstrap
-    // entry. If they differ, the member can still join in two cases. (1) It has writes, and the group predates history ids (CreatedAt is
-    // 0). The origin is then random, so the mismatch proves nothing. (2) It is one of the group's voters, and another voter's concurrent
-    // bootstrap entry was committed instead. It cannot win an election, and Raft will overwrite its entry.
-    private static bool CanJoin(HistoryClaim joining, GroupMember member, HistoryClaim group) =>
-        joining.ProvisionalId is not { } provisionalId || group.History is null || provisionalId == group.History.Origin
-        || (joining.HasWrites && group.History.CreatedAt == 0)
-        || (group.Voters.Contains(member) && (joining.LastTerm < group.LastTerm || HasMissingOrRetroactiveId(group)));
+    // Whether a member without a history may keep its log when it joins. The only obstacle is an uncommitted bootstrap entry whose hash
+    // (ProvisionalId) differs from the hash of the group's committed bootstrap entry (Origin).
+    private static bool CanJoin(HistoryClaim joining, GroupMember member, HistoryClaim group)
+    {
+        if (joining.ProvisionalId is not { } provisionalId || group.History is null || provisionalId == group.History.Origin)
+            return true;
+        if (joining.HasWrites && group.History.CreatedAt == 0)
+            return true; // the group predates history ids, so its origin is random and the mismatch proves nothing
 
+        // A voter whose entry lost the race to bootstrap this group is harmless: it cannot win an election, and Raft overwrites its entry.
+        return group.Voters.Contains(member) && (joining.LastTerm < group.LastTerm || HasMissingOrRetroactiveId(group));
+    }
+
+    // Whether the claim's history explicitly replaces the other history, through a restore, a recovery or an operator's decision.
     private static bool Supersedes(HistoryClaim claim, HistoryClaim other, bool sharesVoter)
     {
         if (claim.History is not { } history)
@@ -65,9 +74,14 @@ internal static class HistoryRule
         // instead: a recovery jumps to a much higher term, so the earlier history's last term is below RecoveryTerm.
         var isBeforeRecovery = (history.CreatedAt == 0 || sharesVoter) && other.LastTerm < history.RecoveryTerm;
         var supersedesHistoryWithoutId = history.SupersededIds.Contains(GroupHistory.NoId);
-        return other.History is null
-            ? isBeforeRecovery || (supersedesHistoryWithoutId && !sharesVoter && history.RecoveryTerm.IsZero)
-            : history.SupersededIds.Contains(other.Id) || ((supersedesHistoryWithoutId || sharesVoter) && isBeforeRecovery && other.History.HasRetroactiveId);
+        var isKeptByOperator = supersedesHistoryWithoutId && history.RecoveryTerm.IsZero; // without a recovery, only an operator supersedes
+        if (other.History is null)
+            return isBeforeRecovery || (isKeptByOperator && !sharesVoter);
+        if (history.SupersededIds.Contains(other.Id))
+            return true;
+
+        // The predecessor may have received a retroactive id that the recovered member never learned.
+        return other.History.HasRetroactiveId && isBeforeRecovery && (supersedesHistoryWithoutId || sharesVoter);
     }
 }
 

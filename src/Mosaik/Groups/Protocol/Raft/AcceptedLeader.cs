@@ -73,7 +73,8 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     {
         if (!LeaderAwaitsResponse && response.Vote == Vote.Granted && response == _lastSentResponse.Response && now < _lastSentResponse.At + maxSilence)
             return FrameKind.RedundantResponse;
-        (LeaderAwaitsResponse, _lastSentResponse) = (false, (response, now));
+        LeaderAwaitsResponse = false;
+        _lastSentResponse = (response, now);
         return FrameKind.Message;
     }
 

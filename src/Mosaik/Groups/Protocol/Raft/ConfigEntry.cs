@@ -7,6 +7,14 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// A log entry that defines the voter set in Majority mode. The static members also encode and validate the other entry kinds
 /// (docs/protocol/groups.md#entries-with-a-kind).
 /// </summary>
+/// <remarks>
+/// An entry starts with an <see cref="EntryKind"/> byte. The subject is omitted only for Bootstrap. There are three formats:
+/// <code>
+/// basic:            kind [‖ add or remove] [‖ subject] ‖ voters
+/// with target size: ConfigChange ‖ TargetSizeOperation ‖ change ‖ subject ‖ desired number of voters ‖ voters
+/// with level:       ConfigChange ‖ FeatureLevelOperation or SealedOperation ‖ level ‖ an entry with target size
+/// </code>
+/// </remarks>
 /// <param name="Change">The kind of membership change.</param>
 /// <param name="Subject">The member that is added or removed; the default value in the bootstrap entry.</param>
 /// <param name="VoterSet">The complete voter set from this entry onward.</param>
@@ -16,18 +24,11 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     public const int SealLevel = 2;
 
     private const int CommandBlockBytes = 32 * 1024;
+    private const int LevelPrefixBytes = 3, TargetSizePrefixBytes = 3, MaxVarintBytes = 5;
 
-    // The operation is the second byte of a ConfigChange entry: 0 adds a voter, and 1 removes one. This operation marks an entry that
-    // includes the target voter count. It is not a new entry kind, so that releases without resizing reject it. Those releases skip unknown
-    // kinds when replaying their log, and would then use an outdated voter set.
-    private const byte TargetSizeOperation = 2;
-
-    // Marks a prefix that contains the feature level. A complete entry in the TargetSizeOperation format follows the prefix.
-    private const byte FeatureLevelOperation = 3;
-    private const int LevelPrefixBytes = 3;
-
-    // This operation takes the place of FeatureLevelOperation while the group is sealed.
-    private const byte SealedOperation = 4;
+    // The second byte of a ConfigChange entry. The newer formats are operations instead of entry kinds, so that earlier releases reject
+    // them. Those releases skip unknown kinds when replaying their log, and would then use an outdated voter set.
+    private const byte AddOperation = 0, RemoveOperation = 1, TargetSizeOperation = 2, FeatureLevelOperation = 3, SealedOperation = 4;
 
     private static readonly ReadOnlyMemory<byte> NoOpEntry = new byte[] { (byte)EntryKind.NoOp };
 
@@ -47,13 +48,18 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
 
     /// <summary>Creates the entry that makes one survivor the only voter after a permanent loss of quorum. Only an operator writes it.</summary>
     public static ConfigEntry CreateRecovery(GroupMember survivor, ConfigEntry? previous = null) =>
-        new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], previous?.VoterSet.TargetSize)) { Level = previous?.Level ?? 1, IsSealed = previous?.IsSealed == true };
+        new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], previous?.VoterSet.TargetSize))
+        {
+            Level = previous?.Level ?? 1,
+            IsSealed = previous is { IsSealed: true },
+        };
 
     /// <summary>Whether an entry is a configuration entry of a resized group, which earlier versions cannot read.</summary>
     public static bool HasTargetSize(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, TargetSizeOperation, ..];
 
     /// <summary>The feature level that an entry carries; 1 if it carries none.</summary>
-    public static int ReadFeatureLevel(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, FeatureLevelOperation or SealedOperation, > 1 and var level, ..] ? level : 1;
+    public static int ReadFeatureLevel(ReadOnlySpan<byte> entry) =>
+        entry is [(byte)EntryKind.ConfigChange, FeatureLevelOperation or SealedOperation, > 1 and var level, ..] ? level : 1;
 
     /// <summary>
     /// Converts commands into log entries by prefixing the kind byte. The entries share buffers, because a call may have many small
@@ -74,10 +80,10 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
             }
 
             var count = 1;
-            var targetSize = 1 + commands[0].Length;
-            while (count < commands.Length && targetSize + commands[count].Length < CommandBlockBytes)
-                targetSize += 1 + commands[count++].Length;
-            Memory<byte> block = new byte[targetSize];
+            var blockBytes = 1 + commands[0].Length;
+            while (count < commands.Length && blockBytes + commands[count].Length < CommandBlockBytes)
+                blockBytes += 1 + commands[count++].Length;
+            Memory<byte> block = new byte[blockBytes];
             foreach (var command in commands[..count])
             {
                 var entry = block[..(1 + command.Length)];
@@ -110,7 +116,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
 
     public ReadOnlyMemory<byte> Encode()
     {
-        var buffer = new byte[LevelPrefixBytes + 3 + GroupMember.Length + 10 + (VoterSet.Count * GroupMember.Length)];
+        var buffer = new byte[LevelPrefixBytes + TargetSizePrefixBytes + (2 * MaxVarintBytes) + ((1 + VoterSet.Count) * GroupMember.Length)];
         var writer = new PostcardWriter(buffer);
         if (Level > 1)
             writer.WriteRaw([(byte)EntryKind.ConfigChange, IsSealed ? SealedOperation : FeatureLevelOperation, (byte)Level]);
@@ -132,7 +138,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         else
         {
             writer.WriteByte((byte)EntryKind.ConfigChange);
-            writer.WriteByte(Change == ConfigChangeKind.Add ? (byte)0 : (byte)1);
+            writer.WriteByte(Change == ConfigChangeKind.Add ? AddOperation : RemoveOperation);
             Subject.Write(ref writer);
         }
 
@@ -153,10 +159,14 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
             return false;
         var reader = new PostcardReader(entry, PostcardForm.Canonical);
         int? targetSize = null;
-        if (!(HasTargetSize(entry) ? TryReadHeaderWithTargetSize(ref reader, out var change, out var subject, out targetSize) : TryReadHeader(ref reader, out change, out subject)))
+        var hasValidHeader = HasTargetSize(entry)
+            ? TryReadHeaderWithTargetSize(ref reader, out var change, out var subject, out targetSize)
+            : TryReadHeader(ref reader, out change, out subject);
+        if (!hasValidHeader || (change is ConfigChangeKind.Activate or ConfigChangeKind.Seal && level == 1))
             return false;
-        if (change is ConfigChangeKind.Activate or ConfigChangeKind.Seal && level == 1)
-            return false;
+
+        // The voters must be sorted. With a target size, any nonzero count is valid. Otherwise the set has exactly voterCount members,
+        // except that Add has one more (a replacement adds before it removes) and Rebuild may have fewer.
         var expectedCount = change == ConfigChangeKind.Add ? voterCount + 1 : voterCount;
         if (!reader.TryReadCount(GroupMember.Length, out var count)
             || (targetSize is not null ? count == 0 : change == ConfigChangeKind.Rebuild ? count > expectedCount : count != expectedCount))
@@ -168,6 +178,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
                 return false;
         }
 
+        // The subject must be absent from the set after Remove, and present after any other change.
         var voterSet = new VoterSet(members, targetSize);
         if (!reader.IsAtEnd || (change != ConfigChangeKind.Bootstrap
             && voterSet.Contains(subject) != (change != ConfigChangeKind.Remove)))
@@ -184,10 +195,11 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     {
         ConfigChangeKind.Bootstrap => previous is null,
         ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // also the first voter set of a group that had none before
-        ConfigChangeKind.Resize or ConfigChangeKind.Activate or ConfigChangeKind.Seal => previous is not null && previous.HasSameMembers(VoterSet),
-        _ when previous?.TargetSize != VoterSet.TargetSize => false,
-        ConfigChangeKind.Add or ConfigChangeKind.Rebuild => previous is not null && previous.Count == VoterSet.Count - 1 && previous.With(Subject).HasSameMembers(VoterSet),
-        _ => previous is not null && previous.Count == VoterSet.Count + 1 && previous.Without(Subject).HasSameMembers(VoterSet),
+        _ when previous is null => false,
+        ConfigChangeKind.Resize or ConfigChangeKind.Activate or ConfigChangeKind.Seal => previous.HasSameMembers(VoterSet),
+        _ when previous.TargetSize != VoterSet.TargetSize => false,
+        ConfigChangeKind.Add or ConfigChangeKind.Rebuild => previous.Count == VoterSet.Count - 1 && previous.With(Subject).HasSameMembers(VoterSet),
+        _ => previous.Count == VoterSet.Count + 1 && previous.Without(Subject).HasSameMembers(VoterSet),
     };
 
     private static bool TryReadHeader(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject)
@@ -203,16 +215,17 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
 
         if ((EntryKind)kind != EntryKind.ConfigChange)
             return (EntryKind)kind == EntryKind.Bootstrap;
-        if (!reader.TryReadByte(out var operation) || operation > 1)
+        if (!reader.TryReadByte(out var operation) || operation > RemoveOperation)
             return false;
-        change = operation == 0 ? ConfigChangeKind.Add : ConfigChangeKind.Remove;
+        change = operation == AddOperation ? ConfigChangeKind.Add : ConfigChangeKind.Remove;
         return GroupMember.TryRead(ref reader, out subject);
     }
 
     private static bool TryReadHeaderWithTargetSize(ref PostcardReader reader, out ConfigChangeKind change, out GroupMember subject, out int? targetSize)
     {
         (change, subject, targetSize) = (default, default, null);
-        if (!reader.TryReadRaw(3, out var header) || !GroupMember.TryRead(ref reader, out subject) || !reader.TryReadUInt32(out var target))
+        if (!reader.TryReadRaw(TargetSizePrefixBytes, out var header) || !GroupMember.TryRead(ref reader, out subject)
+            || !reader.TryReadUInt32(out var target))
             return false;
         (change, targetSize) = ((ConfigChangeKind)header[2], (int)target);
         return change is >= ConfigChangeKind.Add and <= ConfigChangeKind.Seal && target is > 0 and < int.MaxValue;

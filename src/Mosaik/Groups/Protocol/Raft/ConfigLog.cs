@@ -22,7 +22,7 @@ internal sealed class ConfigLog
 
     public ConfigEntry? Last => _entries.Count > 0 ? _entries[^1].Entry : null;
 
-    /// <inheritdoc cref="ReducedVoterSetRules.IsReduced"/>
+    /// <summary>Whether voters were removed without replacement, so that the voter set is below its target size.</summary>
     public bool IsReduced => Last?.IsReduced() == true;
 
     /// <inheritdoc cref="ReducedVoterSetRules.IsBelowMajority"/>

@@ -67,10 +67,12 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// The sequence number of the request that was just answered, or 0 for other progress. Only commands sent after it are extended.
     /// </param>
     /// <param name="until">The earliest time at which the commands may time out.</param>
-    public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_commandDeadlines, _commandDeadlineExtension, bond, sequence, until);
+    public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) =>
+        ExtendDeadlines(_commandDeadlines, _commandDeadlineExtension, bond, sequence, until);
 
     /// <summary>Like <see cref="ExtendCommandDeadlines"/>, for queries.</summary>
-    public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_queryDeadlines, _queryDeadlineExtension, bond, sequence, until);
+    public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) =>
+        ExtendDeadlines(_queryDeadlines, _queryDeadlineExtension, bond, sequence, until);
 
     /// <summary>Handles the leader's acknowledgement of a forwarded call. Returns false if the range does not match the call.</summary>
     public bool TryAcknowledge(ulong id, LogRange assignedRange, Term term, RaftEffects effects)

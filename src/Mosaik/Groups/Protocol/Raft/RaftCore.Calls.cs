@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 // Handles calls: the commands and queries that the local application submits, or that a follower forwards over its bond (connection) to the
 // leader (docs/protocol/groups.md#calls). Calls pause during a leadership transfer, and commands fail while a migration has sealed the
-// group (made it read-only). The message handlers return false on a protocol violation.
+// group (made it read-only). A feature level is a version of the state machine; a command that needs a higher level is rejected.
+// EndQuiescence resumes the heartbeats of an idle group. The message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>When this follower last received a message from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>
@@ -25,7 +26,8 @@ internal sealed partial class RaftCore
             return Committed.Term > term ? new EntrySearch(_log.Store, Committed.Index, hasKindPrefix: true) : null;
         if (!IsOnline || _term <= term)
             return null;
-        return new EntrySearch(_log.Store, _acceptedLeader is { } leader ? new LogIndex(leader.ReportedIndex) : _log.Last.Index, hasKindPrefix: false);
+        var lastMatchingIndex = _acceptedLeader is { } leader ? new LogIndex(leader.ReportedIndex) : _log.Last.Index;
+        return new EntrySearch(_log.Store, lastMatchingIndex, hasKindPrefix: false);
     }
 
     /// <summary>
@@ -66,7 +68,7 @@ internal sealed partial class RaftCore
         else if (HasTooFewVotersForWrites || !_syncProvider.TryPrepareCall(commands[0]))
             _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
         else if (_leadership is { } leadership)
-            leadership.Submit(token, null, null, commands, mode);
+            leadership.Submit(token, from: null, requestId: null, commands, mode);
         else if (State != RaftState.Running)
             _step.FailCall(token, OfflineOutcome.NotSubmitted, State == RaftState.Diverged ? OfflineReason.Diverged : OfflineReason.NoLeader);
         else if (_acceptedLeader is not { } leader || _bonds.Find(leader.Member) is not { } bond)
@@ -74,8 +76,7 @@ internal sealed partial class RaftCore
         else if (RaftFrames.GetEncodedSize(commands) > _settings.MaxForwardBytes)
             _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.TooLarge);
         else
-            _step.Send(bond, RaftFrames.EncodeForwardCommand(
-                commands, _pendingCalls.AddForwardedCall(token, commands.Length, mode, bond, now + _settings.ForwardTimeout), bond.SupportsExtensions ? _term : null));
+            ForwardCommandsToLeader(bond, token, commands, mode, now + _settings.ForwardTimeout);
         EndInput();
     }
 
@@ -98,9 +99,10 @@ internal sealed partial class RaftCore
         else if (HasTooFewVotersForWrites)
             effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
         else if (_leadership is { } leadership)
-            leadership.Submit(new QueuedRead(token, null, 0, query, deadline));
+            leadership.Submit(new QueuedRead(token, Sender: null, RequestId: 0, query, deadline));
         else if (_acceptedLeader is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
-            _step.Send(bond, RaftFrames.EncodeForwardQuery(query.Span, _pendingCalls.AddForwardedQuery(token, bond, deadline), _settings.IsMajorityMode ? _term : null));
+            _step.Send(bond, RaftFrames.EncodeForwardQuery(
+                query.Span, requestId: _pendingCalls.AddForwardedQuery(token, bond, deadline), term: _settings.IsMajorityMode ? _term : null));
         else
             effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
         EndInput();
@@ -141,6 +143,13 @@ internal sealed partial class RaftCore
         return null;
     }
 
+    private void ForwardCommandsToLeader(BondView bond, object token, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode, TimeSpan deadline)
+    {
+        var requestId = _pendingCalls.AddForwardedCall(token, commands.Length, mode, bond, deadline);
+        _step.Send(bond, RaftFrames.EncodeForwardCommand(commands, requestId, bond.SupportsExtensions ? _term : null));
+    }
+
+    // The second byte is 1 to seal, or 0 to agree to unseal. An agreement is only recorded, because unsealing needs all voters.
     private bool OnSealRequest(BondView bond, ReadOnlySpan<byte> message)
     {
         if (message is not [_, <= 1 and var shouldSeal, ..] || _settings.MaxLevel < ConfigEntry.SealLevel)
@@ -161,6 +170,7 @@ internal sealed partial class RaftCore
 
     private bool OnForwardMessage(BondView bond, ForwardMessage message)
     {
+        // After a leadership transfer, the previous leader's acknowledgements may still arrive.
         if (message is ForwardMessage.CommandAck && _callsAcrossLeaderTransfer.GetAwaitedAckTerm(bond) is { } previousTerm)
             return OnForwardResponse(bond, message, previousTerm);
         if (_leadership is { } leadership)

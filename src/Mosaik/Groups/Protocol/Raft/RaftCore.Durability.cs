@@ -4,8 +4,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Persistence: restart from the hard state, write requests and durable acknowledgements (docs/protocol/groups.md#members-with-a-disk). The
-// lineage is the log's bootstrap id, a legacy peer is a Rust member, and a watermark is the durable position that a peer has reported.
+// Connects the Raft core to its storage (docs/protocol/groups.md#members-with-a-disk). The core performs no I/O: it issues a write request
+// after each event loop iteration, the storage calls OnDurable, and only then are the entries acknowledged. This file also starts a member
+// from its disk or from a backup. Besides term and vote, the hard state holds the lineage (the id of the log's bootstrap), whether a legacy
+// (Rust) peer was ever a member, and watermarks (the durable positions that peers have reported).
 internal sealed partial class RaftCore
 {
     /// <summary>The last durable index, which is the highest index that this node may acknowledge.</summary>
@@ -48,10 +50,12 @@ internal sealed partial class RaftCore
         _restartBarrier.Restore(knownPeers);
         _log.Restore(log, commitIndex, voterSet);
         _electionTimer.Start(knowsVoterSet: _log.Configs.Current is not null);
+
+        // An early election skips the startup delay, which is safe only if no other member can have state.
         if (!_term.IsZero)
             _earlyElection.OnStateRestored();
         if (!_term.IsZero && (_settings.IsMajorityMode || hasHadLegacyPeer || knownPeers.Count > 0))
-            _earlyElection.Disable();   // other members may have state
+            _earlyElection.Disable();
         EndInput();
     }
 
@@ -111,8 +115,11 @@ internal sealed partial class RaftCore
     {
         if (_log.PendingWrite is not { } writes)
             return;
-        var state = new HardState(_term, _votedFor, Committed.Index, _bootstrapHistory.Lineage, _bootstrapHistory.HasHadLegacyPeer, _restartBarrier.KnownPeers, _staleCopyDetector.Watermarks);
-        _step.Effects.Write = writes.Issue(state, _log.Last.Index, new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running, IsUnloaded));
+        var state = new HardState(
+            _term, _votedFor, Committed.Index, _bootstrapHistory.Lineage, _bootstrapHistory.HasHadLegacyPeer,
+            _restartBarrier.KnownPeers, _staleCopyDetector.Watermarks);
+        var snapshotPoint = new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running, IsUnloaded);
+        _step.Effects.Write = writes.Issue(state, _log.Last.Index, snapshotPoint);
     }
 
     /// <summary>

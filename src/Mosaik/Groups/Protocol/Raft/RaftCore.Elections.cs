@@ -7,9 +7,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Terms, votes and candidacy (docs/protocol/groups.md#elections). A bond is the connection to another member. A lineage is the id of the
-// bootstrap that started a log. Pending calls are carried over an announced leadership transfer, and fail on any other leader change.
-// Message handlers return false on a protocol violation.
+// Raft elections: when this node campaigns, how it changes roles, and how it votes (docs/protocol/groups.md#elections). The rules of the
+// safety mode are in _quorum: Majority mode has a voter set, whereas in Available mode each side of a partition elects a leader. Unlike in
+// standard Raft, a member can also abstain: it does not oppose the candidate, but stays out of the quorum.
+// A bond is the connection to another member. A lineage is the id of the bootstrap that started a log. The driver is the event loop that
+// calls this class. Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>
@@ -73,8 +75,9 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>Whether the log ends with the entry that made this member the only voter in the given term.</summary>
-    public bool EndsWithRecovery(Term term) =>
-        _log.Last.Term == term && _log.Configs.FindEntry(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } entry && entry.Subject == _settings.Member;
+    public bool EndsWithRecovery(Term term) => _log.Last.Term == term
+        && _log.Configs.FindEntry(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } entry
+        && entry.Subject == _settings.Member;
 
     /// <summary>Applies a log that ends with a recovery entry, and continues the log at <paramref name="target"/>.</summary>
     public void SkipLogTo(LogCursor target, TimeSpan now, RaftEffects effects)
@@ -105,9 +108,8 @@ internal sealed partial class RaftCore
 
     private void StartEarlyElection()
     {
-        if (!MayCampaign || !_quorum.MayRequestVotes(_log.Last))
-            return;
-        BecomeCandidate();
+        if (MayCampaign && _quorum.MayRequestVotes(_log.Last))
+            BecomeCandidate();
     }
 
     private void OnElectionTimeout()
@@ -171,7 +173,8 @@ internal sealed partial class RaftCore
         _electionTimer.OnCandidacy();
         _electionTimer.Restart();
         _step.RaiseEvent(new RaftEvent.ElectionStarted(_term));
-        _step.Broadcast(RaftFrames.EncodeRequestVote(_term, _settings.LocalId, _log.Last, isSuccessor, _partitionTieBreak.DescribeLocalSide(), _log.LineageToSend));
+        _step.Broadcast(RaftFrames.EncodeRequestVote(
+            _term, _settings.LocalId, _log.Last, isSuccessor, _partitionTieBreak.DescribeLocalSide(), _log.LineageToSend));
         CountVotes(_election);
     }
 
@@ -214,7 +217,7 @@ internal sealed partial class RaftCore
         _earlyElection.Disable();
     }
 
-    // Discards the state that is valid only under the current leader or candidacy.
+    // Discards the state of the current leader or candidacy. Pending calls fail, unless they are carried over a leadership transfer.
     private void ClearRoleState()
     {
         EndQuiescence();
@@ -239,7 +242,7 @@ internal sealed partial class RaftCore
         if (IsDisruptive(bond, request))
             return true;
         if (request.IsSuccessor && _term < request.Term)
-            _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, LeaderBond, null);
+            _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, LeaderBond, lastIndex: null);
         if (request.Term > _term)
             BecomeFollower(request.Term);
         var vote = request.Term < _term ? Vote.Denied : DecideVote(bond.Member, request);
@@ -279,7 +282,8 @@ internal sealed partial class RaftCore
     private Vote DecideVote(GroupMember candidate, in RequestVote request)
     {
         // If the logs conflict after a partition, the larger side wins, whichever log is newer. Larger and Smaller describe the candidate's side.
-        var (last, side) = (request.Last, _partitionTieBreak.Compare(request.Side, request.Lineage));
+        var side = _partitionTieBreak.Compare(request.Side, request.Lineage);
+        var last = request.Last;
         if (!_quorum.IsVoter)
             return Vote.Abstained;
         if (_votedFor is { } vote && vote != candidate)

@@ -4,11 +4,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// The follower's handling of AppendEntries (docs/protocol/groups.md#following). A bond is the connection to another member. Message
-// handlers return false on a protocol violation. A message's tail holds optional fields: the lineage (the id of the bootstrap that started
-// the log), the sender's side of a healing partition, the ReadIndex round, and the successor in a leadership transfer. In Majority mode,
-// commits are never rolled back. A response carries a vote: Granted acknowledges entries, Denied rejects them, and Abstained keeps this
-// member out of the quorum.
+// The follower's handling of AppendEntries (docs/protocol/groups.md#following):
+// 1. Accept the sender as the leader, or reject it.
+// 2. If the logs match, append the entries. Otherwise start a catch-up, in which the follower itself fetches the missing entries (if the
+//    sync scheme retains the full log) or a snapshot.
+// 3. Queue a response with a vote: Granted acknowledges entries, Denied rejects them, and Abstained keeps this member out of the quorum.
+//
+// Majority mode is standard Raft. In Available mode, both sides of a partition commit, so a leader can lack committed entries, which are
+// then rolled back. Both sides can even bootstrap the group, so the lineage (a bootstrap id) tells their logs apart. A bond is the
+// connection to another member, and a message's tail holds its optional fields. Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     private bool OnAppendEntries(BondView bond, in AppendEntries message)
@@ -17,8 +21,8 @@ internal sealed partial class RaftCore
             return false;
         bond.HasLog |= !message.EndIndex.IsZero;
         if (message.Entries.Count == 0)
-            bond.Side = message.Tail.Side;
-        if (message.Tail.Successor is not null)
+            bond.Side = message.Tail.Side; // heartbeats describe the sender's side of a healing partition
+        if (message.Tail.Successor is not null) // the sender is transferring leadership
             _callsAcrossLeaderTransfer.OnLateHeartbeat(message.Term, bond, message.EndIndex); // may arrive after the successor's RequestVote
         if (message.Term < _term)
         {
@@ -33,7 +37,7 @@ internal sealed partial class RaftCore
         leader.LastContactAt = _step.Now;
         _electionTimer.Restart();
         if (message.Entries.Count > 0)
-            _pendingCalls.ExtendCommandDeadlines(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are delayed behind entries
+            _pendingCalls.ExtendCommandDeadlines(bond, sequence: 0, _step.Now + _settings.ForwardTimeout); // acks are delayed behind entries
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
         leader.LeaderAwaitsResponse |= !message.Tail.IsResponseOptional;
@@ -99,7 +103,8 @@ internal sealed partial class RaftCore
     // partition, or if it lacks committed entries and its log is older than the local log.
     private bool ShouldRejectLeader(BondView bond, in AppendEntries message)
     {
-        if (_partitionTieBreak.Compare(bond.Side, message.Tail.Lineage) is var side and not PartitionSideOrder.None)
+        var side = _partitionTieBreak.Compare(bond.Side, message.Tail.Lineage);
+        if (side != PartitionSideOrder.None)
             return side == PartitionSideOrder.Smaller && MayLead && !_quorum.NeverLeads;
         if (_settings.IsMajorityMode || !MayLead || message.EndIndex >= _log.Committed.Index)
             return false;
@@ -128,21 +133,23 @@ internal sealed partial class RaftCore
         if (leader.CatchUp is { } catchUp)
         {
             // The leader retains entries for this member as long as it receives progress reports.
-            if (!_settings.IsMajorityMode && bond.SupportsExtensions && message.Entries.Count > 0 && catchUp.SnapshotBytes > 0)
+            var canReportProgress = !_settings.IsMajorityMode && bond.SupportsExtensions;
+            if (canReportProgress && message.Entries.Count > 0 && catchUp.SnapshotBytes > 0)
                 leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
             catchUp.BufferMessage(message);
             return true;
         }
 
-        if (!IsUnloaded && !_syncScheme.RetainsFullLog && _log.Store.TermAt(message.Previous.Index) is not null && message.Previous.Index > _log.Committed.Index)
+        // Start a catch-up. If it uses snapshots, first drop the uncommitted local entry that failed the consistency check.
+        var usesSnapshots = !_syncScheme.RetainsFullLog;
+        if (!IsUnloaded && usesSnapshots && _log.Store.TermAt(message.Previous.Index) is not null && message.Previous.Index > _log.Committed.Index)
             TryTruncate(message.Previous.Index.Value, bond.Peer);
         if (!leader.IsFollowerLagging)
             _step.RaiseEvent(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
 
-        // Abstain, so that the leader can commit this member's snapshot request without it. The leader may be counting this member toward
-        // the quorum by mistake: two separately bootstrapped logs can end at the same position, in which case the member has granted its
-        // vote.
-        if (!_settings.IsMajorityMode && !_syncScheme.RetainsFullLog)
+        // Abstain, so that the leader can commit this member's snapshot request without it. The leader may be counting this member by
+        // mistake: if two separately bootstrapped logs end at the same position, the member has granted its vote.
+        if (!_settings.IsMajorityMode && usesSnapshots)
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
         leader.CatchUp = _syncScheme.CreateCatchUp(this, bond, message);
         leader.CatchUp.Advance(_step.Now);
@@ -194,7 +201,8 @@ internal sealed partial class RaftCore
 
         // Roll back the entries that the leader lacks now, instead of waiting for its next entry. Only a heartbeat reveals where the
         // leader's log ends.
-        if (leader.LeaderLacksCommittedEntries && _syncScheme.RetainsFullLog && message.Entries.Count == 0 && message.LeaderCommit.Value <= index)
+        var mustRollBack = leader.LeaderLacksCommittedEntries && _syncScheme.RetainsFullLog;
+        if (mustRollBack && message.Entries.Count == 0 && message.LeaderCommit.Value <= index)
         {
             if (!TryTruncate(index + 1, bond.Peer))
                 return true;
@@ -211,9 +219,9 @@ internal sealed partial class RaftCore
     /// <summary>Acknowledges and commits a log prefix that matches the leader's log, unless this member is still lagging.</summary>
     private void OnLogVerified(AcceptedLeader leader, BondView bond, ulong index, LogIndex leaderCommit)
     {
-        // This member is still lagging if it has not reached the leader's commit index. The catch-up then continues with the leader's next
-        // message.
-        leader.IsFollowerLagging = bond.SupportsExtensions && !_syncScheme.RetainsFullLog && Math.Max(index, _log.Committed.Index.Value) < leaderCommit.Value;
+        // A member below the leader's commit index is still lagging. Its catch-up continues with the leader's next message.
+        leader.IsFollowerLagging = bond.SupportsExtensions && !_syncScheme.RetainsFullLog
+            && Math.Max(index, _log.Committed.Index.Value) < leaderCommit.Value;
         if (leader.IsFollowerLagging)
         {
             leader.IsLogVerified = false;
@@ -230,13 +238,12 @@ internal sealed partial class RaftCore
         _log.CommitUpTo(Math.Min(leaderCommit.Value, index));
     }
 
-    /// <summary>
-    /// Adopts the leader's lineage (bootstrap id) after the logs were found to match from index 1. Returns false if a required truncation
-    /// fails.
-    /// </summary>
+    /// <summary>Adopts the leader's lineage once the logs match from index 1. Returns false if a required truncation fails.</summary>
     private bool TryAdoptLineage(BondView leader, UniqueId? lineage, Term term, ulong verifiedIndex, bool wasEmpty)
     {
-        if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_bootstrapHistory.HasHadLegacyPeer) || _bootstrapHistory.AgreesWith(leader, lineage))
+        // Index and term are ambiguous only in term 1, which every bootstrap uses, or with legacy (Rust) peers, whose leaders can share a term.
+        var needsLineage = _log.Store.TermAt(LogIndex.One) == Term.One || _bootstrapHistory.HasHadLegacyPeer;
+        if (!needsLineage || _bootstrapHistory.AgreesWith(leader, lineage))
             return true;
 
         // First remove the unverified entries from the other bootstrap. With the new lineage, they would be mistaken for the leader's
@@ -269,7 +276,7 @@ internal sealed partial class RaftCore
             SnapshotBytes = response.Destination.SupportsExtensions ? leader.CatchUp?.SnapshotBytes : null,
         };
         var index = LimitToDurable(leader, response);
-        var kind = leader.ClassifyResponse(response with { Index = index.Value }, _step.Now, _settings.ElectionTimeout / 10);
+        var kind = leader.ClassifyResponse(response with { Index = index.Value }, _step.Now, maxSilence: _settings.ElectionTimeout / 10);
         _step.Send(response.Destination, RaftFrames.EncodeAppendEntriesResponse(_term, index, response.Vote, tail), kind);
     }
 

@@ -18,6 +18,7 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     /// <summary>How long a bond counts as new. This exceeds the time that the sides need to agree on a leader.</summary>
     private static readonly TimeSpan NewBondPeriod = TimeSpan.FromSeconds(10);
 
+    // Majority mode lets only one side commit, and legacy peers (such as Rust nodes) do not support the tie-break.
     private bool IsApplicable => !settings.IsMajorityMode && !history.HasHadLegacyPeer && !log.Committed.Index.IsZero;
 
     /// <summary>
@@ -35,7 +36,8 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     }
 
     /// <summary>Describes this node's side for a heartbeat or a vote request; null if no bond is new, or the tie-break does not apply.</summary>
-    public PartitionSide? DescribeLocalSide() => IsApplicable && LocalSideSize is var size && size <= bonds.Count ? new PartitionSide((ulong)size, GetTermHistory()) : null;
+    public PartitionSide? DescribeLocalSide() =>
+        IsApplicable && LocalSideSize is var size && size <= bonds.Count ? new PartitionSide((ulong)size, GetTermHistory()) : null;
 
     /// <summary>
     /// Compares another member's side with this node's side. <paramref name="lineage"/> identifies the bootstrap that started the other
@@ -51,8 +53,8 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     /// <summary>
     /// Whether each side is known to have committed entries that the other side lacks. If not, the longer log can win without data loss.
     /// </summary>
-    private bool HasDiverged(IReadOnlyList<LogCursor> remoteTerms, UniqueId? lineage) =>
-        history.IsDifferentLineage(lineage) || (GetTermHistory() is var localTerms && LacksEntry(localTerms, remoteTerms[0]) && LacksEntry(remoteTerms, localTerms[0]));
+    private bool HasDiverged(IReadOnlyList<LogCursor> remoteTerms, UniqueId? lineage) => history.IsDifferentLineage(lineage)
+        || (GetTermHistory() is var localTerms && LacksEntry(localTerms, remoteTerms[0]) && LacksEntry(remoteTerms, localTerms[0]));
 
     /// <summary>
     /// Whether a log is known to lack <paramref name="entry"/>. <paramref name="termEnds"/> lists the last entry of each recent term in that
@@ -61,6 +63,7 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     private static bool LacksEntry(IReadOnlyList<LogCursor> termEnds, LogCursor entry) => entry.Index > termEnds[0].Index
         || (entry.Term >= termEnds[^1].Term && !termEnds.Any(end => end.Term == entry.Term && end.Index >= entry.Index));
 
+    // Returns the last committed entry of each recent term, newest first.
     private List<LogCursor> GetTermHistory()
     {
         // Prefer the term history kept for snapshot transfers, because the entries from the start of a long partition may already be

@@ -61,7 +61,8 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
     {
         if (step.Now < GetNextDeadline(term))
             return;
-        (_lastSent, _nextSendAt) = (GetLocalWatermark(term), step.Now + settings.HeartbeatInterval);
+        _lastSent = GetLocalWatermark(term);
+        _nextSendAt = step.Now + settings.HeartbeatInterval;
         foreach (var bond in bonds)
         {
             if (bond.IsDurable)
@@ -103,20 +104,24 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
 
     // The current term is safe to report, because it is persisted before any frame is sent. Uncommitted entries are excluded, because they
     // may still be replaced.
-    private DurableWatermark GetLocalWatermark(Term term) => new(settings.Member, term, log.DurableIndex < log.Committed.Index ? log.DurableIndex : log.Committed.Index);
+    private DurableWatermark GetLocalWatermark(Term term) =>
+        new(settings.Member, term, log.DurableIndex < log.Committed.Index ? log.DurableIndex : log.Committed.Index);
 
     private void Record(DurableWatermark watermark)
     {
         if (_watermarks.TryGetValue(watermark.Member, out var previous))
         {
             // A restarted member may report a lower commit index, so keep the maximum.
-            watermark = new(watermark.Member, watermark.Term > previous.Term ? watermark.Term : previous.Term, watermark.Index > previous.Index ? watermark.Index : previous.Index);
+            var term = watermark.Term > previous.Term ? watermark.Term : previous.Term;
+            var index = watermark.Index > previous.Index ? watermark.Index : previous.Index;
+            watermark = new(watermark.Member, term, index);
             if (watermark == previous)
                 return;
         }
 
-        (_watermarks[watermark.Member], _cachedWatermarkList) = (watermark, null);
-        if (_watermarks.Count > MaxWatermarks)
+        _watermarks[watermark.Member] = watermark;
+        _cachedWatermarkList = null;
+        if (_watermarks.Count > MaxWatermarks) // evict the lowest watermark, preferably of a member outside the voter set
             _watermarks.Remove(_watermarks.Values.MinBy(m => (log.Configs.Current?.Contains(m.Member) == true, m.Index)).Member);
     }
 }

@@ -7,8 +7,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// The Raft leader's state and logic for one term (docs/protocol/groups.md#leading). A bond is the connection to another member, and a step
-/// is one iteration of the group's event loop. A leaving member awaits its release: the leader's permission to stop.
+/// The Raft leader's state and logic for one term (docs/protocol/groups.md#leading). During a step (one iteration of the group's event
+/// loop), the leader only queues calls and reads and records responses. <see cref="TryFlush"/> then appends, commits and answers.
+/// A bond is the connection to another member. A leaving member awaits its release: the leader's permission to stop. Only Majority mode has
+/// a voter set and membership changes; in Available mode, each side of a partition can commit.
 /// </summary>
 internal sealed class Leadership
 {
@@ -32,8 +34,8 @@ internal sealed class Leadership
 
     /// <summary>Creates the state of a newly elected leader. <see cref="Start"/> announces it to the other members.</summary>
     public Leadership(
-        RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pendingCalls, ProgressTracker progress, PartitionTieBreak tieBreak, DepartureTracker departure,
-        Term term)
+        RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pendingCalls, ProgressTracker progress,
+        PartitionTieBreak tieBreak, DepartureTracker departure, Term term)
     {
         (_step, _bonds, _log, _term, _progress, _departure) = (step, bonds, log, term, progress, departure);
         _settings = settings;
@@ -54,17 +56,14 @@ internal sealed class Leadership
     /// <summary>Whether a quorum has responded within the election timeout (check-quorum).</summary>
     public bool HasQuorum => _step.Now < _progress.StepDownDeadline;
 
-    /// <summary>
-    /// When <see cref="TryAdvance"/> must be called next. While the group is quiescent, <see cref="Quiescence"/> has its own deadline
-    /// instead.
-    /// </summary>
+    /// <summary>When <see cref="TryAdvance"/> must be called next. An active <see cref="Quiescence"/> has its own deadline instead.</summary>
     public TimeSpan NextDeadline
     {
         get
         {
             if (Quiescence.IsActive)
                 return TimeSpan.MaxValue;
-            var next = _replicator.NextHeartbeatAt < _reads.Deadline ? _replicator.NextHeartbeatAt : _reads.Deadline;
+            var next = TimeMath.Min(_replicator.NextHeartbeatAt, _reads.Deadline);
             next = TimeMath.Min(next, _reads.GetBroadcastDeadline(_replicator.BroadcastRound));
             return next < _progress.StepDownDeadline ? next : _progress.StepDownDeadline;
         }
@@ -104,7 +103,7 @@ internal sealed class Leadership
             _reads.Respond(read);
     }
 
-    /// <summary>Appends the entry that activates a feature level, if that is possible now.</summary>
+    /// <summary>Appends the entry that activates a feature level (state machine version), if that is possible now.</summary>
     public void ActivateFeatureLevel(int level, RaftSettings settings)
     {
         if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted || _isTransferringLeadership
@@ -112,7 +111,8 @@ internal sealed class Leadership
             return;
         Quiescence.End();
         var voters = new VoterSet(voterSet.Members, settings.GetTargetSize(voterSet));
-        AppendConfigOrNoOpEntry(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed }.Encode());
+        var entry = new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed };
+        AppendConfigOrNoOpEntry(entry.Encode());
     }
 
     /// <summary>
@@ -121,13 +121,16 @@ internal sealed class Leadership
     /// </summary>
     public void SetSealed(bool isSealed)
     {
-        if (isSealed == _log.Configs.IsSealed || _log.Configs is not { Level: >= ConfigEntry.SealLevel, Current: { } current }
-            || _isTransferringLeadership || !IsConfigCommitted || !current.Contains(_settings.Member) || current.Count != current.TargetSize)
+        if (isSealed == _log.Configs.IsSealed || _log.Configs is not { Level: >= ConfigEntry.SealLevel, Current: { } current })
+            return;
+        var isGroupChanging = _isTransferringLeadership || !IsConfigCommitted || current.Count != current.TargetSize;
+        if (isGroupChanging || !current.Contains(_settings.Member))
             return;
         if (!isSealed && !UnsealCoordinator.HaveAllVotersAgreed(current, _settings.Member, _bonds, _step.Now))
             return;
         Quiescence.End();
-        AppendConfigOrNoOpEntry(new ConfigEntry(ConfigChangeKind.Seal, _settings.Member, current) { IsSealed = isSealed, Level = _log.Configs.Level }.Encode());
+        var entry = new ConfigEntry(ConfigChangeKind.Seal, _settings.Member, current) { IsSealed = isSealed, Level = _log.Configs.Level };
+        AppendConfigOrNoOpEntry(entry.Encode());
     }
 
     /// <summary>Handles an AppendEntries response of this term.</summary>
@@ -169,7 +172,8 @@ internal sealed class Leadership
         _reads.FailExpired();
         if (_step.Now < _replicator.NextHeartbeatAt)
             return true;
-        if (QueuedCount > 0 || _isTransferringLeadership || _departure.IsAnyAwaitingRelease || !Quiescence.TryBegin())
+        var isBusy = QueuedCount > 0 || _isTransferringLeadership || _departure.IsAnyAwaitingRelease;
+        if (isBusy || !Quiescence.TryBegin())
             _replicator.BroadcastHeartbeat();
         _progress.OnHeartbeat(_log.Committed.Index.Value);
         return true;
@@ -184,24 +188,32 @@ internal sealed class Leadership
         AdvanceCommit();
         if (!TryChangeConfig())
             return false;
-        // Reads wait for a heartbeat round, sent if possible only to the fastest quorum: the voters that responded first to earlier rounds.
+
+        // 1. New reads wait for a quorum to answer the next message (a ReadIndex round). It is enough to ask the fastest quorum: the voters
+        // that answered earlier rounds first. If there is none, ask all members.
         var readRound = _replicator.Round + 1;
         var needsReadRound = _log.Committed.Term == _term && _reads.AssignRound(readRound, _progress);
         if (needsReadRound && !_progress.HasFastestQuorum)
             _replicator.RequestHeartbeat();
+
+        // 2. Reject or append the queued calls.
         if (_log.Configs.IsBelowMajority)
             _calls.RejectWrites();
         if (_log.Configs.IsSealed)
             _calls.RejectWrites(OfflineReason.MigrationPending);
-        // Tell the replicator when no read or membership change waits for the responses to the next messages.
+        // While no read or membership change needs their responses, followers may omit responses that report nothing new.
         _replicator.IsOnlyReplicating = (_calls.Count > 0 || _replicator.HasUnannouncedCommit) && _reads.Count == 0 && IsMembershipStable;
         if (!_isTransferringLeadership && !_isDraining && _progress.AcceptsCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
+
+        // 3. Announce the commit index, unless the next commands will carry it.
         AnnounceSuccessor();
         if (_replicator.IsHeartbeatRequested || (!hasMoreCommands && _replicator.HasUnannouncedCommit))
             _replicator.BroadcastHeartbeat();
         _replicator.IsOnlyReplicating = false;
+
+        // 4. Start the read round if no broadcast has done so, and answer confirmed reads. Ask all members if the fastest quorum is late.
         if (needsReadRound && _replicator.BroadcastRound < readRound)
             _replicator.ProbeFastestQuorum();
         _reads.Respond(_progress);
@@ -283,8 +295,13 @@ internal sealed class Leadership
 
     // A leader without a disk that was replaced by a voter with a disk also transfers leadership. No shutdown timeout applies in this case,
     // so the transfer is limited to one election timeout here.
-    private bool TryYieldToDurableVoter() => !_settings.IsDurable && _departure.Selection.UsesDisks
-        && _step.Now < (_removedFromVoterSetAt ??= _step.Now) + _settings.ElectionTimeout && BeginTransfer();
+    private bool TryYieldToDurableVoter()
+    {
+        if (_settings.IsDurable || !_departure.Selection.UsesDisks)
+            return false;
+        _removedFromVoterSetAt ??= _step.Now;
+        return _step.Now < _removedFromVoterSetAt.Value + _settings.ElectionTimeout && BeginTransfer();
+    }
 
     // Tells departing members that they may stop. The successor is excluded, because as the next leader it decides when it can leave.
     private void ReleaseLeavingMembers()
@@ -317,7 +334,8 @@ internal sealed class Leadership
         var requiredDeparturePhase = DeparturePhase.Announced;
         foreach (var bond in _bonds)
         {
-            if (bond is { SupportsExtensions: true, Departure: DeparturePhase.None } && _progress.CanBeSuccessor(bond) && _progress.GetMatchIndex(bond) is not null)
+            if (bond is { SupportsExtensions: true, Departure: DeparturePhase.None }
+                && _progress.CanBeSuccessor(bond) && _progress.GetMatchIndex(bond) is not null)
                 requiredDeparturePhase = DeparturePhase.None;
         }
 

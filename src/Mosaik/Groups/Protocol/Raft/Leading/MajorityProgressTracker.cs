@@ -5,7 +5,9 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
 /// Computes the leader's quorums in Majority mode, from the responses received in the current term. Standbys (members with the voter role
-/// outside the voter set) are tracked too, so that their progress counts as soon as they join the set.
+/// outside the voter set) are tracked too, so that their progress counts as soon as they join the set. A bond is the connection to a member.
+/// <para>Each quorum question takes one value per voter and picks the highest that a quorum has reached: match indices 9, 7 and 4 give 7.
+/// The leader passes the maximum for itself where it is always up to date. Booleans work too, because true sorts above false.</para>
 /// </summary>
 internal sealed class MajorityProgressTracker : ProgressTracker
 {
@@ -48,17 +50,17 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override ulong ConfirmedRound => GetQuorumValue(ulong.MaxValue, static (self, member) => self._progress.GetRound(member));
 
-    public override bool HasFastestQuorum => GetQuorumValue(leaderValue: true, static (self, member) => self._bonds.Find(member)?.IsInFastestQuorum == true);
+    // The fastest quorum consists of the voters that answered a ReadIndex round before that round was confirmed.
+    public override bool HasFastestQuorum =>
+        GetQuorumValue(leaderValue: true, static (self, member) => self._bonds.Find(member) is { IsInFastestQuorum: true });
 
-    /// <inheritdoc/>
-    /// <remarks>
-    /// The deadline is one election timeout after the last contact with a quorum. Initially, it is measured from the election.
-    /// </remarks>
+    /// <summary>One election timeout after the last contact with a quorum, or initially after the election (check-quorum).</summary>
     public override TimeSpan StepDownDeadline
     {
         get
         {
-            var lastQuorumContactAt = GetQuorumValue(TimeSpan.MaxValue, static (self, member) => self._progress.GetLastContactTime(member) ?? self._progress.ElectedAt);
+            var lastQuorumContactAt = GetQuorumValue(
+                TimeSpan.MaxValue, static (self, member) => self._progress.GetLastContactTime(member) ?? self._progress.ElectedAt);
             return lastQuorumContactAt == TimeSpan.MaxValue ? lastQuorumContactAt : lastQuorumContactAt + _settings.ElectionTimeout;
         }
     }
@@ -71,7 +73,6 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override void OnResponse(BondView bond, Vote vote, ulong index, ulong round)
     {
-        // The fastest quorum consists of the voters that answer a ReadIndex round before that round is confirmed.
         if (round > _progress.GetRound(bond.Member))
             bond.IsInFastestQuorum = round > ConfirmedRound && GetMatchIndex(bond) is not null;
         _progress.RecordContact(bond.Member, _step.Now, round);
@@ -94,10 +95,9 @@ internal sealed class MajorityProgressTracker : ProgressTracker
         _voterReplacement.OnHeartbeat(commitIndex);
         _quorumPolicy.ReportSurplusVoters();
 
-        // Warn only if the voter set stays below a majority of its target size. That state is normal for a short time while a cluster shuts
-        // down.
+        // Warn only if the voter set stays below a majority of its target size, which is briefly normal while a cluster shuts down.
         _belowMajoritySince = _configs.IsBelowMajority ? _belowMajoritySince ?? _step.Now : null;
-        if (_step.Now - _belowMajoritySince >= _settings.FallbackElectionTimeout)
+        if (_belowMajoritySince is { } since && _step.Now - since >= _settings.FallbackElectionTimeout)
             _quorumPolicy.ReportMissingQuorum();
     }
 

@@ -47,8 +47,8 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     }
 
     /// <summary>
-    /// Answers the unassigned reads whose sender completes a quorum, and assigns the upcoming round to the other unassigned reads. Returns
-    /// whether any read waits for that round.
+    /// Assigns the upcoming round to the new reads, and returns whether any read waits for it. A forwarded read is answered immediately if
+    /// its sender was in the leader's term and the two form a quorum, because the read itself then confirms the leadership.
     /// </summary>
     public bool AssignRound(ulong round, ProgressTracker progress)
     {

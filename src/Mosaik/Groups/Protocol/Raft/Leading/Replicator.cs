@@ -90,7 +90,8 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             {
                 // A normal page is sent as FrameKind.Message, which the send queue never drops. That is safe because only one page is in
                 // flight. A page that consists of a single oversized entry remains droppable.
-                Send(cursor, CollectionsMarshal.AsSpan(page), recipient, bytes <= settings.MaxReplayResponseBytes ? FrameKind.Message : FrameKind.Entries);
+                var kind = bytes <= settings.MaxReplayResponseBytes ? FrameKind.Message : FrameKind.Entries;
+                Send(cursor, CollectionsMarshal.AsSpan(page), recipient, kind);
                 SendHeartbeatTo(recipient);
                 return;
             }
@@ -99,6 +100,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             bytes += entry.Bytes.Length;
         }
 
+        // The remaining committed entries fit into one page, so send them together with all uncommitted entries.
         if (cursor.Index < log.Last.Index)
             Send(cursor, [.. log.Store.GetRange(new LogRange(cursor.Index.Next, log.Last.Index))], recipient);
     }

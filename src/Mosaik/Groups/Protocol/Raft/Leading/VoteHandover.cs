@@ -5,6 +5,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// The leader's part of a graceful departure in Majority mode. It decides which standby (a member that can become a voter) replaces a
 /// leaving voter, and when the leaving member is released, that is, told that it may stop (docs/protocol/groups.md#leaving).
+/// A member's departure phase is None (staying), Announced (waiting for its release), Final (may stop at any moment) or null (disconnected).
 /// </summary>
 internal sealed class VoteHandover(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, DepartureTracker departure, VoterProgress progress)
@@ -21,9 +22,11 @@ internal sealed class VoteHandover(
     /// </summary>
     public bool TryRecordLeaveRequest(ulong commitIndex)
     {
-        var isNew = _leaveRequest is null;
-        _leaveRequest = departure.IsAnyAwaitingRelease && departure.MembersAwaitingRelease.Exists(departure.HasVote) ? _leaveRequest ?? (step.Now, commitIndex) : null;
-        return isNew && _leaveRequest is not null;
+        var isVoterLeaving = departure.IsAnyAwaitingRelease && departure.MembersAwaitingRelease.Exists(departure.HasVote);
+        if (isVoterLeaving == HasLeaveRequest)
+            return false;
+        _leaveRequest = isVoterLeaving ? (step.Now, commitIndex) : null;
+        return isVoterLeaving;
     }
 
     /// <summary>
@@ -39,6 +42,8 @@ internal sealed class VoteHandover(
     {
         if (configs.Current is not { } voterSet || !departure.HasVote(member))
             return true;
+
+        // A voter must stay while a membership change is running, or while a replacement or removal is still possible.
         if (!isConfigCommitted || voterSet.Count > settings.GetTargetSize(voterSet))
             return false;
         if (HasStandby(voterSet) || departure.Selection.FindVoterToDrop(voterSet) is not null)
@@ -46,7 +51,7 @@ internal sealed class VoteHandover(
         if (voterSet.Members.Count(other => other != member && IsAvailableForQuorum(other)) >= configs.QuorumSize)
             return true;
 
-        // Wait for each unresponsive voter to respond or disconnect. Until then it is unknown whether the voter set must shrink.
+        // The other responsive voters are no quorum. Whether the voter set must shrink is undecided until each silent voter responds or disconnects.
         var isUndecided = departure.Selection.NeedsPermissionToStop(member)
             && voterSet.Members.Any(other => departure.GetPhase(other) == DeparturePhase.None && !IsAvailableForQuorum(other));
         return !departure.ShouldPreserveQuorum && !isUndecided && !departure.Selection.ExpectsReplacement(member);
@@ -57,10 +62,12 @@ internal sealed class VoteHandover(
     /// delay their shutdown to preserve the quorum, unless a shutdown timeout is about to expire. Without a leave request, only a set that
     /// removals have already reduced below its target size may shrink.
     /// </summary>
-    public bool MayShrinkVoterSet(VoterSet voterSet) => HasLeaveRequest ? departure.IsUrgent || !(departure.ShouldPreserveQuorum || HasStandby(voterSet)) : configs.IsReduced;
+    public bool MayShrinkVoterSet(VoterSet voterSet) => HasLeaveRequest
+        ? departure.IsUrgent || (!departure.ShouldPreserveQuorum && !HasStandby(voterSet))
+        : configs.IsReduced;
 
     // Require a recent response, because the connection to a crashed voter can stay open for several seconds.
-    private bool IsAvailableForQuorum(GroupMember member) => departure.GetPhase(member) < DeparturePhase.Final
+    private bool IsAvailableForQuorum(GroupMember member) => departure.GetPhase(member) is DeparturePhase.None or DeparturePhase.Announced
         && (member == settings.Member || progress.GetLastResponseTime(member) >= _leaveRequest?.At);
 
     // An unresponsive standby is still worth waiting for: it may only be paused, and releasing a voter cannot be undone.

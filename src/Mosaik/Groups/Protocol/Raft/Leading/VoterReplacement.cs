@@ -6,8 +6,9 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// Chooses the leader's next membership change in Majority mode. A voter is replaced if it is lost or leaving, or if a standby (a member
 /// that can become a voter) is a better choice. Each replacement takes two log entries: the first adds the standby, and the second removes
-/// the voter (docs/protocol/groups.md#replacing-voters). A bond is the connection to a member, and a durable member has a disk. A voter's
-/// departure phase is None if it is staying, and null if it is not connected. A lower rank is better.
+/// the voter (docs/protocol/groups.md#replacing-voters). So a set at its target size gets an addition, and a larger set gets a removal.
+/// <para>A bond is the connection to a member, and a durable member has a disk. A member's departure phase is None (staying), Announced
+/// (wants to leave), Final (may stop at any moment) or null (disconnected). A member with a lower rank is a better voter.</para>
 /// </summary>
 internal sealed class VoterReplacement(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters lostVoters, VoterProgress progress, DepartureTracker departure,
@@ -37,7 +38,8 @@ internal sealed class VoterReplacement(
         var size = settings.GetTargetSize(voterSet);
         if (ProposeResize(voterSet, size, commitIndex) is { } resize)
             return resize;
-        if (voterSet.Count <= size && leavingVoterHandover.MayShrinkVoterSet(voterSet) && ProposeRemovalWithoutReplacement(voterSet, size) is { } reduction && CanCommit(reduction))
+        if (voterSet.Count <= size && leavingVoterHandover.MayShrinkVoterSet(voterSet)
+            && ProposeRemovalWithoutReplacement(voterSet, size) is { } reduction && CanCommit(reduction))
             return reduction;
         if (voterSet.Count < size)
             return ProposeFillVacancy(voterSet, commitIndex);
@@ -62,8 +64,11 @@ internal sealed class VoterReplacement(
 
         // A reduced voter set (one that lost voters without replacement) uses special quorum rules, which a resize entry turns off. Resize
         // such a set only if its ordinary quorum is a majority of the new size.
-        if (desiredSize == size || (configs.IsReduced && voterSet.QuorumSize <= desiredSize / 2) || !CanCommit(CreateResizeEntry(voterSet, desiredSize)))
+        var isQuorumTooSmall = configs.IsReduced && voterSet.QuorumSize <= desiredSize / 2;
+        if (desiredSize == size || isQuorumTooSmall || !CanCommit(CreateResizeEntry(voterSet, desiredSize)))
             return null;
+
+        // Grow only if the staying voters and the standbys can fill the larger set.
         var availableCount = 0;
         foreach (var member in voterSet.Members)
             availableCount += departure.GetPhase(member) == DeparturePhase.None ? 1 : 0;
@@ -74,14 +79,15 @@ internal sealed class VoterReplacement(
 
     private ConfigEntry CreateResizeEntry(VoterSet voterSet, int size) => new(ConfigChangeKind.Resize, settings.Member, new VoterSet(voterSet.Members, size));
 
-    // A voter can be removed without replacement only if the configuration has an explicit target size. If it has none, propose that size
-    // first.
+    // Removal without replacement requires an explicit target size in the configuration. If there is none, propose that size first.
     private ConfigEntry? ProposeRemovalWithoutReplacement(VoterSet voterSet, int size)
     {
         if (_selection.FindVoterToDrop(voterSet) is not { } voterToDrop)
             return null;
         _lastProposedRemoval = (voterToDrop, GetRemovalReason(voterToDrop));
-        return voterSet.TargetSize is null ? CreateResizeEntry(voterSet, size) : new ConfigEntry(ConfigChangeKind.Remove, voterToDrop, voterSet.Without(voterToDrop));
+        return voterSet.TargetSize is null
+            ? CreateResizeEntry(voterSet, size)
+            : new ConfigEntry(ConfigChangeKind.Remove, voterToDrop, voterSet.Without(voterToDrop));
     }
 
     /// <summary>Adds a caught-up standby to an undersized voter set: by Add after a reduction, by Rebuild after a recovery or resize.</summary>
@@ -90,20 +96,24 @@ internal sealed class VoterReplacement(
         BondView? choice = null;
         foreach (var bond in bonds)
         {
-            if ((IsCaughtUpStandby(bond, voterSet, commitIndex) || leavingVoterHandover.CanTakeOver(bond, voterSet)) && _selection.MayFillVacancy(bond, voterSet)
-                && CanCommit(CreateAddEntry(bond)))
+            var isReady = IsCaughtUpStandby(bond, voterSet, commitIndex) || leavingVoterHandover.CanTakeOver(bond, voterSet);
+            if (isReady && _selection.MayFillVacancy(bond, voterSet) && CanCommit(CreateAddEntry(bond)))
                 choice = ChooseBetter(choice, bond, voterSet);
         }
 
         return choice is null ? null : CreateAddEntry(choice);
 
-        ConfigEntry CreateAddEntry(BondView bond) => new(configs.IsReduced ? ConfigChangeKind.Add : ConfigChangeKind.Rebuild, bond.Member, voterSet.With(bond.Member));
+        ConfigEntry CreateAddEntry(BondView bond) =>
+            new(configs.IsReduced ? ConfigChangeKind.Add : ConfigChangeKind.Rebuild, bond.Member, voterSet.With(bond.Member));
     }
 
     private ConfigEntry? ProposeAdd(VoterSet voterSet, ulong commitIndex)
     {
-        var choice = FindStandbyForLostVoter(voterSet, commitIndex) ?? FindStandbyForLeavingVoter(voterSet) ?? FindStandbyForRebalance(voterSet, commitIndex);
-        return choice is null || IsReservedForDurableVoter(choice, voterSet) ? null : new ConfigEntry(ConfigChangeKind.Add, choice.Member, voterSet.With(choice.Member));
+        var choice = FindStandbyForLostVoter(voterSet, commitIndex) ?? FindStandbyForLeavingVoter(voterSet)
+            ?? FindStandbyForRebalance(voterSet, commitIndex);
+        return choice is null || IsReservedForDurableVoter(choice, voterSet)
+            ? null
+            : new ConfigEntry(ConfigChangeKind.Add, choice.Member, voterSet.With(choice.Member));
     }
 
     private BondView? FindStandbyForLostVoter(VoterSet voterSet, ulong commitIndex)
@@ -156,7 +166,8 @@ internal sealed class VoterReplacement(
         BondView? choice = null;
         foreach (var bond in bonds)
         {
-            if (IsCaughtUpStandby(bond, voterSet, commitIndex) && IsResponsive(bond.Member) && _selection.WouldImprove(bond, voterSet) && HaveAllResponded(voterSet.Members, bond))
+            var isReady = IsCaughtUpStandby(bond, voterSet, commitIndex) && IsResponsive(bond.Member);
+            if (isReady && _selection.WouldImprove(bond, voterSet) && HaveAllResponded(voterSet.Members, bond))
                 choice = ChooseBetter(choice, bond, voterSet);
         }
 
@@ -169,7 +180,8 @@ internal sealed class VoterReplacement(
         voters.All(member => member == settings.Member || progress.HasRespondedSinceStandbyConnected(member, standby.Member));
 
     // Keeps a standby with a disk for a voter with a disk that may have crashed, unless a leaving member's shutdown is about to time out.
-    private bool IsReservedForDurableVoter(BondView standby, VoterSet voterSet) => standby.IsDurable && !departure.IsUrgent && !voterSet.Members.All(_selection.HasDisk)
+    private bool IsReservedForDurableVoter(BondView standby, VoterSet voterSet) =>
+        standby.IsDurable && !departure.IsUrgent && !voterSet.Members.All(_selection.HasDisk)
         && !HaveAllResponded(voterSet.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
 
     private BondView ChooseBetter(BondView? best, BondView next, VoterSet voterSet) =>
@@ -183,6 +195,11 @@ internal sealed class VoterReplacement(
             && progress.GetMatchIndex(bond.Member) >= Math.Min(commitIndex, _commitAtPreviousHeartbeat);
     }
 
+    // Chooses the voter to remove from an oversized set, in this order:
+    // 1. A lost voter: it has restarted without its state, has departed, or has been absent for the replacement delay.
+    // 2. A briefly absent voter, but only if the set is shrinking and not completing a replacement.
+    // 3. A leaving voter.
+    // 4. The worst-ranked voter, but only if all are present. Otherwise wait until the absent voter returns or is lost.
     private ConfigEntry? ProposeRemove(VoterSet voterSet)
     {
         (GroupMember Member, VoterRemoval Reason)? choice = null;
@@ -228,23 +245,25 @@ internal sealed class VoterReplacement(
         return null;
     }
 
-    private VoterRemoval GetRemovalReason(GroupMember member) => GetLossReason(member)
-        ?? departure.GetPhase(member) switch { null => VoterRemoval.Absent, DeparturePhase.None => VoterRemoval.Rebalanced, _ => VoterRemoval.Leaving };
+    private VoterRemoval GetRemovalReason(GroupMember member) => GetLossReason(member) ?? departure.GetPhase(member) switch
+    {
+        null => VoterRemoval.Absent,
+        DeparturePhase.None => VoterRemoval.Rebalanced,
+        _ => VoterRemoval.Leaving,
+    };
 
-    // Remove voters whose departure is final first, because they may stop at any moment. Remove the leader last, so that leadership changes
-    // only once.
+    // False sorts first, so this prefers voters that may stop at any moment, then voters without a disk. Among equals, the leader comes
+    // last, so that leadership changes only once.
     private (GroupMember, VoterRemoval)? FindLeavingVoter(GroupMember[] removableVoters)
     {
         GroupMember[] leavingVoters = [.. removableVoters.Where(member => departure.GetPhase(member) > DeparturePhase.None)];
-        return leavingVoters.Length == 0
-            ? null
-            : (leavingVoters.MinBy(m => (departure.GetPhase(m) != DeparturePhase.Final, _selection.HasDisk(m), m == settings.Member)), VoterRemoval.Leaving);
+        if (leavingVoters.Length == 0)
+            return null;
+        var first = leavingVoters.MinBy(m => (departure.GetPhase(m) != DeparturePhase.Final, _selection.HasDisk(m), m == settings.Member));
+        return (first, VoterRemoval.Leaving);
     }
 
-    /// <summary>
-    /// Chooses the voter to remove when one was added but none is missing. Removes the new voter again unless it ranks above the worst
-    /// voter.
-    /// </summary>
+    // A voter was added although none is missing. Removes the worst voter if the added voter is better, and otherwise the added voter.
     private (GroupMember, VoterRemoval) ChooseVoterToDisplace(GroupMember worst, VoterSet voterSet)
     {
         var addedVoter = configs.Last?.Subject ?? default;

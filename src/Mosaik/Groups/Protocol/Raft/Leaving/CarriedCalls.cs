@@ -70,13 +70,15 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// </summary>
     public void EndStep()
     {
-        if (_pendingHandover is { LeaderBond: { } bond } handover && handover.LastSurvivingIndex <= handover.LastAcknowledgedIndex)
+        if (_pendingHandover is { LeaderBond: { } bond, LastSurvivingIndex: { } surviving, LastAcknowledgedIndex: { } acknowledged }
+            && surviving <= acknowledged)
             pendingCalls.RedirectCommands(bond, step.Effects);
         if (step.Now >= Deadline)
         {
             if (_pendingHandover is not null)
                 pendingCalls.FailAll(step.Effects);
-            (_latestHandover, Deadline) = (null, TimeSpan.MaxValue);
+            _latestHandover = null;
+            Deadline = TimeSpan.MaxValue;
         }
 
         if (pendingCalls.Count == 0)

@@ -5,6 +5,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>Tracks graceful departures: which members are leaving, and when this node may stop (docs/protocol/groups.md#leaving).</summary>
 /// <remarks>
+/// A leaving member goes from phase None to Announced (it still votes) to Final (it may stop), and sends each phase on its bonds (connections).
 /// Normally the leader releases a leaving member (tells it to stop), because only the leader knows whether a membership change still needs
 /// that member. This class also lets a node stop without a release if there is no leader, if the leader runs an earlier version, or if the
 /// leader does not respond.
@@ -20,14 +21,16 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     /// <summary>Whether the shutdown timeout of a leaving member is about to expire.</summary>
     public bool IsUrgent => _isUrgent || AnyBondMatches(static (_, bond) => bond is { Departure: DeparturePhase.Announced, IsDepartureUrgent: true });
 
-    /// <summary>The phase of this node's own departure. While Announced, it still votes; once Final, it may stop at any moment.</summary>
+    /// <summary>The phase of this node's own departure.</summary>
     public DeparturePhase Phase { get; private set; }
 
     /// <summary>When the grace period expires, so that <see cref="Evaluate"/> must run even without an input.</summary>
-    public TimeSpan Deadline => Phase == DeparturePhase.Announced && _graceDeadline is { } graceDeadline && graceDeadline > step.Now ? graceDeadline : TimeSpan.MaxValue;
+    public TimeSpan Deadline =>
+        Phase == DeparturePhase.Announced && _graceDeadline is { } graceDeadline && graceDeadline > step.Now ? graceDeadline : TimeSpan.MaxValue;
 
     /// <summary>Whether this node or a connected member is waiting to be released.</summary>
-    public bool IsAnyAwaitingRelease => Phase == DeparturePhase.Announced || AnyBondMatches(static (_, bond) => bond.Departure == DeparturePhase.Announced);
+    public bool IsAnyAwaitingRelease =>
+        Phase == DeparturePhase.Announced || AnyBondMatches(static (_, bond) => bond.Departure == DeparturePhase.Announced);
 
     /// <summary>The members that wait to be released, in the order of their announcements. This node comes last.</summary>
     public List<GroupMember> MembersAwaitingRelease
@@ -132,12 +135,13 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         }
 
         var isLocalVoteNeeded = voterSet is not null && IsLocalVoteNeeded(voterSet);
-        var canLeaderRelease = leader is { } leaderMember && bonds.Find(leaderMember) is not { AnnouncesDeparture: false };
+        var isLegacyLeader = leader is { } leaderMember && bonds.Find(leaderMember) is { AnnouncesDeparture: false }; // never sends a release
+        var canLeaderRelease = leader is not null && !isLegacyLeader;
         if (awaitsSuccessor)
             _graceDeadline = null;
         else if (!isLocalVoteNeeded && !canLeaderRelease)
             MarkFinal();
-        else if (!isLocalVoteNeeded || (leader is not null && !canLeaderRelease && IsNextToLeave(voterSet!))) // a needed vote implies a voter set
+        else if (!isLocalVoteNeeded || (isLegacyLeader && IsNextToLeave(voterSet!))) // a needed vote implies a voter set
             MarkFinalAfterGracePeriod();
         else
             _graceDeadline = null;
@@ -163,12 +167,20 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
 
     private bool IsMembershipChanging(VoterSet voterSet) => voterSet != configs.Committed || voterSet.Count > settings.GetTargetSize(voterSet);
 
-    private bool IsLocalVoteNeeded(VoterSet voterSet) => HasVote(settings.Member)
-        && (IsMembershipChanging(voterSet) || ShouldPreserveQuorum || AnyBondMatches(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
-            || Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null);
+    // A voter is needed for a running membership change, for the quorum, or to commit a replacement or removal that is yet to come.
+    private bool IsLocalVoteNeeded(VoterSet voterSet)
+    {
+        if (!HasVote(settings.Member))
+            return false;
+        if (IsMembershipChanging(voterSet) || ShouldPreserveQuorum)
+            return true;
+        return AnyBondMatches(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
+            || Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null;
+    }
 
     // Whether a staying voter could permanently lose its quorum if this node stopped without a release.
-    private bool DependsOnRelease(BondView bond) => Selection.NeedsPermissionToStop(settings.Member) && bond is { IsStayingVoterOrStandby: true, SupportsReducedVoterSets: true };
+    private bool DependsOnRelease(BondView bond) =>
+        Selection.NeedsPermissionToStop(settings.Member) && bond is { IsStayingVoterOrStandby: true, SupportsReducedVoterSets: true };
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoterOrStandby && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 

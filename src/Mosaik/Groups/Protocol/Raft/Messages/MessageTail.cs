@@ -97,7 +97,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         if (!supportsExtensions)
             return true;
         ulong? previousType = null;
-        ulong seenTypes = 0;
+        ulong seenTypes = 0; // one bit per type below 64; a higher (unknown) type is compared only with the previous type
         while (!reader.IsAtEnd)
         {
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value))

@@ -28,7 +28,7 @@ internal static class RaftWire
 
     /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
     /// <param name="message">A Raft message, without the bond tag.</param>
-    /// <param name="retainsSyncMessages"><see cref="Sync.ISyncScheme.RetainsMessages"/>. If false, large entries are copied too.</param>
+    /// <param name="retainsSyncMessages">Whether the catch-up protocol keeps its messages. If false, large entries are copied too.</param>
     public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages) => message.Length > 0 && (RaftMessageKind)message[0] switch
     {
         RaftMessageKind.AppendEntries => ReadEntryCount(message) is > 0 and var count && (retainsSyncMessages || !CopiesEntries(message.Length, count)),
