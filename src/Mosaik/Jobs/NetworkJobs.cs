@@ -58,9 +58,17 @@ public sealed class NetworkJobs
             RequireSameOptions(!OpenQueues.Exists(queue => queue.Name == identity.Name));
             if (options is { IsStored: null, Role: GroupRole.Voter } && _services.Groups.Context.DataDirectory is null)
                 JobsLog.NotStored(_logger, identity.Name);
-            var (queue, layout) = (new QueueInstance(definition, payloadCodec), payloadCodec?.CreateLayout([]));
-            group = group with { IsTraced = false, Layouts = layout is null ? null : new GroupLayouts(layout), Collection = (identity.Name, options.Secret is null), OwningService = queue };
-            queue.Driver = new JobDriver(_services.Groups, identity, options, group, _logger) { PayloadFormatter = JsonTranscoder.Create(identity.Type, "value", layout) };
+            var queue = new QueueInstance(definition, payloadCodec);
+            var layout = payloadCodec?.CreateLayout([]); // the schema of the serialized payload
+            group = group with
+            {
+                IsTraced = false,
+                Layouts = layout is null ? null : new GroupLayouts(layout),
+                Collection = (identity.Name, options.Secret is null),
+                OwningService = queue,
+            };
+            queue.Driver = new JobDriver(_services.Groups, identity, options, group, _logger)
+            { PayloadFormatter = JsonTranscoder.Create(identity.Type, "value", layout) };
             return queue;
         }
 
@@ -69,9 +77,11 @@ public sealed class NetworkJobs
         // group id. The format does need a check, because the id includes only the format's name.
         void ValidateSharedOptions(QueueInstance queue)
         {
-            var existingOptions = queue.Driver.Options;
-            RequireSameOptions(options.ConsumerGroups.All(existingOptions.ConsumerGroups.Contains) && Equals(payloadCodec?.Format, queue.PayloadCodec?.Format)
-                && existingOptions == options with { ConsumerGroups = existingOptions.ConsumerGroups, Safety = existingOptions.Safety, Tickets = existingOptions.Tickets, Format = existingOptions.Format });
+            var first = queue.Driver.Options;
+            RequireSameOptions(options.ConsumerGroups.All(first.ConsumerGroups.Contains));
+            RequireSameOptions(Equals(payloadCodec?.Format, queue.PayloadCodec?.Format));
+            RequireSameOptions(first ==
+                options with { ConsumerGroups = first.ConsumerGroups, Safety = first.Safety, Tickets = first.Tickets, Format = first.Format });
         }
 
         void RequireSameOptions(bool isSame) => OptionCheck.Require(

@@ -3,7 +3,8 @@ using Mosaik.Groups;
 
 namespace Mosaik.Jobs;
 
-// The methods that inspect and manage jobs.
+// The methods that inspect and manage jobs. The states up to JobState.DeadLetter are those of jobs that are still in the queue. In calls
+// to the driver, the job number 0 selects all jobs.
 public sealed partial class WorkQueue<T>
 {
     /// <summary>Reads the current status of a job. The read is linearizable, and costs one consensus round trip.</summary>

@@ -54,6 +54,8 @@ public sealed partial class WorkQueue<T>
 
     /// <inheritdoc cref="ScheduleCore.Declare"/>
     internal void DeclareSchedules(string? application, params IEnumerable<(ScheduleDeclaration Schedule, Func<DateTimeOffset, T> CreateValue)> declarations) =>
-        Driver.Schedules.Declare(
-            application, declarations.Select(item => item.Schedule with { CreateJob = scheduledAt => PrepareJob(item.CreateValue(scheduledAt), AddAmbientHeaders(item.Schedule.JobOptions), span: null) }));
+        Driver.Schedules.Declare(application, declarations.Select(item => item.Schedule with
+        {
+            CreateJob = scheduledAt => PrepareJob(item.CreateValue(scheduledAt), AddAmbientHeaders(item.Schedule.JobOptions), span: null),
+        }));
 }

@@ -43,7 +43,8 @@ public sealed partial class WorkQueue<T>
             // Skip jobs that the consumer group received before it subscribed to specific payload types. A job must not be skipped if any
             // release has subscribed to its type, including a release that was rolled back.
             var type = JobTypeNames<T>.GetName(job.Value?.GetType() ?? typeof(T));
-            if (Driver.Read(replica => replica.FindGroup(options.ConsumerGroup)?.Policy.IsOrWasSubscribedTo(type)) != false)
+            var wasEverSubscribed = Driver.Read(replica => replica.FindGroup(options.ConsumerGroup)?.Policy.IsOrWasSubscribedTo(type));
+            if (wasEverSubscribed is true or null) // null: the consumer group is unknown
                 throw new InvalidOperationException($"The consumer group \"{options.ConsumerGroup}\" has no handler for the type {type} in this release. Add it with AddHandler.");
             if (skippedTypes.TryAdd(type, true))
                 JobsLog.TypeSkipped(Driver.Logger, Name, options.ConsumerGroup, type);

@@ -2,9 +2,10 @@ namespace Mosaik.Jobs.Protocol;
 
 /// <summary>The state of one consumer group: its settings, the jobs that are not assigned to a worker, and the ordering keys in use.</summary>
 /// <remarks>
-/// Jobs with the same ordering key run one at a time. When a job becomes due, it acquires its key, or is blocked if another job owns the
-/// key. A job keeps its key across retries, so a pending job with a <c>History</c> of attempts already owns its key. Times are Unix
-/// milliseconds on the queue's replicated clock.
+/// Each job is in one list (<see cref="JobListKind"/>). Jobs with the same ordering key run one at a time: when a Delayed job becomes due,
+/// it acquires its key and is Ready, or is Blocked while another job owns the key. A job keeps its key across retries, so a pending job with
+/// a <c>History</c> of attempts already owns its key. Interrupted holds the ready jobs whose worker has crashed, and Successor holds the
+/// jobs that wait for a running job that they replace. Times are Unix milliseconds on the queue's replicated clock.
 /// </remarks>
 internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 {
@@ -15,7 +16,7 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 
     // The index is built on first use, so that a queue whose jobs are never looked up does not spend memory on the index.
     private Dictionary<long, StoredJob>? _jobsByNumber;
-    private int _unloadedWaitingCount, _unloadedDelayedCount;
+    private int _unloadedWaitingCount, _unloadedDelayedCount; // the jobs that Unload has dropped from memory
 
     public ConsumerGroupCounters Counters { get; } = counters;
 
@@ -42,7 +43,9 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     public long NextDueAt => GetEarliestDueTime(JobListKind.Delayed);
 
     /// <summary>When the retention time of the oldest dead letter ends, or <see cref="long.MaxValue"/>.</summary>
-    public long NextDeadLetterExpiresAt => Policy.Subscription.RetentionMs is > 0 and var retention && DeadLetters.Count > 0 ? GetEarliestDueTime(JobListKind.DeadLetters) + retention : long.MaxValue;
+    public long NextDeadLetterExpiresAt => Policy.Subscription.RetentionMs > 0 && DeadLetters.Count > 0
+        ? GetEarliestDueTime(JobListKind.DeadLetters) + Policy.Subscription.RetentionMs
+        : long.MaxValue;
 
     /// <summary>When the longest-waiting job became due, or <see cref="long.MaxValue"/> if no job is waiting.</summary>
     public long OldestDueAt => Math.Min(OldestReadyAt, GetEarliestDueTime(JobListKind.Blocked));

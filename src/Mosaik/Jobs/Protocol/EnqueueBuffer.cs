@@ -4,7 +4,8 @@ using Mosaik.Services.Protocol.Sessions;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// This process's pending enqueue requests from one <see cref="JobOrigin"/>. While the work queue is full, the requests wait in order.
+/// Buffers this process's enqueue requests from one <see cref="JobOrigin"/>, such as publishers or job handlers. Requests are sent in batches.
+/// If the work queue replies that it is full, they wait here in order until the local replica shows enough space or a retry is due.
 /// </summary>
 /// <param name="origin">Who enqueues the jobs. Job handlers may exceed the size limit by a reserve, so that a full queue can drain.</param>
 /// <param name="maxBytes">The work queue's size limit. It also limits the total size of the requests that wait here.</param>
@@ -16,12 +17,11 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private long _pendingBytes;
-    private TimeSpan? _retryAt;
+    private TimeSpan? _retryAt; // set while the requests wait for space
 
     public JobOrigin Origin => origin;
 
-    public SessionCore<JobRequest> Requests => field ??= new((request, outcome) =>
-        CompleteRequest(request, outcome == OfflineOutcome.Unknown ? JobReply.Unknown : _retryAt is not null ? JobReply.Full : JobReply.NotSubmitted));
+    public SessionCore<JobRequest> Requests => field ??= new(FailRequest);
 
     public void Add(JobRequest request)
     {
@@ -34,8 +34,13 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
             Requests.Add(request);
     }
 
-    public TimeSpan GetNextSendTime(QueueReplicaCore replica) => Requests.NextRequest is not { } nextRequest ? TimeSpan.MaxValue
-        : _retryAt is { } retryAt && replica.Bytes + replica.GetRequiredBytes(nextRequest.Job, nextRequest.Details.Type) > GetSizeLimit(replica) ? retryAt : TimeSpan.Zero;
+    /// <summary>Returns when to send the next batch. Zero means now, and <see cref="TimeSpan.MaxValue"/> that no request is waiting.</summary>
+    public TimeSpan GetNextSendTime(QueueReplicaCore replica)
+    {
+        if (Requests.NextRequest is null)
+            return TimeSpan.MaxValue;
+        return _retryAt is { } retryAt && replica.Bytes + GetNextJobBytes(replica) > GetSizeLimit(replica) ? retryAt : TimeSpan.Zero;
+    }
 
     /// <summary>Moves requests into the batch, and returns the size limit that the command must carry.</summary>
     public long FillBatch(QueueReplicaCore replica)
@@ -43,10 +48,12 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
         // Send the first job even if the local replica shows too little space, because only the state machine can decide whether the job
         // fits.
         var limit = GetSizeLimit(replica);
-        var (freeBytes, bytes) = (limit - replica.Bytes, 0);
-        while (Requests is { BatchCount: < JobLimits.MaxBatchItems, NextRequest: { } request } && bytes < RequestQueue.MaxBatchBytes)
+        var freeBytes = limit - replica.Bytes;
+        var batchBytes = 0;
+        while (Requests is { BatchCount: < JobLimits.MaxBatchItems, NextRequest: { } request } && batchBytes < RequestQueue.MaxBatchBytes)
         {
-            (freeBytes, bytes) = (freeBytes - replica.GetRequiredBytes(request.Job, request.Details.Type), bytes + request.Bytes);
+            freeBytes -= replica.GetRequiredBytes(request.Job, request.Details.Type);
+            batchBytes += request.Bytes;
             if (freeBytes < 0 && Requests.BatchCount > 0)
                 break;
             Requests.MoveNextToBatch();
@@ -69,7 +76,16 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
         });
     }
 
-    private long GetSizeLimit(QueueReplicaCore replica) => JobLimits.GetLimitWithReserve(maxBytes, origin, Requests.NextRequest is { } nextRequest ? replica.GetRequiredBytes(nextRequest.Job, nextRequest.Details.Type) : 0);
+    private long GetSizeLimit(QueueReplicaCore replica) => JobLimits.GetLimitWithReserve(maxBytes, origin, GetNextJobBytes(replica));
+
+    private long GetNextJobBytes(QueueReplicaCore replica) =>
+        Requests.NextRequest is { } request ? replica.GetRequiredBytes(request.Job, request.Details.Type) : 0;
+
+    private void FailRequest(JobRequest request, OfflineOutcome outcome)
+    {
+        var rejection = _retryAt is null ? JobReply.NotSubmitted : JobReply.Full;
+        CompleteRequest(request, outcome == OfflineOutcome.Unknown ? JobReply.Unknown : rejection);
+    }
 
     private void CompleteRequest(JobRequest request, int result)
     {

@@ -11,7 +11,8 @@ namespace Mosaik.Jobs.Protocol;
 /// <remarks>Each command carries the settings that apply to its requests, so releases with different settings can share a queue.</remarks>
 [GenerateShape]
 internal sealed partial record JobCommand(
-    CommandNumber Number, WorkerHeartbeat WorkerHeartbeat, AdmissionSettings AdmissionSettings, Settlement[] Settlements, NewJob[] Jobs, QueueOperation[] Operations, LeaseExpiration[] Expirations)
+    CommandNumber Number, WorkerHeartbeat WorkerHeartbeat, AdmissionSettings AdmissionSettings,
+    Settlement[] Settlements, NewJob[] Jobs, QueueOperation[] Operations, LeaseExpiration[] Expirations)
 {
     /// <summary>
     /// The fields that feature level 2 (the newer command format) adds, such as the administrative requests called controls. Null in a
@@ -23,17 +24,28 @@ internal sealed partial record JobCommand(
     /// <summary>Whether the command is within the bounds that the state machine relies on.</summary>
     public bool IsValid() =>
         WorkerHeartbeat is { Node.Length: <= JobLimits.MaxNameLength, Offers.Length: <= JobLimits.MaxGroups, RenewalTicks: >= 0 and <= long.MaxValue / 2 }
-        && (Extension?.IsValid(Jobs.Length)
-            ?? !(Array.Exists(Jobs, static job => JobBody.HasCustomHeaders(job.Body)) || Array.Exists(Settlements, static item => item.Outcome == Outcome.Discarded)))
+        && (Extension is null ? !RequiresLevelTwo() : Extension.IsValid(Jobs.Length))
         && WorkerHeartbeat.LeaseMs is > 0 and <= JobLimits.MaxLeaseMs
         && Array.TrueForAll(WorkerHeartbeat.Offers, static offer => IsValidName(offer.Group) && offer.Slots is >= 0 and <= JobLimits.MaxConcurrency)
         && WorkerHeartbeat.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == WorkerHeartbeat.Offers.Length
-        && AdmissionSettings is { Groups.Length: <= JobLimits.MaxGroups, DeduplicationWindowMs: >= 0 and <= JobLimits.MaxDelayMs } && Array.TrueForAll(AdmissionSettings.Groups, IsValidName)
+        && AdmissionSettings is { Groups.Length: <= JobLimits.MaxGroups, DeduplicationWindowMs: >= 0 and <= JobLimits.MaxDelayMs }
+        && Array.TrueForAll(AdmissionSettings.Groups, IsValidName)
         && Math.Max(Math.Max(Settlements.Length, Jobs.Length), Operations.Length) <= JobLimits.MaxBatchItems
-        && Array.TrueForAll(Settlements, static item => item is { Outcome: <= Outcome.Discarded, DelayMs: >= 0 and <= JobLimits.MaxDelayMs, Error.Length: <= JobLimits.MaxErrorLength })
-        && Array.TrueForAll(Jobs, static job => job.DelayMs is >= 0 and <= JobLimits.MaxDelayMs && JobBody.IsValid(job.Body)
-            && job.ScheduleOccurrence is null or { Name.Length: <= JobLimits.MaxNameLength, Definition.Length: <= JobLimits.MaxTextLength, Time: >= 0 })
-        && Array.TrueForAll(Operations, static item => item is { Verb: <= Verb.AddSchedule, Name.Length: <= JobLimits.MaxNameLength, Definition.Length: <= JobLimits.MaxTextLength });
+        && Array.TrueForAll(Settlements, IsValidSettlement)
+        && Array.TrueForAll(Jobs, IsValidJob)
+        && Array.TrueForAll(Operations, IsValidOperation);
+
+    private bool RequiresLevelTwo() => Array.Exists(Jobs, static job => JobBody.HasCustomHeaders(job.Body))
+        || Array.Exists(Settlements, static settlement => settlement.Outcome == Outcome.Discarded);
+
+    private static bool IsValidSettlement(Settlement settlement) =>
+        settlement is { Outcome: <= Outcome.Discarded, DelayMs: >= 0 and <= JobLimits.MaxDelayMs, Error.Length: <= JobLimits.MaxErrorLength };
+
+    private static bool IsValidJob(NewJob job) => job.DelayMs is >= 0 and <= JobLimits.MaxDelayMs && JobBody.IsValid(job.Body)
+        && job.ScheduleOccurrence is null or { Name.Length: <= JobLimits.MaxNameLength, Definition.Length: <= JobLimits.MaxTextLength, Time: >= 0 };
+
+    private static bool IsValidOperation(QueueOperation operation) =>
+        operation is { Verb: <= Verb.AddSchedule, Name.Length: <= JobLimits.MaxNameLength, Definition.Length: <= JobLimits.MaxTextLength };
 
     // The public API also rejects invisible characters. That check is omitted here, because it depends on the runtime's Unicode version and
     // could give different results on different replicas.

@@ -1,8 +1,9 @@
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Tracks job ids for deduplication and status queries. An id is retained while any consumer group still has its copy of the job, and then
-/// for the duration of the deduplication window. Sizes count two bytes per character, and times are Unix milliseconds.
+/// Tracks the ids that applications give their jobs, for deduplication and status queries. Each consumer group holds its own copy of a job.
+/// An id is retained while any copy exists, and then for the deduplication window. A new job can replace a job with the same id, so the
+/// job number tells them apart. Sizes count two bytes per character, and times are Unix milliseconds.
 /// </summary>
 internal sealed class JobIds
 {
@@ -14,8 +15,10 @@ internal sealed class JobIds
     public long Bytes { get; private set; }
 
     /// <summary>The ids whose job has left all consumer groups, in the order of their expiration. Callers must not modify the set.</summary>
-    public SortedSet<IdEntry> FinishedEntries { get; } = new(Comparer<IdEntry>.Create(
-        static (left, right) => left.WindowOrExpiresAt != right.WindowOrExpiresAt ? left.WindowOrExpiresAt.CompareTo(right.WindowOrExpiresAt) : string.CompareOrdinal(left.Id, right.Id)));
+    public SortedSet<IdEntry> FinishedEntries { get; } = new(Comparer<IdEntry>.Create(static (left, right) =>
+        left.WindowOrExpiresAt == right.WindowOrExpiresAt
+            ? string.CompareOrdinal(left.Id, right.Id)
+            : left.WindowOrExpiresAt.CompareTo(right.WindowOrExpiresAt)));
 
     public static long GetSize(string? id) => id is null ? 0 : JobLimits.OverheadBytes + (2L * id.Length);
 
@@ -34,7 +37,7 @@ internal sealed class JobIds
 
     /// <summary>
     /// Assigns an id to a new job. Replaced jobs that still run stay in the copy count. The outcome starts as Completed, and
-    /// <see cref="Release"/> can only worsen it.
+    /// <see cref="Release"/> can only worsen it (Completed, then Canceled, then Discarded). A job that no group receives counts as Canceled.
     /// </summary>
     public void Assign(string id, long number, int copyCount, long windowMs, long now)
     {

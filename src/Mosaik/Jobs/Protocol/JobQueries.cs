@@ -40,27 +40,38 @@ internal static class JobQueries
     public static JobPage GetPage(QueueReplicaCore replica, JobState state, string? group, int limit, string? continuationToken)
     {
         var previousKey = continuationToken is null ? new SortKey(long.MinValue, 0, "") : SortKey.Parse(continuationToken);
-        // The states after DeadLetter are those of finished jobs, which remain only in the table of ids.
-        IEnumerable<IEnumerable<(SortKey Key, JobStatus Status)>> sources = state switch
-        {
-            JobState.Running =>
-            [
-                replica.RunningJobs.Where(attempt => group is null || attempt.Group == group).OrderBy(static attempt => attempt.FencingToken)
-                    .Select(attempt => (new SortKey(attempt.FencingToken, 0, ""), CreateStatus(replica, attempt))),
-            ],
-            > JobState.DeadLetter =>
-            [
-                ReadFrom(replica.Ids.FinishedEntries, new IdEntry(previousKey.Name, 0, previousKey.Time, 0, state)).Where(entry => entry.Outcome == state)
-                    .Select(static entry => (new SortKey(entry.WindowOrExpiresAt, 0, entry.Id), new JobStatus(entry))),
-            ],
-            _ => replica.SelectGroups(group).SelectMany(consumerGroup => consumerGroup.GetLists(state), (consumerGroup, jobs) =>
-                ReadFrom(jobs, new StoredJob(previousKey.Number, previousKey.Time, [], null))
-                    .Select(job => (new SortKey(job.DueAt, job.Number, consumerGroup.Name), CreateStatus(replica, consumerGroup.Name, job, state)))),
-        };
+
+        // Each source is sorted already, so merging the first rows of each suffices. One extra row shows whether another page follows.
         var count = int.CreateSaturating(limit + 1L);
-        var rows = sources.SelectMany(source => source.SkipWhile(row => SortKey.Comparer.Compare(row.Key, previousKey) <= 0).Take(count))
+        var rows = GetSortedSources(replica, state, group, previousKey)
+            .SelectMany(source => source.SkipWhile(row => SortKey.Comparer.Compare(row.Key, previousKey) <= 0).Take(count))
             .OrderBy(static row => row.Key, SortKey.Comparer).Take(count).ToList();
         return new JobPage([.. rows.Take(limit).Select(static row => row.Status)], rows.Count > limit ? rows[limit - 1].Key.Format() : null);
+    }
+
+    private static IEnumerable<IEnumerable<(SortKey Key, JobStatus Status)>> GetSortedSources(
+        QueueReplicaCore replica, JobState state, string? group, SortKey start)
+    {
+        if (state == JobState.Running)
+        {
+            var attempts = replica.RunningJobs.Where(attempt => group is null || attempt.Group == group).OrderBy(static attempt => attempt.FencingToken);
+            return [attempts.Select(attempt => (new SortKey(attempt.FencingToken, Number: 0, Name: ""), CreateStatus(replica, attempt)))];
+        }
+
+        // The states after DeadLetter are those of finished jobs, which remain only in the table of ids.
+        if (state > JobState.DeadLetter)
+        {
+            var entryToSeek = new IdEntry(start.Name, CopyCount: 0, start.Time, Number: 0, state);
+            var entries = ReadFrom(replica.Ids.FinishedEntries, entryToSeek).Where(entry => entry.Outcome == state);
+            return [entries.Select(static entry => (new SortKey(entry.WindowOrExpiresAt, Number: 0, entry.Id), new JobStatus(entry)))];
+        }
+
+        var jobToSeek = new StoredJob(start.Number, start.Time, Body: [], History: null);
+        return
+            from consumerGroup in replica.SelectGroups(@group)
+            from jobs in consumerGroup.GetLists(state)
+            select ReadFrom(jobs, jobToSeek).Select(job =>
+                (new SortKey(job.DueAt, job.Number, consumerGroup.Name), CreateStatus(replica, consumerGroup.Name, job, state)));
     }
 
     // This method is an iterator so that LINQ cannot ask the view for its count, which would visit every item.

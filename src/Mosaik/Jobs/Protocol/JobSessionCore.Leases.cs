@@ -2,9 +2,13 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Decides when this process renews its lease, and when it expires the leases of others. An idle process switches to a long lease. It first
-// offers zero slots (capacity for concurrent jobs). Once its replica confirms that the process has no slots and no jobs, no job can be
-// assigned to the process, so the long lease cannot delay a job. The process offers its slots again when its replica shows work.
+// Decides when this process renews its lease and, if it is the leader, when it expires the leases of other processes. Every command renews
+// the lease of its sender. When a lease expires, the queue reassigns the jobs of that process.
+//
+// An idle process saves renewals by switching to a long lease:
+// 1. After one lease period without work (_isIdle), the process offers the queue zero slots (capacity for concurrent jobs).
+// 2. Once its replica shows it without slots and jobs (IsIdleConfirmed), the process requests the long lease, which now cannot delay a job.
+// 3. When its replica shows work, the process offers its slots again.
 internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan EarlyRenewalInterval = TimeSpan.FromSeconds(1);
@@ -20,23 +24,31 @@ internal sealed partial class JobSessionCore
 
     private long LeaseMs => Math.Max((long)Math.Ceiling(_settings.Lease.TotalMilliseconds), IsIdleConfirmed ? JobLimits.MinIdleLeaseMs : 0);
 
-    private TimeSpan GetRenewalTime(WorkerProcess localProcess) => IsIdleConfirmed && localProcess.Heartbeat.LeaseMs == LeaseMs
-        ? RoundDown(TimeSpan.FromTicks(localProcess.Heartbeat.RenewalTicks) + TimeSpan.FromMilliseconds(LeaseMs / 2), IdleRenewalAlignment)
-        : Min(_leases.RenewAt, HasFreeSlotForReadyJob(localProcess) ? TimeSpan.FromTicks(localProcess.Heartbeat.RenewalTicks) + EarlyRenewalInterval : TimeSpan.MaxValue);
+    private TimeSpan GetRenewalTime(WorkerProcess localProcess)
+    {
+        var renewedAt = TimeSpan.FromTicks(localProcess.Heartbeat.RenewalTicks);
+        var hasLongLease = IsIdleConfirmed && localProcess.Heartbeat.LeaseMs == LeaseMs;
+        if (hasLongLease)
+            return RoundDown(renewedAt + TimeSpan.FromMilliseconds(LeaseMs / 2), IdleRenewalAlignment);
+        return HasFreeSlotForReadyJob(localProcess) ? Min(_leases.RenewAt, renewedAt + EarlyRenewalInterval) : _leases.RenewAt;
+    }
 
-    // A job can stay unassigned despite a free slot: the queue assigns an interrupted job only to the sender of a command, and a clock jump
-    // makes every process look unresponsive. This process then renews early, so that the job need not wait for a long lease.
+    // A job can stay unassigned despite a free slot: the queue assigns the job of a crashed process only to the sender of a command, and a
+    // clock jump makes every process look unresponsive. An early renewal is a command that gets such a job assigned.
     private bool HasFreeSlotForReadyJob(WorkerProcess localProcess) => Array.Exists(localProcess.Heartbeat.Offers, offer =>
         Replica.FindGroup(offer.Group) is { Policy.IsPaused: false, OldestReadyAt: not long.MaxValue } && offer.Slots > localProcess.CountRunning(offer.Group));
 
     // A new leader waits for a quarter of each lease, so that live processes can renew their leases after an outage.
+    // SoleHolder is set if this process is the only possible member, so there is no other process to wait for.
     private TimeSpan GetExpirationTime(WorkerProcess process) => _leaderSince is { } leaderSince
         ? Max(_leases.GetExpiration(process.Session), leaderSince + TimeSpan.FromMilliseconds(_leases.SoleHolder is null ? process.Heartbeat.LeaseMs / 4 : 0))
         : TimeSpan.MaxValue;
 
     private void DetectIdleness(TimeSpan now)
     {
-        var (enqueuedCount, hasWork) = (0L, _attempts.Count > 0 || _workers.Count == 0 || _requests.HasJobs);
+        // OldestReadyAt is long.MaxValue if no job is ready. The enqueued count reveals jobs that other processes have already taken.
+        var enqueuedCount = 0L;
+        var hasWork = _attempts.Count > 0 || _workers.Count == 0 || _requests.HasJobs;
         foreach (var worker in _workers)
         {
             if (Replica.FindGroup(worker.Offer.Group) is { Policy.IsPaused: false } group)

@@ -1,9 +1,12 @@
 namespace Mosaik.Jobs.Protocol;
 
-// Manages the workers of this process. Job assignments are read from the local replica's state rather than from events, so installing a
-// snapshot needs no special handling. To settle an attempt is to report its result to the queue. An attempt has a Worker only while its
-// handler runs. A stopping worker cancels its handlers at DrainDeadline, and then waits until LeaveDeadline for the queue to confirm the
-// return of its jobs. A lease is fresh while enough of it remains to start a job.
+// Runs the jobs that the queue assigns to this process. Each worker offers the queue a number of slots (concurrent jobs) in one consumer
+// group. An attempt is one run of a job:
+// 1. The local replica shows the assignment. It is read from the state rather than from events, so snapshots need no special handling.
+// 2. The handler starts once a slot is free and this process's lease is fresh (enough of it remains). attempt.Worker is set while it runs.
+// 3. The attempt is settled: its result is sent to the queue, which removes the assignment.
+// A handler that keeps running without an assignment is lingering, and its slot is not offered. A stopping worker cancels its handlers at
+// DrainDeadline, and then waits until LeaveDeadline for the queue to confirm the return of its jobs. The caller carries out the Effects.
 internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
@@ -53,10 +56,12 @@ internal sealed partial class JobSessionCore
 
     private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsSettlementAccepted: not true };
 
-    // Returns the capacity that each worker offers to the queue, which is none after a lease period without work (_isIdle). A lingering
-    // handler, which keeps running after its job was revoked or settled, still occupies a slot.
-    private IEnumerable<WorkerOffer> GetOffers() => _workers.Where(static worker => !worker.IsStopping).Select(worker =>
-        worker.Offer with { Slots = _isIdle || IsSuspended ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering) });
+    private IEnumerable<WorkerOffer> GetOffers() =>
+        _workers.Where(static worker => !worker.IsStopping).Select(worker => worker.Offer with { Slots = CountOfferedSlots(worker) });
+
+    // _isIdle is true after a whole lease period without work.
+    private int CountOfferedSlots(LocalWorker worker) =>
+        _isIdle || IsSuspended ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering);
 
     private void AdvanceWorkers(TimeSpan now)
     {
@@ -66,7 +71,7 @@ internal sealed partial class JobSessionCore
             ReadAssignments();
         MarkLingeringHandlers(now);
         foreach (var worker in _workers)
-            worker.DrainDeadline = now < worker.DrainDeadline ? worker.DrainDeadline : null;
+            worker.DrainDeadline = now < worker.DrainDeadline ? worker.DrainDeadline : null; // cleared once it has passed
         var (isLeaseValid, isLeaseFresh) = (now < _leases.ValidUntil, now < _leases.FreshUntil);
         foreach (var attempt in _attempts)
         {
@@ -76,7 +81,13 @@ internal sealed partial class JobSessionCore
                 StartOrReturnJob(attempt, isLeaseFresh);
         }
 
+        // Forget the finished attempts together with their tokens.
         _attempts.RemoveAll(attempt => attempt is { IsAssigned: false, Worker: null } && _attemptFencingTokens.Remove(attempt.Assignment.FencingToken));
+        RemoveStoppedWorkers(now);
+    }
+
+    private void RemoveStoppedWorkers(TimeSpan now)
+    {
         foreach (var worker in _workers.FindAll(static worker => worker is { IsStopping: true, RunningHandlerCount: 0 }))
         {
             worker.LeaveDeadline ??= now + LeaveTimeout;
@@ -100,6 +111,7 @@ internal sealed partial class JobSessionCore
                 _attempts.Add(new LocalAttempt(assignment));
         }
 
+        // A withdrawn job was canceled or replaced while it was running. Only a cancellation stops the handler.
         if (localProcess is not { WithdrawnJobs.Count: > 0 })
             return;
         foreach (var attempt in _attempts)
@@ -124,15 +136,20 @@ internal sealed partial class JobSessionCore
     {
         var isRevoked = attempt is { IsAssigned: false, Settlement: null } or { IsSettlementAccepted: false };
         var isLost = DependsOnLease(attempt) && (isRevoked || !isLeaseValid);
-        if (!isLost && (attempt.IsHandlerCanceled || !(worker is { IsStopping: true, DrainDeadline: null } || attempt.IsJobCanceled)))
-            return;
-        (attempt.IsHandlerCanceled, attempt.IsLeaseLost) = (true, isLost);
-        Effects.AttemptsToCancel.Add(attempt);
+        var isDrainTimeOver = worker is { IsStopping: true, DrainDeadline: null };
+        var isStopRequested = isDrainTimeOver || attempt.IsJobCanceled;
+        if (isLost || (isStopRequested && !attempt.IsHandlerCanceled))
+        {
+            attempt.IsHandlerCanceled = true;
+            attempt.IsLeaseLost = isLost;
+            Effects.AttemptsToCancel.Add(attempt);
+        }
     }
 
     private void StartOrReturnJob(LocalAttempt attempt, bool isLeaseFresh)
     {
-        if (_workers.Find(worker => worker.Offer.Group == attempt.Assignment.Group) is not { IsStopping: false } worker || IsSuspended || attempt.IsJobCanceled || IsOverbooked(worker))
+        var worker = _workers.Find(candidate => candidate.Offer.Group == attempt.Assignment.Group);
+        if (worker is not { IsStopping: false } || IsSuspended || attempt.IsJobCanceled || IsOverbooked(worker))
         {
             Settle(attempt, Outcome.Returned);
         }
@@ -145,8 +162,8 @@ internal sealed partial class JobSessionCore
     }
 
     // Whether all slots are taken and no handler is about to return. A job must not wait here then, because another worker may be idle.
-    private bool IsOverbooked(LocalWorker worker) =>
-        worker.RunningHandlerCount >= worker.Offer.Slots && !_attempts.Exists(attempt => attempt.Worker == worker && attempt is { IsAssigned: false, IsLingering: false });
+    private bool IsOverbooked(LocalWorker worker) => worker.RunningHandlerCount >= worker.Offer.Slots
+        && !_attempts.Exists(attempt => attempt.Worker == worker && attempt is { IsAssigned: false, IsLingering: false });
 
     private bool HasOfferOrRunningJobs(string group) => _inFlightCommand?.WorkerHeartbeat.Offers.Any(offer => offer.Group == group) == true
         || (Replica.FindProcess(_sessionId) is { } localProcess && (localProcess.FindOffer(group) is not null || localProcess.CountRunning(group) > 0));

@@ -10,9 +10,10 @@ namespace Mosaik.Jobs.Protocol;
 /// this process. <c>TimeSpan</c> times are from the local monotonic clock; <c>time</c> is in Unix milliseconds.
 /// </summary>
 /// <remarks>
-/// The driver calls <see cref="Advance"/> after every input, and again at the deadline that the method returns. When
-/// <see cref="NextCommandAt"/> is reached, the driver calls <see cref="TakeCommand"/>, retries the command until it is applied, and then
-/// calls <see cref="OnExecuted"/>.
+/// This class does no I/O. Its caller calls <see cref="Advance"/> after every input, and again at the deadline that the method returns. At
+/// <see cref="NextCommandAt"/>, the caller calls <see cref="TakeCommand"/>, retries the command until it is applied, and then calls
+/// <see cref="OnExecuted"/>. The feature level is the version of the command format. Level 2 adds an extension to each command, with
+/// subscriptions (the job types that workers want), details of the jobs, and controls (administrative requests).
 /// </remarks>
 internal sealed partial class JobSessionCore
 {
@@ -57,18 +58,25 @@ internal sealed partial class JobSessionCore
             if (_inFlightCommand is not null)
                 return TimeSpan.MaxValue;
             var localProcess = Replica.FindProcess(_sessionId);
-            if (_attemptsToSettle.Count > 0 || !GetOffers().SequenceEqual(localProcess?.Heartbeat.Offers ?? []) || (Replica.FeatureLevel > 1 && FindChangedSubscriptions() is not null))
+            if (_attemptsToSettle.Count > 0 || !GetOffers().SequenceEqual(localProcess?.Heartbeat.Offers ?? []))
+                return TimeSpan.Zero;
+            if (Replica.FeatureLevel > 1 && FindChangedSubscriptions() is not null)
                 return TimeSpan.Zero;
             var next = Min(_requests.GetNextSendTime(Replica), localProcess is null ? TimeSpan.MaxValue : GetRenewalTime(localProcess));
             if (_leaderSince is null)
                 return next;
             if (Replica.NextDueAt is not long.MaxValue and var dueAt)
-                next = Min(next, _lastAppliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(dueAt - Math.Max(Replica.Time, _wallClockMs), 0, JobLimits.MaxLeaseMs))));
+            {
+                // The queue's time advances only when a command is applied.
+                var remainingMs = Math.Clamp(dueAt - Math.Max(Replica.Time, _wallClockMs), 0, JobLimits.MaxLeaseMs);
+                next = Min(next, _lastAppliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(remainingMs)));
+            }
+
             return Replica.Processes.Select(GetExpirationTime).Append(next).Min();
         }
     }
 
-    /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
+    /// <summary>Records whether this process is the only possible member. Its lease then survives any pause, such as a breakpoint.</summary>
     public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? _sessionId : null;
 
     /// <summary>Records the wall-clock time, so that the leader sends a command if a clock jump has made a delayed job due.</summary>
@@ -122,7 +130,8 @@ internal sealed partial class JobSessionCore
             BuildSettlements(),
             _requests.BuildJobs(),
             _requests.BuildOperations(),
-            [.. Replica.Processes.Where(process => GetExpirationTime(process) <= now).Select(static process => new LeaseExpiration(process.Session, process.Heartbeat.RenewalTicks))])
+            [.. Replica.Processes.Where(process => GetExpirationTime(process) <= now)
+                .Select(static process => new LeaseExpiration(process.Session, process.Heartbeat.RenewalTicks))])
         {
             Extension = extension,
         };
@@ -169,7 +178,8 @@ internal sealed partial class JobSessionCore
 
     private Settlement[] BuildSettlements()
     {
-        var (settlements, errorBytes) = (_attemptsToSettle.Take(JobLimits.MaxBatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault()).ToArray(), 0L);
+        var settlements = _attemptsToSettle.Take(JobLimits.MaxBatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault()).ToArray();
+        var errorBytes = 0L;
         foreach (ref var settlement in settlements.AsSpan())
         {
             if (Replica.FeatureLevel == 1 && settlement.Outcome == Outcome.Discarded)
@@ -180,8 +190,9 @@ internal sealed partial class JobSessionCore
                 continue;
 
             // The state machine of level 1 stores the error of a dead letter without checking the queue's size, so the sender has to check.
-            // The sender takes less than an equal share of the space, because its replica may not show all workers yet.
-            settlement = settlement with { Error = Replica.TruncateError(settlement.Error, _settings.Admission.MaxBytes, errorBytes, 2 * (Replica.Processes.Count + 1)) };
+            // Other senders fill the same space concurrently. Overestimate their number, because the replica may not show all of them yet.
+            var senderCount = 2 * (Replica.Processes.Count + 1);
+            settlement = settlement with { Error = Replica.TruncateError(settlement.Error, _settings.Admission.MaxBytes, errorBytes, senderCount) };
             errorBytes += 2 * settlement.Error.Length; // UTF-16
         }
 
@@ -191,8 +202,9 @@ internal sealed partial class JobSessionCore
     /// <summary>Returns the subscriptions of the registered workers, or null if the queue already has these subscriptions.</summary>
     private Subscription[]? FindChangedSubscriptions()
     {
-        Subscription[] desiredSubscriptions = [.. _workers.Select(static worker => worker.Subscription).OfType<Subscription>().Where(item => GetOffers().Any(offer => offer.Group == item.Group))];
-        return desiredSubscriptions.SequenceEqual(Replica.FindProcess(_sessionId)?.Subscriptions ?? [], Subscription.ValueComparer) ? null : desiredSubscriptions;
+        var subscriptions = _workers.Select(static worker => worker.Subscription).OfType<Subscription>();
+        Subscription[] desired = [.. subscriptions.Where(item => GetOffers().Any(offer => offer.Group == item.Group))];
+        return desired.SequenceEqual(Replica.FindProcess(_sessionId)?.Subscriptions ?? [], Subscription.ValueComparer) ? null : desired;
     }
 }
 

@@ -1,8 +1,10 @@
 namespace Mosaik.Jobs.Protocol;
 
-// Admits new jobs, and accounts for the size of the queue. Each subscribing consumer group stores its own copy of a job. Until the first
-// group exists, a placeholder group with an empty name stores the only copy. Error texts count as two bytes per character (UTF-16).
-// Receipts deduplicate the jobs from transactional outboxes. The Enqueue methods return a JobReply code.
+// Admits new jobs to the replicated state of a work queue. Enqueue ignores duplicates, checks the size limit of the queue and the quota of
+// each consumer group, stores the job, and returns a JobReply code. A job may replace an earlier job with the same id.
+// Each consumer group that subscribes to the job's type stores its own copy. Until the first group exists, a placeholder group with an
+// empty name stores the only copy. The size of the queue includes error texts (two bytes per character), job ids, schedules, and the
+// receipts that deduplicate jobs from transactional outboxes.
 internal sealed partial class QueueReplicaCore
 {
     private const int ShortErrorLength = 100;
@@ -28,8 +30,9 @@ internal sealed partial class QueueReplicaCore
     /// <param name="senderCount">The number of processes that may be filling the same space concurrently.</param>
     public string TruncateError(string error, long maxBytes, long pendingBytes = 0, int senderCount = 1)
     {
-        var length = Math.Min(CountCharactersThatFit(maxBytes - Bytes), Math.Max(
-            CountCharactersThatFit((maxBytes / 8) - _errorBytes), Math.Min(ShortErrorLength, CountCharactersThatFit((maxBytes / 4) - _errorBytes))));
+        var fullErrorLimit = CountCharactersThatFit((maxBytes / 8) - _errorBytes);
+        var shortErrorLimit = Math.Min(ShortErrorLength, CountCharactersThatFit((maxBytes / 4) - _errorBytes));
+        var length = Math.Min(CountCharactersThatFit(maxBytes - Bytes), Math.Max(fullErrorLimit, shortErrorLimit));
         return error.Length <= length ? error : JobText.Truncate(error, (int)length);
 
         long CountCharactersThatFit(long freeBytes) => Math.Max(0, (freeBytes / senderCount) - pendingBytes) / 2;
@@ -67,12 +70,19 @@ internal sealed partial class QueueReplicaCore
     {
         var id = JobBody.ToStringOrNull(new JobBody(job.Body).Id);
         var existingEntry = _ids.Find(id);
-        if (existingEntry is { IsReusable: false } && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && HasUnfinishedCopy(existingEntry))))
-            return JobReply.Ignored;
-        if (job.ScheduleOccurrence is { } scheduledRun && (scheduledRun.Time > Time || scheduledRun.Time <= FindScheduleProgress(scheduledRun.Name)?.Time || _storedSchedules.ContainsKey(scheduledRun.Name)))
+        if (existingEntry is { IsReusable: false } && KeepsExistingJob(details.IfExists, existingEntry))
             return JobReply.Ignored;
 
-        var (growth, exceedsQuota) = (GetRequiredBytes(job, details.Type) - JobIds.GetSize(existingEntry?.Id), false);
+        // Ignore a run of a recurring job if it is not due yet, was enqueued already, or a stored schedule has taken over the name.
+        if (job.ScheduleOccurrence is { } scheduledRun
+            && (scheduledRun.Time > Time
+                || scheduledRun.Time <= FindScheduleProgress(scheduledRun.Name)?.Time
+                || _storedSchedules.ContainsKey(scheduledRun.Name)))
+            return JobReply.Ignored;
+
+        // The queue grows by the new copies, minus the copies that they replace.
+        var growth = GetRequiredBytes(job, details.Type) - JobIds.GetSize(existingEntry?.Id);
+        var exceedsQuota = false;
         foreach (var group in _groups)
         {
             var replacedBytes = existingEntry is null ? 0 : group.Find(existingEntry.Number)?.CountBytes() ?? 0;
@@ -87,10 +97,12 @@ internal sealed partial class QueueReplicaCore
             return JobReply.Full;
         if (exceedsQuota)
             return JobReply.GroupFull;
+
+        // The job is accepted.
         if (_groups.Count == 0)
-            TryEnsureGroup("");
+            TryEnsureGroup(""); // the placeholder group
         if (existingEntry is not null)
-            Withdraw(existingEntry, WithdrawalReason.Replaced);
+            Withdraw(existingEntry, WithdrawalReason.Replaced); // deletes the queued copies, and prevents retries of the running ones
         if (job.ScheduleOccurrence is { } occurrence)
             RecordScheduleProgress(occurrence.Name, occurrence.Definition);
         if (details.Type is { } type && CountJobCopies(type) == 0 && DroppedTypes.Count < JobLimits.MaxTypes && !DroppedTypes.Contains(type))
@@ -107,7 +119,7 @@ internal sealed partial class QueueReplicaCore
             else
                 group.Add(storedJob, Time);
             group.Counters.EnqueuedCount++;
-            AdjustSize(group, storedJob, 1);
+            AdjustSize(group, storedJob, sign: 1);
         }
 
         return JobReply.Accepted;
@@ -124,6 +136,9 @@ internal sealed partial class QueueReplicaCore
     private bool ExceedsQuota(ConsumerGroupState group, long growth, JobOrigin origin, AdmissionSettings admission) =>
         growth > 0 && group.Bytes + growth > JobLimits.GetLimitWithReserve(GetQuota(group, admission.MaxBytes), origin, growth);
 
+    private bool KeepsExistingJob(JobConflict ifExists, IdEntry entry) =>
+        ifExists == JobConflict.Ignore || (ifExists == JobConflict.ReplaceIfFinished && HasUnfinishedCopy(entry));
+
     private bool HasUnfinishedCopy(IdEntry entry) => entry.CopyCount > _groups.Count(group => group.DeadLetters.ContainsKey(entry.Number));
 
     // Whether a new job (the successor) must wait for the running job with the same id that it replaces. It need not if both jobs have the
@@ -134,14 +149,14 @@ internal sealed partial class QueueReplicaCore
     private StoredJob UpdateJob(ConsumerGroupState group, StoredJob job, long dueAt, JobHistory? history)
     {
         var updatedJob = job with { DueAt = dueAt, History = history };
-        AdjustSize(group, job, -1);
-        AdjustSize(group, updatedJob, 1);
+        AdjustSize(group, job, sign: -1);
+        AdjustSize(group, updatedJob, sign: 1);
         return updatedJob;
     }
 
     private void ReleaseBytesAndId(ConsumerGroupState group, StoredJob job, JobState outcome)
     {
-        AdjustSize(group, job, -1);
+        AdjustSize(group, job, sign: -1);
         if (job.ReadId() is not { } id)
             return;
         _ids.Release(id, job, outcome, Time);

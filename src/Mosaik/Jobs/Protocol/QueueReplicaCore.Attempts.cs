@@ -2,9 +2,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Assigns jobs to workers, and handles reported job results (settlements) and expired leases. A session id identifies a worker process,
-// whose offers state how many jobs it can run per consumer group. A withdrawn job was canceled or replaced while running, and is not
-// retried; its replacement is its successor. A worker declines a job that it cannot deserialize. Times are Unix milliseconds.
+// The part of a work queue's state machine that tracks attempts, which are the individual runs of a job:
+// 1. RenewLease records a worker process (identified by a session id) and its offers: how many jobs it can run per consumer group.
+// 2. Dispatch assigns ready jobs to processes with free slots. A fencing token identifies each attempt.
+// 3. Settle applies the result that the process reports. Returned and Declined (cannot deserialize) do not use up an attempt.
+// 4. If the process stops renewing its lease instead, ExpireLease counts a crash against each of its jobs.
+// A withdrawn job was canceled or replaced while running, and is not retried. Its replacement, the successor, waits for the attempt to end.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
@@ -20,7 +23,9 @@ internal sealed partial class QueueReplicaCore
         var previousOffers = FindProcess(session)?.Heartbeat.Offers ?? [];
         if (!_processes.TryGetValue(session, out var process))
             _processes.Add(session, process = new WorkerProcess(session, heartbeat));
-        (process.Heartbeat, process.LastSeenAt, process.Subscriptions) = (heartbeat, Time, subscriptions ?? process.Subscriptions);
+        process.Heartbeat = heartbeat;
+        process.LastSeenAt = Time;
+        process.Subscriptions = subscriptions ?? process.Subscriptions;
         foreach (var offer in heartbeat.Offers)
             TryEnsureGroup(offer.Group); // on failure, the sender sees that the group is missing and fails its worker
         UpdateSubscriptions(previousOffers, heartbeat.Offers, subscriptions is not null);
@@ -43,7 +48,9 @@ internal sealed partial class QueueReplicaCore
 
         if (settlement.Outcome != Outcome.Returned)
         {
-            history = settlement.Outcome == Outcome.Declined ? history with { DeclineCount = history.DeclineCount + 1 } : history with { FailureCount = history.FailureCount + 1 };
+            history = settlement.Outcome == Outcome.Declined
+                ? history with { DeclineCount = history.DeclineCount + 1 }
+                : history with { FailureCount = history.FailureCount + 1 };
             history = history with { Error = RecordFailure(group, job, settlement.Error, settlement.Outcome == Outcome.DeadLetter, admission) };
         }
 
@@ -87,7 +94,9 @@ internal sealed partial class QueueReplicaCore
         group.Counters.FailedCount++;
         group.RecentFailures = (group.RecentFailures.Count + 1, error.Length > 0 ? error : group.RecentFailures.LastError);
         _ids.RecordError(job, error);
-        return FeatureLevel > 1 ? TruncateError(error, admission.MaxBytes) : isDeadLetter ? error : "";
+        if (FeatureLevel > 1)
+            return TruncateError(error, admission.MaxBytes);
+        return isDeadLetter ? error : "";
     }
 
     /// <summary>Removes a job after its last attempt, and unblocks the jobs that were waiting for that attempt.</summary>
@@ -95,7 +104,9 @@ internal sealed partial class QueueReplicaCore
     {
         group.ReleaseKey(job);
         ReleaseBytesAndId(group, job, outcome);
-        if (isWithdrawn && _ids.Find(job.ReadId()) is { } entry && group.Find(entry.Number) is { } successor && group.GetListKind(successor) == JobListKind.Successor)
+        if (!isWithdrawn || _ids.Find(job.ReadId()) is not { } entry)
+            return;
+        if (group.Find(entry.Number) is { } successor && group.GetListKind(successor) == JobListKind.Successor)
             group.Add(group.Take(JobListKind.Successor, successor), Time);
     }
 
@@ -108,8 +119,12 @@ internal sealed partial class QueueReplicaCore
     }
 
     /// <summary>Returns how many more jobs the pause and the concurrency limit allow a group to run.</summary>
-    private int CountPermits(ConsumerGroupState group) =>
-        group.Policy.IsPaused ? 0 : ConcurrencyLimit == 0 ? int.MaxValue : ConcurrencyLimit - Processes.Sum(process => process.CountRunning(group.Name));
+    private int CountPermits(ConsumerGroupState group)
+    {
+        if (group.Policy.IsPaused)
+            return 0;
+        return ConcurrencyLimit == 0 ? int.MaxValue : ConcurrencyLimit - Processes.Sum(process => process.CountRunning(group.Name));
+    }
 
     private void Dispatch(ConsumerGroupState group, WorkerProcess? sender)
     {
@@ -120,7 +135,7 @@ internal sealed partial class QueueReplicaCore
         if (!group.HasReadyJobs)
             return;
         var candidates = new Queue<(WorkerProcess Process, WorkerOffer Offer, int FreeSlots)>();
-        // Round robin: start after the process that received the last job.
+        // Round robin: start after the process that received the last job (false sorts before true).
         foreach (var process in Processes.OrderBy(process => process.Session <= group.Counters.LastAssignedSession))
         {
             var isResponsive = Time - process.LastSeenAt <= process.Heartbeat.LeaseMs / 4;
@@ -146,7 +161,8 @@ internal sealed partial class QueueReplicaCore
             if (freeSlots == 0 || (hasSuspect && IsSuspect(job)))
                 continue;
             Assign(process, offer, group.Take(JobListKind.Interrupted, job));
-            (freeSlots, hasSuspect) = (freeSlots - 1, hasSuspect || IsSuspect(job));
+            freeSlots--;
+            hasSuspect = hasSuspect || IsSuspect(job);
         }
     }
 

@@ -3,8 +3,10 @@ using Mosaik.Jobs.Protocol.Outbox;
 
 namespace Mosaik.Jobs.Protocol;
 
-// The administrative requests (controls) and subscriptions of the newer command format (docs/protocol/jobs.md#feature-level-2). Job number
-// 0 selects all jobs. An offer announces a process's worker capacity for one consumer group.
+// The parts of a work queue's state machine that version 2 of the command format adds (docs/protocol/jobs.md#feature-level-2):
+// - A control is an administrative request, such as cancel or pause. Its result is the number of affected jobs, or a JobReply code.
+// - A subscription lists the job types that a consumer group receives. It is merged from the subscriptions of the group's workers, which
+//   are the processes that have sent an offer (their capacity) for the group.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
@@ -12,6 +14,8 @@ internal sealed partial class QueueReplicaCore
     /// type whenever the only replica of the new release restarts during a rolling update.
     /// </summary>
     public const long TypeRetentionMs = 10 * TimeSpan.MillisecondsPerMinute;
+
+    private const long AllJobNumbers = 0;
 
     /// <summary>Whether the whole queue was paused, so that new consumer groups start paused.</summary>
     public bool IsPaused { get; private set; }
@@ -30,9 +34,12 @@ internal sealed partial class QueueReplicaCore
         return _ids.Find(id)?.CopyCount > 0 ? [.. RunningJobs.Where(attempt => new JobBody(attempt.Job.Body).Id.SequenceEqual(bytes))] : [];
     }
 
-    private static StoredJob[] SelectJobs(ConsumerGroupState group, JobState state, long number) =>
-        number == 0 ? [.. group.GetLists(state).SelectMany(static jobs => jobs)]
-        : group.Find(number) is { } job && ConsumerGroupState.GetState(group.GetListKind(job)) == state ? [job] : [];
+    private static StoredJob[] SelectJobs(ConsumerGroupState group, JobState state, long number)
+    {
+        if (number == AllJobNumbers)
+            return [.. group.GetLists(state).SelectMany(static jobs => jobs)];
+        return group.Find(number) is { } job && ConsumerGroupState.GetState(group.GetListKind(job)) == state ? [job] : [];
+    }
 
     private int ApplyControl(JobControl control, AdmissionSettings admission)
     {
@@ -53,8 +60,9 @@ internal sealed partial class QueueReplicaCore
                 ConcurrencyLimit = int.CreateSaturating(control.Number);
                 return JobReply.Accepted;
             case ControlVerb.Forward when control.Batch is { } batch:
-                Receipts.Accept(batch, row =>
-                    PreparedJob.Decode(row.Job) is { } job && EnqueuePreparedJob(job with { DelayMs = Math.Max(0, job.DelayMs - row.WaitedMs) }, admission) >= 0);
+                // The time that a job has waited in the outbox counts toward its delay. Negative JobReply codes are rejections.
+                Receipts.Accept(batch, row => PreparedJob.Decode(row.Job) is { } job
+                    && EnqueuePreparedJob(job with { DelayMs = Math.Max(0, job.DelayMs - row.WaitedMs) }, admission) >= 0);
                 return JobReply.Accepted;
             case ControlVerb.ChangeSchedule when control.Schedule is { } change:
                 return ChangeSchedule(change, admission);
@@ -92,7 +100,11 @@ internal sealed partial class QueueReplicaCore
     private int RemoveJobs(ConsumerGroupState group, JobState state, long number)
     {
         if (state == JobState.Running)
-            return RunningJobs.Count(attempt => attempt.Group == group.Name && (number == 0 || attempt.Job.Number == number) && TryWithdraw(attempt, WithdrawalReason.Canceled));
+        {
+            var attempts = RunningJobs.Where(attempt => attempt.Group == group.Name && (number == AllJobNumbers || attempt.Job.Number == number));
+            return attempts.Count(attempt => TryWithdraw(attempt, WithdrawalReason.Canceled));
+        }
+
         var selectedJobs = SelectJobs(group, state, number);
         foreach (var job in selectedJobs)
             Delete(group, job);
@@ -147,7 +159,8 @@ internal sealed partial class QueueReplicaCore
             return;
         foreach (var group in _groups)
         {
-            var (wasMember, isMember) = (Array.Exists(previousOffers, offer => offer.Group == group.Name), Array.Exists(currentOffers, offer => offer.Group == group.Name));
+            var wasMember = Array.Exists(previousOffers, offer => offer.Group == group.Name);
+            var isMember = Array.Exists(currentOffers, offer => offer.Group == group.Name);
             if (wasMember && !isMember)
                 group.Policy = group.Policy with { TypeRetentionDeadline = Time + TypeRetentionMs };
             if (wasMember != isMember || (isMember && hasNewSubscriptions))

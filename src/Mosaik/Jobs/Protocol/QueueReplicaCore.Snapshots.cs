@@ -5,8 +5,11 @@ using PolyType;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Snapshots (docs/protocol/jobs.md#snapshots): the client processes' sessions, then SavedChunks, then SavedExtensions with the state that
-// feature level 2 (the newer command format) adds. _ids holds the job ids that the application has supplied for deduplication.
+// Saves and loads the Raft snapshot of a work queue (docs/protocol/jobs.md#snapshots). A snapshot is a sequence of chunks:
+// 1. The client sessions, which deduplicate retried commands.
+// 2. SavedChunks: a header, each worker process with its running jobs, and the job lists of each consumer group.
+// 3. At feature level (format version) 1, SavedChunks with the application's job ids. At level 2, SavedExtensions instead, which hold the
+//    ids and all state that level 2 adds. The byte prefix CommandExtension.Marker distinguishes a SavedExtension from a SavedChunk.
 internal sealed partial class QueueReplicaCore
 {
     private const int TargetChunkBytes = 256 * 1024;
@@ -17,7 +20,8 @@ internal sealed partial class QueueReplicaCore
     /// <summary>Takes a shallow copy of the state immediately, and serializes the copy lazily as the chunks are enumerated.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
-        var header = new SavedHeader(Time, _lastJobNumber, _lastFencingToken, [.. _groups.Select(static group => group.Counters with { })], [.. _levelOneSchedules.Values]);
+        ConsumerGroupCounters[] copiedCounters = [.. _groups.Select(static group => group.Counters with { })];
+        var header = new SavedHeader(Time, _lastJobNumber, _lastFencingToken, copiedCounters, [.. _levelOneSchedules.Values]);
         List<IEnumerable<SavedChunk>> parts = [[new SavedChunk { Header = header }]];
         foreach (var process in Processes)
         {
@@ -32,11 +36,16 @@ internal sealed partial class QueueReplicaCore
         }
 
         if (FeatureLevel == 1)
-            parts.Add(SplitIds().Select(static chunk => new SavedChunk { Ids = Array.ConvertAll(chunk, static entry => new LevelOneIdEntry(entry.Id, entry.CopyCount, entry.WindowOrExpiresAt)) }));
+            parts.Add(SplitIds().Select(static entries => new SavedChunk { Ids = Array.ConvertAll(entries, ToLevelOne) }));
         var chunks = parts.SelectMany(static part => part);
-        return Sessions.Save()
-            .Concat((FeatureLevel > 1 && _groups.Count > 1 ? OmitRepeatedBodies(chunks) : chunks).Select(static chunk => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(chunk)))
-            .Concat((FeatureLevel > 1 ? SaveExtensions() : []).Select(static chunk => new ReadOnlyMemory<byte>([.. CommandExtension.Marker, .. PostcardSerializer.Default.Encode(chunk)])));
+        if (FeatureLevel > 1 && _groups.Count > 1)
+            chunks = OmitRepeatedBodies(chunks);
+        var snapshot = Sessions.Save().Concat(chunks.Select(static chunk => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(chunk)));
+        return FeatureLevel > 1 ? snapshot.Concat(SaveExtensions().Select(EncodeExtension)) : snapshot;
+
+        static LevelOneIdEntry ToLevelOne(IdEntry entry) => new(entry.Id, entry.CopyCount, entry.WindowOrExpiresAt);
+
+        static ReadOnlyMemory<byte> EncodeExtension(SavedExtension chunk) => new([.. CommandExtension.Marker, .. PostcardSerializer.Default.Encode(chunk)]);
     }
 
     /// <summary>Loads a snapshot into this empty replica. Each chunk is dequeued as it is read, so that it can be garbage-collected.</summary>
@@ -82,7 +91,10 @@ internal sealed partial class QueueReplicaCore
     {
         HashSet<long> writtenJobNumbers = [];
         foreach (var chunk in chunks)
-            yield return chunk with { RunningJobs = Array.ConvertAll(chunk.RunningJobs, attempt => attempt with { Job = OmitRepeatedBody(attempt.Job) }), Jobs = Array.ConvertAll(chunk.Jobs, OmitRepeatedBody) };
+        {
+            var runningJobs = Array.ConvertAll(chunk.RunningJobs, attempt => attempt with { Job = OmitRepeatedBody(attempt.Job) });
+            yield return chunk with { RunningJobs = runningJobs, Jobs = Array.ConvertAll(chunk.Jobs, OmitRepeatedBody) };
+        }
 
         StoredJob OmitRepeatedBody(StoredJob job) => writtenJobNumbers.Add(job.Number) ? job : job with { Body = [] };
     }
@@ -95,7 +107,8 @@ internal sealed partial class QueueReplicaCore
         settings.AddRange(_groups.Select(static group => new SavedExtension { Group = new(group.Name, group.Policy) }));
         foreach (var process in Processes)
         {
-            settings.Add(new() { Worker = new(process.Session, [], [.. process.WithdrawnJobs.Select(static item => new SavedWithdrawal(item.Key, item.Value))]) });
+            SavedWithdrawal[] canceledOrReplacedJobs = [.. process.WithdrawnJobs.Select(static item => new SavedWithdrawal(item.Key, item.Value))];
+            settings.Add(new() { Worker = new(process.Session, Subscriptions: [], canceledOrReplacedJobs) });
             settings.AddRange(process.Subscriptions.Select(subscription => new SavedExtension { Worker = new(process.Session, [subscription], []) }));
         }
 
@@ -153,6 +166,7 @@ internal sealed partial class QueueReplicaCore
             _groups[chunk.Group].AddFromSnapshot(chunk.ListKind, RegisterJob(_groups[chunk.Group], job));
         }
 
+        // Level 1 stores no outcome. An unfinished job starts as Completed, as on enqueuing; the outcome of a finished job is unknown.
         foreach (var (id, copies, time) in chunk.Ids)
             _ids.Set(new IdEntry(id, copies, time, jobNumbersById.GetValueOrDefault(id), copies > 0 ? JobState.Completed : JobState.Unknown, FinishedAt: Time));
 
@@ -164,7 +178,7 @@ internal sealed partial class QueueReplicaCore
             Require(JobBody.IsValid(job.Body), job);
             if (job.ReadId() is { } id)
                 jobNumbersById[id] = job.Number;
-            AdjustSize(group, job, 1);
+            AdjustSize(group, job, sign: 1);
             return job;
         }
 

@@ -6,7 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// The replicated state of a work queue (docs/protocol/jobs.md). Applying a command also assigns ready jobs to workers. Jobs that are
+/// The replicated state of a work queue (docs/protocol/jobs.md). A command batches all that one process has to send: a heartbeat with its
+/// offers (worker capacity), settlements (job results), new jobs, and administrative requests (operations and, in the newer command format,
+/// controls). <see cref="Apply"/> handles them in that order, expires leases, and then assigns ready jobs to workers. Jobs that are
 /// enqueued before any consumer group exists wait in a placeholder group with an empty name, which the first group takes over.
 /// </summary>
 /// <param name="maxDueJobsPerCommand">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
@@ -85,11 +87,16 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
 
         var results = new List<int>(command.Settlements.Length + command.Jobs.Length);
         foreach (var settlement in command.Settlements)
-            results.Add(Settle(sender, settlement, command.AdmissionSettings)); // a settlement is the result of a job attempt
+            results.Add(Settle(sender, settlement, command.AdmissionSettings));
         var isFull = false;
         var origin = extension?.Origin ?? JobOrigin.Publisher;
         for (var i = 0; i < command.Jobs.Length; i++)
-            results.Add(allGroupsExist ? Enqueue(command.Jobs[i], extension?.Details[i] ?? default, origin, command.AdmissionSettings, ref isFull) : JobReply.TooManyGroups);
+        {
+            results.Add(allGroupsExist
+                ? Enqueue(command.Jobs[i], extension?.Details[i] ?? default, origin, command.AdmissionSettings, ref isFull)
+                : JobReply.TooManyGroups);
+        }
+
         results.AddRange(command.Operations.Select(ApplyOperation));
         foreach (var control in extension?.Controls ?? [])
             results.Add(ApplyControl(control, command.AdmissionSettings));
@@ -109,7 +116,8 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
             return true;
         if (_groups.Count == JobLimits.MaxGroups)
             return false;
-        if (_groups is not [{ Name: "" }])
+        var hasPlaceholderToRename = _groups is [{ Name: "" }];
+        if (!hasPlaceholderToRename)
             _groups.Add(new ConsumerGroupState(new ConsumerGroupCounters()) { Policy = new(Subscription.Unrestricted, null, IsPaused, []) });
         _groups[^1].Counters.Name = name;
         _groups[^1].Counters.SampleIfDue(Time);
@@ -122,7 +130,8 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     /// </summary>
     private void RecordScheduleProgress(string name, string definition)
     {
-        if (_levelOneSchedules.Count == JobLimits.MaxSchedules && !_levelOneSchedules.ContainsKey(name) && _levelOneSchedules.Values.MinBy(static record => record.Time) is { } oldestRecord)
+        var mustEvict = _levelOneSchedules.Count == JobLimits.MaxSchedules && !_levelOneSchedules.ContainsKey(name);
+        if (mustEvict && _levelOneSchedules.Values.MinBy(static record => record.Time) is { } oldestRecord)
             _levelOneSchedules.Remove(oldestRecord.Name);
         _levelOneSchedules[name] = new ScheduleOccurrence(name, definition, Time);
     }
@@ -155,7 +164,11 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
 
     private int RequeueOrRemoveDeadLetters(ConsumerGroupState group, QueueOperation operation)
     {
-        StoredJob[] selectedJobs = operation.Number == 0 ? [.. group.DeadLetters.Values] : group.DeadLetters.TryGetValue(operation.Number, out var deadLetter) ? [deadLetter] : [];
+        StoredJob[] selectedJobs = [];
+        if (operation.Number == AllJobNumbers)
+            selectedJobs = [.. group.DeadLetters.Values];
+        else if (group.DeadLetters.TryGetValue(operation.Number, out var deadLetter))
+            selectedJobs = [deadLetter];
         foreach (var job in selectedJobs)
         {
             if (operation.Verb == Verb.Remove)

@@ -5,9 +5,10 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Buffers this process's requests to a work queue. Administrative requests and jobs that handlers enqueue bypass the publishers that are
-/// waiting for space, because only those requests can drain a full work queue. An administrative request is an "operation" in the original
-/// command format (feature level 1), and a "control" in the newer format (level 2).
+/// Buffers this process's requests to a work queue, and selects the batch for the next command. Jobs wait in one buffer per origin (such as
+/// publishers or job handlers), and administrative requests wait separately. Publishers that wait for space therefore never block the
+/// requests that can drain a full work queue. An administrative request is an "operation" in the original command format (feature
+/// level 1), and a "control" in the newer format (level 2).
 /// </summary>
 internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, List<JobRequest> completedRequests)
 {
@@ -22,7 +23,10 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
 
     public bool HasJobs => Array.Exists(Buffers, static buffer => buffer.Requests.WaitingCount > 0);
 
-    public bool BatchRequiresLevelTwo => Controls.BatchCount > 0 || Buffers[_currentBufferIndex].Requests.BuildBatch(static request => request.RequiresLevelTwo, false).Contains(true);
+    public bool BatchRequiresLevelTwo =>
+        Controls.BatchCount > 0 || CurrentBuffer.Requests.BuildBatch(static request => request.RequiresLevelTwo, false).Contains(true);
+
+    private EnqueueBuffer CurrentBuffer => Buffers[_currentBufferIndex];
 
     private EnqueueBuffer[] Buffers => field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueBuffer(origin, maxQueueBytes, completedRequests))];
 
@@ -41,10 +45,12 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
             (request.Control is null ? Operations : Controls).Add(request);
     }
 
-    public TimeSpan GetNextSendTime(QueueReplicaCore replica) => Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : Buffers.Min(buffer => buffer.GetNextSendTime(replica));
+    public TimeSpan GetNextSendTime(QueueReplicaCore replica) =>
+        Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : Buffers.Min(buffer => buffer.GetNextSendTime(replica));
 
     /// <summary>
-    /// Starts a batch, and returns the queue size limit for it. A command has only one limit, so job origins are served round-robin.
+    /// Starts a batch, and returns the queue size limit for it. The limit depends on the origin, because handlers may use reserve space.
+    /// A command has only one limit, so each batch takes its jobs from one buffer, in round-robin order.
     /// </summary>
     public long StartBatch(QueueReplicaCore replica, TimeSpan now)
     {
@@ -54,11 +60,11 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
         {
             _currentBufferIndex = (_currentBufferIndex + 1) % Buffers.Length;
 
-            // Administrative requests can enqueue jobs too, and must not use the capacity that is reserved for handlers.
-            if (Buffers[_currentBufferIndex].Origin == JobOrigin.Publisher)
+            // Controls can enqueue jobs too. They are sent on the publishers' turn, so that they cannot use the reserve.
+            if (CurrentBuffer.Origin == JobOrigin.Publisher)
                 MoveControlsToBatch();
-            if (Buffers[_currentBufferIndex].GetNextSendTime(replica) <= now)
-                return Buffers[_currentBufferIndex].FillBatch(replica);
+            if (CurrentBuffer.GetNextSendTime(replica) <= now)
+                return CurrentBuffer.FillBatch(replica);
             if (Controls.BatchCount > 0)
                 break;
         }
@@ -66,23 +72,20 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
         return maxQueueBytes;
     }
 
-    public NewJob[] BuildJobs() => Buffers[_currentBufferIndex].Requests.BuildBatch(static request => request.Job, NoOpJob);
+    public NewJob[] BuildJobs() => CurrentBuffer.Requests.BuildBatch(static request => request.Job, NoOpJob);
 
     public QueueOperation[] BuildOperations() => Operations.BuildBatch(static request => request.Operation ?? NoOpOperation, NoOpOperation);
 
     public JobControl[] BuildControls() => Controls.BuildBatch(static request => request.Control ?? JobControl.Barrier, JobControl.Barrier);
 
     public CommandExtension BuildExtension(Subscription[]? subscriptions) =>
-        new(Buffers[_currentBufferIndex].Origin, Buffers[_currentBufferIndex].Requests.BuildBatch(static request => request.Details, default), BuildControls(), subscriptions);
+        new(CurrentBuffer.Origin, CurrentBuffer.Requests.BuildBatch(static request => request.Details, default), BuildControls(), subscriptions);
 
-    /// <summary>
-    /// Handles the results of the batch from the last <see cref="StartBatch"/> call. <paramref name="results"/> is empty if the outcome is
-    /// unknown.
-    /// </summary>
+    /// <summary>Handles the results of the batch: jobs, then operations, then controls. They are empty if the outcome is unknown.</summary>
     public void OnResults(ReadOnlyMemory<int> results, TimeSpan now)
     {
-        var (jobCount, operationCount) = (Buffers[_currentBufferIndex].Requests.BatchCount, Operations.BatchCount);
-        Buffers[_currentBufferIndex].OnResults(GetResult, now);
+        var (jobCount, operationCount) = (CurrentBuffer.Requests.BatchCount, Operations.BatchCount);
+        CurrentBuffer.OnResults(GetResult, now);
         Operations.CompleteBatch((request, i) => request.TryComplete(GetResult(jobCount + i), completedRequests));
         Controls.CompleteBatch((request, i) => request.TryComplete(GetResult(jobCount + operationCount + i), completedRequests));
 

@@ -93,8 +93,12 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
     /// </summary>
     private void SelectPeers()
     {
-        var (catalog, localEntry, now) = (discovery.Catalog, discovery.Driver.Local.Entry, _node.Now);
-        var members = localEntry.Groups.IsEmpty ? [] : catalog.Peers.Where(peer => peer.Groups.Any(localEntry.Groups.Contains)).Select(static peer => peer.Id).Order().ToList();
+        var catalog = discovery.Catalog;
+        var localGroups = discovery.Driver.Local.Entry.Groups;
+        var now = _node.Now;
+        var members = localGroups.IsEmpty
+            ? []
+            : catalog.Peers.Where(peer => peer.Groups.Any(localGroups.Contains)).Select(static peer => peer.Id).Order().ToList();
         var awaitedProducers = streams.GetCounters().Where(static stream => stream is { IsProducer: false, ConnectedCount: 0 })
             .SelectMany(stream => catalog.PeersOf(stream.Stream)).Select(static peer => peer.Id).Order();
         var unresponsivePeers = _pollers.Where(entry => entry.Value.Poller.GetReachability().GetOutageReason(now) is not null).Select(static entry => entry.Key);

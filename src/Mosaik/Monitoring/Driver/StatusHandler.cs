@@ -68,7 +68,11 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
     {
         var bytes = StatusCodec.Encode(report);
         if (bytes.Length > WireProtocol.Status.MaxInboundPayload && report.Details is { } details)
-            bytes = StatusCodec.Encode(report with { Details = details with { Streams = [], Groups = [], Configuration = details.Configuration is { } configuration ? configuration with { Groups = [] } : null } });
+        {
+            var configuration = details.Configuration is null ? null : details.Configuration with { Groups = [] };
+            bytes = StatusCodec.Encode(report with { Details = details with { Streams = [], Groups = [], Configuration = configuration } });
+        }
+
         return bytes.Length > WireProtocol.Status.MaxInboundPayload ? StatusCodec.Encode(report with { Details = null }) : bytes;
     }
 

@@ -22,7 +22,8 @@ namespace Mosaik.Monitoring.Driver;
 /// <summary>Builds this node's status report from existing state and counters.</summary>
 /// <remarks>
 /// <paramref name="seedCount"/> is the number of configured sources of seed nodes. The types named <c>Figures</c> are the report and its
-/// parts.
+/// parts. In them, a datum is a stream message, a bond is the connection between two members of a Raft group, and a finding is a health
+/// problem that this node has diagnosed itself.
 /// </remarks>
 internal sealed class StatusSource(
     NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seedCount)
@@ -84,7 +85,8 @@ internal sealed class StatusSource(
                        select (status.Id, voter),
                 ],
                 Probes = _prober.KeepProbing(request.ProbeDuration),
-                Conflicts = [.. groups.Drivers.Where(static driver => driver.Status.Current.Core.Conflict is not null).OrderBy(static driver => driver.GroupId).Select(MemberReports.Create)],
+                Conflicts = [.. groups.Drivers.Where(static driver => driver.Status.Current.Core.Conflict is not null) // split brain
+                    .OrderBy(static driver => driver.GroupId).Select(MemberReports.Create)],
                 Events = GetEventsAfter(request.LastEventSequence),
                 Configuration = ReadConfiguration() with { Groups = [.. report.Groups.Take(StatusCodec.MaxListLength).Select(GetConfiguration)] },
                 Queues = [.. jobs.OpenQueues.Where(static queue => queue.Options.Secret is null).Select(static queue => (queue.Group.Id, queue.GetStatistics()))],
@@ -190,7 +192,9 @@ internal sealed class StatusSource(
         return new GroupFigures
         {
             Id = id,
-            Machine = collection?.Definition is { } definition ? $"{definition.Type.DisplayName}<{string.Join(", ", definition.TypeArguments.Select(FormatTypeName))}>" : FormatTypeName(group.MachineType),
+            Machine = collection?.Definition is { } definition
+                ? $"{definition.Type.DisplayName}<{string.Join(", ", definition.TypeArguments.Select(FormatTypeName))}>"
+                : FormatTypeName(group.MachineType),
             Role = status.IsVoter ? GroupRole.Voter : GroupRole.Learner,
             IsOnline = status.IsOnline,
             Leader = status.Leader,

@@ -168,7 +168,8 @@ internal sealed class Watcher : IAsyncDisposable
             if (_polledPeers.Count >= _settings.MaxPolledNodes)
                 return null;
             var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout);
-            _polledPeers[peer.Id] = polledPeer = new PolledPeer(new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), RecordReportAndKeepConnection), peer.Entry);
+            var poller = new StatusPoller(_node, peer.Id, timing, () => CreateRequest(peer.Id), RecordReportAndKeepConnection);
+            _polledPeers[peer.Id] = polledPeer = new PolledPeer(poller, peer.Entry);
             polledPeer.Poller.Start();
         }
 
@@ -185,11 +186,17 @@ internal sealed class Watcher : IAsyncDisposable
     /// </summary>
     private void ProbePort(PolledPeer polledPeer)
     {
-        if (_isPortClosed is null || polledPeer.Poller.GetReachability().PendingSince is not { } outageStartedAt || _node.Now - outageStartedAt < PortProbeDelay || polledPeer.ProbedOutageStartedAt == outageStartedAt)
+        if (_isPortClosed is null || polledPeer.Poller.GetReachability().PendingSince is not { } outageStartedAt)
+            return;
+        if (_node.Now - outageStartedAt < PortProbeDelay || polledPeer.ProbedOutageStartedAt == outageStartedAt)
             return;
         polledPeer.ProbedOutageStartedAt = outageStartedAt;
-        var path = _node.PathTo(polledPeer.Entry.Id);
-        IPEndPoint[] endPoints = path is TransportAddress.Ip direct ? [direct.ToEndPoint()] : path is null ? [.. polledPeer.Entry.Address.EndPoints] : [];
+        IPEndPoint[] endPoints = _node.PathTo(polledPeer.Entry.Id) switch
+        {
+            TransportAddress.Ip direct => [direct.ToEndPoint()],
+            null => [.. polledPeer.Entry.Address.EndPoints],
+            _ => [], // a relayed path has no port to probe
+        };
         _node.StartBackgroundTask(async () =>
         {
             var areClosed = await Task.WhenAll(endPoints.Select(endPoint => _isPortClosed(endPoint, IsStillNeeded, _node.Termination))).ConfigureAwait(false);

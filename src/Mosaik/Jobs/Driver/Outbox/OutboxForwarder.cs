@@ -10,9 +10,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Driver.Outbox;
 
 /// <summary>
-/// Moves the jobs of one outbox, one per row, to the queues that are open on this node (docs/protocol/outbox.md). Any number of forwarders
-/// may run at the same time, and each may stop at any point. Each queue has its own task, so that an unavailable queue does not delay the
-/// other queues. A blocker is a sentence that explains why the last attempt failed.
+/// Moves jobs from a transactional outbox, where an application commits them as rows, to the work queues that are open on this node
+/// (docs/protocol/outbox.md). Each row names its queue by an address. The forwarder reads rows, sends them to the queue as a batch, and
+/// acknowledges the queue's receipt in the outbox. Any number of forwarders may run, and each may stop at any point. Each queue has its own
+/// task, so that an unavailable queue does not delay the others. A blocker is a sentence that explains why the last attempt failed.
 /// </summary>
 internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry services, ILogger logger)
 {
@@ -99,14 +100,16 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     /// <summary>Forwards batches. Returns null when no rows are left, and otherwise the reason why the rows have to wait.</summary>
     private async Task<string?> ForwardAsync(JobDriver queue, string address, int maxRows, CancellationToken stopToken)
     {
-        for (; await store.ReadAsync(address, maxRows, stopToken).ConfigureAwait(false) is { } page; maxRows = OutboxBatch.MaxJobs)
+        while (await store.ReadAsync(address, maxRows, stopToken).ConfigureAwait(false) is { } page)
         {
-            var receipt = await queue.ForwardAsync(page.CreateBatch(_context.Random.NextUInt64(), queue.QuorumUnixTimeMs), store.SharesQuota, stopToken).ConfigureAwait(false);
+            var batch = page.CreateBatch(_context.Random.NextUInt64(), queue.QuorumUnixTimeMs);
+            var receipt = await queue.ForwardAsync(batch, store.SharesQuota, stopToken).ConfigureAwait(false);
             if (page.CreateAck(receipt) is not { } ack)
                 return "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
             // True means that the outbox and the queue disagree about the last batch, which indicates a restore.
             if (await store.AcknowledgeAsync(ack, stopToken).ConfigureAwait(false))
                 OutboxLog.HistoriesDiffer(logger, store.Name, queue.Name);
+            maxRows = OutboxBatch.MaxJobs;
         }
 
         return null;

@@ -40,7 +40,9 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
             // A row keeps aging on the monotonic clock, so that a timestamp from the future cannot hide a stuck outbox.
             var destination = GetOrAdd(queue);
             var waitingSince = now - TimeSpan.FromMilliseconds(Math.Clamp(wallTime - createdAt, 0, JobLimits.MaxDelayMs));
-            destination.OldestRow = (createdAt, destination.OldestRow is { } knownRow && knownRow.CreatedAt == createdAt ? TimeMath.Min(knownRow.Since, waitingSince) : waitingSince);
+            if (destination.OldestRow is { } knownRow && knownRow.CreatedAt == createdAt)
+                waitingSince = TimeMath.Min(knownRow.Since, waitingSince);
+            destination.OldestRow = (createdAt, waitingSince);
             destination.IsDue = true;
         }
     }

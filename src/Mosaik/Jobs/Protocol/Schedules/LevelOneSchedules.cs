@@ -6,15 +6,21 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>
-/// Stores schedules that application code declares in the original command format (feature level 1), so that they do not prevent a
-/// downgrade of the library (docs/protocol/schedules.md#feature-level-1). Level 1 can add a record, always of type
-/// <see cref="ScheduleOccurrence"/>, but cannot change a record without enqueuing a job. Each declaration is therefore a new numbered
-/// record, and the highest number applies.
+/// Stores the cron schedules that application code declares in a work queue's original format (feature level 1), so that they do not prevent
+/// a downgrade of the library (docs/protocol/schedules.md#feature-level-1). That format has only <see cref="ScheduleOccurrence"/> records
+/// (Name, Definition, Time), and cannot change a record without enqueuing a job. A schedule is therefore spread over two kinds of records.
+/// Below, <c>|</c> stands for <see cref="Separator"/>.
+/// <para>The occurrence record has the schedule's name and the time of its last run. Its definition is <c>zone cron[|wall time]</c>.</para>
+/// <para>
+/// Each change adds a declaration record, and the highest number applies. Its name is <c>|{hash of the schedule's name}{number}</c>. Its
+/// definition is <c>name|cron|zone|numbers</c>, where six numbers hold the rest of the <see cref="StoredSchedule"/>.
+/// </para>
 /// </summary>
 internal static class LevelOneSchedules
 {
     private const char Separator = '\u001f';
-    private const int WallTimeSuffixLength = 16, DeclarationPrefixLength = 17;
+    private const int WallTimeSuffixLength = 16;
+    private const int DeclarationPrefixLength = 17; // the separator and 16 hex digits
 
     public static ulong Hash(string text) => XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(text));
 
@@ -61,12 +67,16 @@ internal static class LevelOneSchedules
 
     private static StoredSchedule ReadSchedule(string name, ScheduleOccurrence[] records)
     {
-        var (version, occurrenceFields) = (GetVersion(records), (Array.Find(records, IsOccurrenceRecord)?.Definition ?? "").Split(Separator));
+        var version = GetVersion(records);
+        var occurrenceFields = (Array.Find(records, IsOccurrenceRecord)?.Definition ?? "").Split(Separator);
         var ranAt = occurrenceFields is [_, var wallTime] ? ParseTime(wallTime) : Math.Clamp(version.LastOccurrenceAt, 0, CronSchedule.Never);
+
+        // An older library version writes no declaration record. The rule is then unknown, so no next run can be computed.
         if (records.MaxBy(GetDeclarationNumber)?.Definition.Split(Separator) is not [_, var cron, var zone, var numbers]
             || numbers.Split(' ') is not [var applicationHash, var declarerHash, var lastOccurrenceAtDeclaration, var processedUntil, var lastRun, var retiredAt])
             return new(name, new(occurrenceFields[0], "", default, default)) { Version = version, ProcessedUntil = ranAt, NextRunAt = CronSchedule.Never };
 
+        // A run after the declaration has updated only the occurrence record, so the times in the declaration are outdated.
         var hasRunSince = version.LastOccurrenceAt > ParseTime(lastOccurrenceAtDeclaration);
         var schedule = new StoredSchedule(name, new(cron, zone, default, default))
         {
@@ -83,9 +93,10 @@ internal static class LevelOneSchedules
     // The separator is invisible, so no application can give a schedule a name with this prefix.
     private static string GetDeclarationPrefix(string name) => Separator + Hash(name).ToString("x16", CultureInfo.InvariantCulture);
 
-    private static bool IsOccurrenceRecord(ScheduleOccurrence record) => record.Name is not ([Separator, ..] and { Length: > DeclarationPrefixLength });
+    private static bool IsOccurrenceRecord(ScheduleOccurrence record) => record.Name.Length <= DeclarationPrefixLength || record.Name[0] != Separator;
 
-    private static int GetDeclarationNumber(ScheduleOccurrence record) => IsOccurrenceRecord(record) ? 0 : (int)Math.Min(ParseNumber(record.Name[DeclarationPrefixLength..]), int.MaxValue - 1);
+    private static int GetDeclarationNumber(ScheduleOccurrence record) =>
+        IsOccurrenceRecord(record) ? 0 : (int)Math.Min(ParseNumber(record.Name[DeclarationPrefixLength..]), int.MaxValue - 1);
 
     private static long ParseTime(string text) => (long)Math.Min(ParseNumber(text), CronSchedule.Never);
 

@@ -3,11 +3,19 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>
-/// Decides which changes one node proposes to a queue's schedules (docs/protocol/schedules.md). The node enqueues the occurrences that are
-/// due, and reconciles the stored schedules with the schedules that its release declares. Every change is a compare-and-swap, so any number
-/// of nodes can propose the same change. A rule defines when a schedule runs, and its declarer is the node that stored it. A schedule that
-/// is no longer declared is retired (<c>RetiredAt</c> is not 0). Wall times are Unix milliseconds.
+/// Decides which changes one node proposes to a work queue's cron schedules (docs/protocol/schedules.md). Every change is a
+/// compare-and-swap, so any number of nodes can propose the same change. Wall times are Unix milliseconds.
 /// </summary>
+/// <remarks>
+/// A schedule is either set at run time with a stored <c>Job</c>, which any node can enqueue, or declared in application code. A declared
+/// schedule has no stored job, so only nodes with the same declaration can run it. It records the application that owns it, and its
+/// declarer: the node that stored its rule (cron expression, time zone and policies).
+/// <para>
+/// During a rolling update, nodes declare different schedules. <see cref="Plan"/> therefore first reconciles each stored schedule with the
+/// local declaration, and enqueues a due occurrence only if that changes nothing. When a declarer is gone, this node takes over: it stores
+/// its own rule or, if it declares none, retires the schedule. A retired schedule (<c>RetiredAt</c> is not 0) is kept but does not run.
+/// </para>
+/// </remarks>
 /// <param name="localNodeHash">The hash of this node's id.</param>
 /// <param name="startWallTime">
 /// The time from which declarations apply if a test controls the wall clock. Null derives that time from the monotonic clock, so that a
@@ -19,7 +27,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
     private const long MissedThresholdMs = 60_000, OverdueThresholdMs = 300_000, RetiredRetentionMs = 30 * TimeSpan.MillisecondsPerDay;
 
-    // The hashes of applications are odd, so no application owns a schedule with this value.
+    // Declare makes the hash of every application odd, so no application owns a schedule with this ApplicationHash.
     private const ulong NoOwner = 2;
 
     // Followers give the leader this much time to run a schedule that any node can run, so that each payload is usually sent only once.
@@ -27,10 +35,11 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
     // If the last occurrence stays more than MaxClockRewindMs in the future for RestartDelay, the schedule restarts from the corrected
     // time. After a smaller or briefer backward clock jump, the schedule waits instead, so that no occurrence runs twice.
-    private const long MaxClockRewindMs = 50_000;
+    private const long MaxClockRewindMs = 50_000, ClockJumpToleranceMs = MaxClockRewindMs / 10;
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(20);
 
-    private static readonly TimeSpan TakeoverDelay = TimeSpan.FromSeconds(5), RetryDelay = TimeSpan.FromSeconds(10), MaxRolloutDuration = TimeSpan.FromHours(1);
+    private static readonly TimeSpan TakeoverDelay = TimeSpan.FromSeconds(5), RetryDelay = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MaxRolloutDuration = TimeSpan.FromHours(1);
 
     private readonly Dictionary<string, ScheduleTimers> _timersByName = new(StringComparer.Ordinal);
     private readonly HashSet<string> _inFlightNames = new(StringComparer.Ordinal);
@@ -59,7 +68,9 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     /// </summary>
     public void Declare(string? application, IEnumerable<ScheduleDeclaration> declarations, TimeSpan now)
     {
-        (_applicationHash, _declaredAt, _unreconciledNames) = (application is null ? null : LevelOneSchedules.Hash(application) | 1, now, null);
+        _applicationHash = application is null ? null : LevelOneSchedules.Hash(application) | 1;
+        _declaredAt = now;
+        _unreconciledNames = null;
         _declarations.Clear();
         foreach (var declaration in declarations)
             _declarations.Add(declaration.Name, declaration);
@@ -104,12 +115,12 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
     private static ScheduleChange CreateUpdate(StoredSchedule value) => new(value.Name, value.Version, value);
 
-    // The version token is 0 for a schedule of feature level 1.
+    // Deletes a schedule that was retired long ago. A token of 0 marks the queue's older storage format, which cannot delete schedules.
     private static ScheduleChange? PlanDeletion(StoredSchedule schedule, ScheduleInput input) =>
         schedule.Version.Token != 0 && input.WallTime - schedule.RetiredAt > RetiredRetentionMs ? new(schedule.Name, schedule.Version, null) : null;
 
-    // A schedule that is declared in code has no stored Job, because the declaring nodes create its payloads.
-    private bool IsOwnedByLocalApplication(StoredSchedule schedule) => schedule is { Job: null, RetiredAt: 0 } && schedule.ApplicationHash == _applicationHash;
+    private bool IsOwnedByLocalApplication(StoredSchedule schedule) =>
+        schedule is { Job: null, RetiredAt: 0 } && schedule.ApplicationHash == _applicationHash;
 
     private bool CanPropose(string name, ScheduleInput input) =>
         _inFlightNames.Count < MaxInFlight && !_inFlightNames.Contains(name) && input.Now >= (_timersByName.GetValueOrDefault(name)?.RetryAt ?? TimeSpan.Zero);
@@ -125,11 +136,17 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         _timersByName.GetValueOrDefault(name)?.UndeclaredSince = null;
     }
 
-    private ScheduleChange CreateOwnedUpdate(StoredSchedule value) => CreateUpdate(value with { Job = null, ApplicationHash = _applicationHash.GetValueOrDefault(), DeclarerHash = localNodeHash });
+    private bool IsUnreconciled(string name) => _unreconciledNames is not null && _unreconciledNames.Contains(name);
+
+    private ScheduleChange CreateOwnedUpdate(StoredSchedule value) =>
+        CreateUpdate(value with { Job = null, ApplicationHash = _applicationHash.GetValueOrDefault(), DeclarerHash = localNodeHash });
 
     // A schedule that an operator has deleted starts again from the present, because the record of its earlier runs is gone.
-    private ScheduleChange PlanCreation(ScheduleDeclaration declaration, ScheduleInput input) => CreateOwnedUpdate(new StoredSchedule(declaration.Name, declaration.Rule)
-        .WithProcessedUntil(_unreconciledNames?.Contains(declaration.Name) == true ? GetStartTime(input) : input.WallTime, declaration.Cron));
+    private ScheduleChange PlanCreation(ScheduleDeclaration declaration, ScheduleInput input)
+    {
+        var start = IsUnreconciled(declaration.Name) ? GetStartTime(input) : input.WallTime;
+        return CreateOwnedUpdate(new StoredSchedule(declaration.Name, declaration.Rule).WithProcessedUntil(start, declaration.Cron));
+    }
 
     /// <summary>
     /// Reconciles a stored schedule with the local declaration. A process writes its own rule once, at startup. If another release
@@ -138,18 +155,24 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     /// </summary>
     private ScheduleChange? Reconcile(StoredSchedule schedule, ScheduleInput input)
     {
-        var (declaration, isStarting) = (FindDeclaration(schedule.Name), _unreconciledNames?.Contains(schedule.Name) == true);
-        if (declaration is null ? !IsOwnedByLocalApplication(schedule) : declaration.Matches(schedule) && (IsOwnedByLocalApplication(schedule) || !isStarting))
+        var declaration = FindDeclaration(schedule.Name);
+        var isStarting = IsUnreconciled(schedule.Name);
+        var isOwned = IsOwnedByLocalApplication(schedule);
+        if (declaration is null && isOwned)
+            return ReconcileUndeclared(schedule, input, isStarting);
+
+        var mustBecomeOwner = isStarting && !isOwned;
+        if (declaration is null || (declaration.Matches(schedule) && !mustBecomeOwner))
         {
             MarkReconciled(schedule.Name);
             return null;
         }
 
-        if (declaration is null)
-            return ReconcileUndeclared(schedule, input, isStarting);
-        var since = isStarting || !schedule.IsVisibleToApplication() ? GetStartTime(input) : schedule.Job is null ? FindTakeoverTime(schedule, input) : null;
-        if (since is { } start)
-            return CreateOwnedUpdate(schedule.Redefine(declaration.Rule, declaration.Cron, start));
+        // A schedule is invisible if it is retired, or if an older library version stored it without a declaration.
+        if (isStarting || !schedule.IsVisibleToApplication())
+            return CreateOwnedUpdate(schedule.Redefine(declaration.Rule, declaration.Cron, GetStartTime(input)));
+        if (schedule.Job is null && FindTakeoverTime(schedule, input) is { } takeoverTime)
+            return CreateOwnedUpdate(schedule.Redefine(declaration.Rule, declaration.Cron, takeoverTime));
         OverriddenCount++;
         return null;
     }
@@ -162,8 +185,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         _unreconciledNames?.Remove(schedule.Name);
         OverriddenCount++;
 
-        // If the difference outlasts a rollout, only some replicas are configured to declare the schedule. Recording that fact keeps the
-        // other replicas and their successors from retiring the schedule while its declarer is down.
+        // If the difference outlasts a rollout, only some replicas are configured to declare the schedule. Clear its owner, so that the
+        // other replicas do not retire the schedule while its declarer is down.
         var since = GetOrAddTimers(schedule.Name).UndeclaredSince ??= input.Now;
         return input.Now - since >= MaxRolloutDuration ? CreateUpdate(schedule with { ApplicationHash = NoOwner }) : null;
     }
@@ -185,7 +208,12 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
         // Two live nodes that cannot reach each other would replace each other's rule forever, so the delay doubles after eight takeovers.
         if (timers.PendingTakeover is not { } takeover || takeover.Declarer != schedule.DeclarerHash)
-            timers.PendingTakeover = takeover = (schedule.DeclarerHash, input.Now, TakeoverDelay * (1 << Math.Clamp(timers.TakeoverCount - 8, 0, 12)), false);
+        {
+            var doublings = Math.Clamp(timers.TakeoverCount - 8, 0, 12);
+            takeover = (Declarer: schedule.DeclarerHash, Since: input.Now, Delay: TakeoverDelay * (1 << doublings), IsCounted: false);
+            timers.PendingTakeover = takeover;
+        }
+
         if (input.Now - takeover.Since < takeover.Delay)
             return null;
         timers.TakeoverCount += takeover.IsCounted ? 0 : 1;
@@ -196,15 +224,22 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     private ScheduleChange? PlanRun(StoredSchedule schedule, ScheduleInput input)
     {
         var cron = FindDeclaration(schedule.Name) is { } declaration && declaration.Matches(schedule) ? declaration.Cron : null;
-        if (cron is null && schedule.Job is null)
+        var isDeclaredLocally = cron is not null;
+        if (!isDeclaredLocally && schedule.Job is null)
             return null;
-        if (schedule.PendingTriggerCount > 0)
-            return CreateUpdate(schedule with { PendingTriggerCount = schedule.PendingTriggerCount - 1, LastRunAt = input.WallTime }) with { RunAt = input.WallTime, IsTriggered = true };
+        if (schedule.PendingTriggerCount > 0) // a run was requested manually
+        {
+            var update = CreateUpdate(schedule with { PendingTriggerCount = schedule.PendingTriggerCount - 1, LastRunAt = input.WallTime });
+            return update with { RunAt = input.WallTime, IsTriggered = true };
+        }
+
         if (schedule.IsPaused)
             return null;
 
-        var (occurrenceAt, restartAt) = (cron?.FindNextOccurrence(schedule.ProcessedUntil) ?? schedule.NextRunAt, FindRestartTime(schedule, input));
-        var dueAt = cron is null && !input.IsLeader ? occurrenceAt + FollowerDelayMs : occurrenceAt;
+        // All occurrences up to ProcessedUntil have been enqueued or skipped.
+        var occurrenceAt = cron?.FindNextOccurrence(schedule.ProcessedUntil) ?? schedule.NextRunAt;
+        var restartAt = FindRestartTime(schedule, input);
+        var dueAt = isDeclaredLocally || input.IsLeader ? occurrenceAt : occurrenceAt + FollowerDelayMs;
         if (restartAt is null && input.WallTime < dueAt)
         {
             NextDueAt = Math.Min(NextDueAt, dueAt);
@@ -220,7 +255,9 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         if (schedule.Rule.Missed == MissedRuns.Skip && input.WallTime - occurrenceAt > MissedThresholdMs)
             occurrenceAt = cron.FindNextOccurrence(input.WallTime - MissedThresholdMs);
         var advancedSchedule = schedule.WithProcessedUntil(schedule.Rule.Missed == MissedRuns.RunAll ? occurrenceAt : input.WallTime, cron);
-        return occurrenceAt > input.WallTime ? CreateUpdate(advancedSchedule) : CreateUpdate(advancedSchedule with { LastRunAt = input.WallTime }) with { RunAt = occurrenceAt };
+        if (occurrenceAt > input.WallTime)
+            return CreateUpdate(advancedSchedule); // all due occurrences were skipped
+        return CreateUpdate(advancedSchedule with { LastRunAt = input.WallTime }) with { RunAt = occurrenceAt };
     }
 
     /// <summary>Returns the corrected time from which a schedule restarts after the clocks were set back, or null.</summary>
@@ -228,7 +265,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     {
         // Cancel the pending restart if another occurrence has been recorded, or if the wall clock has jumped again.
         var timers = _timersByName.GetValueOrDefault(schedule.Name);
-        if (timers?.PendingRestart is { } pendingRestart && (pendingRestart.After != schedule.ProcessedUntil || Math.Abs(input.GetWallTime(pendingRestart.At) - pendingRestart.Wall) > MaxClockRewindMs / 10))
+        if (timers?.PendingRestart is { } pending
+            && (pending.ProcessedUntil != schedule.ProcessedUntil || Math.Abs(input.GetWallTime(pending.At) - pending.Wall) > ClockJumpToleranceMs))
             timers.PendingRestart = null;
         if (schedule.ProcessedUntil - input.WallTime > MaxClockRewindMs)
             GetOrAddTimers(schedule.Name).PendingRestart ??= (schedule.ProcessedUntil, input.WallTime, input.Now);
@@ -240,7 +278,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         public TimeSpan RetryAt { get; set; }
 
         /// <summary>The schedule's <c>ProcessedUntil</c>, the wall time and the monotonic time when a clock rewind was noticed.</summary>
-        public (long After, long Wall, TimeSpan At)? PendingRestart { get; set; }
+        public (long ProcessedUntil, long Wall, TimeSpan At)? PendingRestart { get; set; }
 
         public (ulong Declarer, TimeSpan Since, TimeSpan Delay, bool IsCounted)? PendingTakeover { get; set; }
 

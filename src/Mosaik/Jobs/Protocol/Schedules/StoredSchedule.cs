@@ -51,8 +51,13 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
     /// </remarks>
     public StoredSchedule Redefine(ScheduleRule rule, CronSchedule cron, long effectiveAt)
     {
-        var isUnchanged = LacksDeclaration() ? Rule.Cron == LevelOneSchedules.FormatDefinition(rule) : (Rule.Cron, Rule.TimeZoneId) == (rule.Cron, rule.TimeZoneId);
-        var start = RetiredAt != 0 ? effectiveAt : isUnchanged ? ProcessedUntil : Math.Min(effectiveAt, NextRunAt - 1);
+        // Without a declaration, Rule.Cron holds both the time zone and the expression.
+        var isUnchanged = LacksDeclaration()
+            ? Rule.Cron == LevelOneSchedules.FormatDefinition(rule)
+            : (Rule.Cron, Rule.TimeZoneId) == (rule.Cron, rule.TimeZoneId);
+        var start = effectiveAt;
+        if (RetiredAt == 0)
+            start = isUnchanged ? ProcessedUntil : Math.Min(effectiveAt, NextRunAt - 1);
         return WithProcessedUntil(Math.Max(ProcessedUntil, start), cron) with { Rule = rule, RetiredAt = 0 };
     }
 }

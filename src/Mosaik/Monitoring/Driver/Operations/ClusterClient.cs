@@ -83,7 +83,13 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         var rejectionReason = await SendAsync(leader.Node, ClusterOperation.PlanRestore, leader, [], TryHandleReply, cancellationToken, time).ConfigureAwait(false);
         return (rejectionReason is null ? plan : null, rejectionReason);
 
-        bool TryHandleReply(ClusterReply reply) => plan is null && (reply is ClusterReply.Progress || (plan = reply as ClusterReply.RestorePlan) is not null);
+        bool TryHandleReply(ClusterReply reply)
+        {
+            if (plan is not null)
+                return false; // only progress reports may precede the plan, and nothing may follow it
+            plan = reply as ClusterReply.RestorePlan;
+            return reply is ClusterReply.Progress or ClusterReply.RestorePlan;
+        }
     }
 
     /// <summary>Asks a leader to restore its group to a time, and waits until the leader has loaded the backup.</summary>
@@ -100,6 +106,8 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         bool TryHandleReply(ClusterReply reply) => plan is null && (plan = reply as ClusterReply.RestorePlan) is not null;
     }
 
+    // Sends one request, with a proof that this node knows the group key, and passes each reply before the final End to tryHandleReply.
+    // That callback returns false for an unexpected reply, which aborts the connection.
     private async Task<string?> SendAsync(
         EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> tryHandleReply,
         CancellationToken cancellationToken, DateTimeOffset time = default)

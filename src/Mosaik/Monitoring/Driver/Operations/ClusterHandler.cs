@@ -17,7 +17,8 @@ namespace Mosaik.Monitoring.Driver.Operations;
 
 /// <summary>
 /// Serves cluster repair and export requests, one per connection (docs/protocol/cluster.md). To modify or export a group, the client needs
-/// the same group key as a joining member, and must name the group's current history (the lineage of its log).
+/// the same group key as a joining member. It must also send the id of the group's current history (one continuous log, of which a split
+/// brain has several), so that a request based on an outdated report is rejected.
 /// </summary>
 internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHandler
 {

@@ -18,7 +18,8 @@ internal sealed class BrokenPaths
         var runningIds = nodes.Where(static node => node.State != NodeState.Unresponsive).Select(static node => node.Id).ToHashSet();
         _workingPaths = [.. paths.Where(static path => path.State != PeerProbeState.Unresponsive)];
         var workingPairs = _workingPaths.Select(static path => CreateOrderedPair(path.From, path.To)).ToHashSet();
-        FailingProbes = [.. paths.Where(path => path.State == PeerProbeState.Unresponsive && runningIds.Contains(path.To) && !workingPairs.Contains(CreateOrderedPair(path.From, path.To)))];
+        var failuresToRunningNodes = paths.Where(path => path.State == PeerProbeState.Unresponsive && runningIds.Contains(path.To));
+        FailingProbes = [.. failuresToRunningNodes.Where(path => !workingPairs.Contains(CreateOrderedPair(path.From, path.To)))];
         _brokenPairs = [.. FailingProbes.Select(static path => CreateOrderedPair(path.From, path.To))];
     }
 
@@ -34,15 +35,16 @@ internal sealed class BrokenPaths
     /// </summary>
     public List<List<PeerId>> FindPartitionSides()
     {
-        var unreachablePeers = _brokenPairs.SelectMany(static pair => new[] { pair, (pair.Item2, pair.Item1) }).ToLookup(static pair => pair.Item1, static pair => pair.Item2);
-        var reachablePeers = _workingPaths.Where(path => unreachablePeers.Contains(path.From) && unreachablePeers.Contains(path.To))
-            .SelectMany(static path => new[] { (path.From, path.To), (path.To, path.From) }).ToLookup(static pair => pair.Item1, static pair => pair.Item2);
+        var unreachablePeers = ToNeighbors(_brokenPairs);
+        var pathsAmongAffectedNodes = _workingPaths.Where(path => unreachablePeers.Contains(path.From) && unreachablePeers.Contains(path.To));
+        var reachablePeers = ToNeighbors(pathsAmongAffectedNodes.Select(static path => (path.From, path.To)));
         var sides = new List<HashSet<PeerId>>();
 
         // Two nodes on the same side may never have probed each other. To group them anyway, visit the nodes breadth-first along the broken
         // paths, and add each node to the first side to which it has no broken path.
         var assignedNodes = new HashSet<PeerId>();
-        foreach (var node in unreachablePeers.Select(static entry => entry.Key).Order().SelectMany(first => assignedNodes.Contains(first) ? [] : TraverseBreadthFirst(first, unreachablePeers)))
+        var unassignedNodes = unreachablePeers.Select(static entry => entry.Key).Order().Where(id => !assignedNodes.Contains(id)); // lazy
+        foreach (var node in unassignedNodes.SelectMany(first => TraverseBreadthFirst(first, unreachablePeers)))
         {
             if (assignedNodes.Contains(node))
                 continue;
@@ -59,6 +61,9 @@ internal sealed class BrokenPaths
 
         return sides.ConvertAll(static side => side.Order().ToList());
     }
+
+    private static ILookup<PeerId, PeerId> ToNeighbors(IEnumerable<(PeerId, PeerId)> undirectedEdges) => undirectedEdges
+        .SelectMany(static edge => new[] { edge, (edge.Item2, edge.Item1) }).ToLookup(static edge => edge.Item1, static edge => edge.Item2);
 
     private static (PeerId, PeerId) CreateOrderedPair(PeerId first, PeerId second) => first < second ? (first, second) : (second, first);
 

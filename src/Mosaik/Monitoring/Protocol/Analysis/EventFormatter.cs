@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-/// <summary>Formats events as text, with their causes.</summary>
+/// <summary>Formats cluster events for operators. An event is about a peer, a subject (a group or stream) or both; its reporters observed it.</summary>
 /// <param name="overview">Provides the names of nodes, groups and streams.</param>
 /// <param name="events">All recent events, which are searched for the cause of a leader change.</param>
 /// <param name="localId">The local node.</param>
@@ -28,8 +28,10 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
     public EventView Format(IReadOnlyList<EventView> similarEvents)
     {
         var item = similarEvents[0];
-        var (data, reporterNames) = (item.Data, Phrases.FormatList(similarEvents.SelectMany(static similarEvent => similarEvent.Reporters).Select(overview.GetNodeName)));
-        var (peer, subject) = (data.Peer is { } id ? overview.GetNodeName(id) : "a node", data.Subject is null ? "" : Phrases.FormatList(similarEvents.Select(similarEvent => GetSubjectName(overview, similarEvent.Data))));
+        var data = item.Data;
+        var reporterNames = Phrases.FormatList(similarEvents.SelectMany(static other => other.Reporters).Select(overview.GetNodeName));
+        var peer = data.Peer is { } id ? overview.GetNodeName(id) : "a node";
+        var subject = data.Subject is null ? "" : Phrases.FormatList(similarEvents.Select(other => GetSubjectName(overview, other.Data)));
         var isReportedLocally = item.Reporters.Contains(localId);
         // TakenBack is a rollback. A collection (a group with a store) merges the rolled-back writes, so its event is not a problem.
         var (level, text, cause) = data.Kind switch
@@ -37,7 +39,9 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
             NodeEventKind.Joined => (Level.Healthy, $"{peer} joined", ""),
             NodeEventKind.Left => (Level.Healthy, $"{peer} left", "It shut down gracefully."),
             NodeEventKind.Forgotten => (Level.Healthy, $"{peer} was removed from the catalog", "Its peer entry expired."),
-            NodeEventKind.Silent => (Level.Degraded, $"{peer} stopped answering{(isReportedLocally ? "" : $" {reporterNames}")}", Phrases.ToSentence(Phrases.DescribeOutage((OutageReason)(byte)data.Number))),
+            NodeEventKind.Silent => (
+                Level.Degraded, isReportedLocally ? $"{peer} stopped answering" : $"{peer} stopped answering {reporterNames}",
+                Phrases.ToSentence(Phrases.DescribeOutage((OutageReason)(byte)data.Number))),
             NodeEventKind.Back => (Level.Healthy, $"{peer} answers {(isReportedLocally ? "" : $"{reporterNames} ")}again", ""),
             NodeEventKind.Relayed => (Level.Healthy, $"{peer} is reached through a relay", $"The path from {reporterNames} goes through {data.Text}, because no direct path has been found."),
             NodeEventKind.Direct => (Level.Healthy, $"{peer} is reached directly", $"The path from {reporterNames} now goes to {data.Text} instead of through a relay."),

@@ -4,9 +4,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// These rules find settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names. Most rules
-// start from the failed connections (faults) that nodes report, each with the other side as its target. A rule that finds the cause marks
-// the affected nodes and groups as explained, so that later rules do not report them again.
+// Health rules for settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names. Each rule
+// reads _overview (the status reports of all nodes), and adds a Problem: a level, summary, cause, impact and fix.
+// Most rules start from faults, which are failed connections: fault.Node reports the failure, and fault.Data.Target is the other side.
+// One wrong setting also makes nodes look down and Raft groups miss voters. To keep later rules from reporting these symptoms again, a
+// rule marks them as explained: it adds the nodes to _explainedNodes, and passes the groups to AddRootCause.
 internal sealed partial class HealthAnalyzer
 {
     private const string DiscoveryLogHint = "The log of each node says why it finds no peer (events 2022, 2040, 2041).";
@@ -27,10 +29,17 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindKeyMismatches()
     {
-        var keyFaults = _overview.Faults.Where(fault => fault.Data.IsKeyFault && !(IsInbound(fault) && IsUp(fault.Data.Peer.GetValueOrDefault()))).ToList();
-        var unknownClientFaults = keyFaults.FindAll(fault => IsInbound(fault) && !HasKnownName(fault) && keyFaults.TrueForAll(other => IsInbound(other) || other.Data.Target != fault.Data.Target));
+        var keyFaults = _overview.Faults.Where(fault => fault.Data.IsKeyFault && !IsFromRunningNode(fault)).ToList();
+
+        // A client is unknown if it has never been part of the network, and no node has tried to connect to it.
+        var outboundTargets = keyFaults.Where(static fault => !IsInbound(fault)).Select(static fault => fault.Data.Target).ToList();
+        var unknownClientFaults = keyFaults.FindAll(fault => IsInbound(fault) && !HasKnownName(fault) && !outboundTargets.Contains(fault.Data.Target));
+        var memberFaults = keyFaults.Except(unknownClientFaults).ToList();
+
+        // Unknown clients that keep retrying count as members too, if they could be the voters that a group is missing.
         var persistentFaults = unknownClientFaults.FindAll(static fault => fault.Data.LastSeenAt - fault.Data.FirstSeenAt >= PersistentClientThreshold);
-        var memberFaults = keyFaults.Except(unknownClientFaults).Concat(FindGroupsMissingVotersUpTo(CountTargets(persistentFaults)).Count > 0 ? persistentFaults : []).ToList();
+        if (FindGroupsMissingVotersUpTo(CountTargets(persistentFaults)).Count > 0)
+            memberFaults.AddRange(persistentFaults);
         if (memberFaults.Count > 0)
             ReportKeyMismatch(memberFaults);
         if (persistentFaults.Except(memberFaults).ToList() is { Count: > 0 } clientFaults)
@@ -44,37 +53,51 @@ internal sealed partial class HealthAnalyzer
             { Since = clientFaults.Min(static fault => fault.Since) });
         }
 
+        bool IsFromRunningNode(FaultView fault) => IsInbound(fault) && IsUp(fault.Data.Peer.GetValueOrDefault());
+
         static bool IsInbound(FaultView fault) => fault.Data.Kind == ContactFaultKind.CallerRefused;
     }
 
     private void ReportKeyMismatch(List<FaultView> keyFaults)
     {
-        var (targetNames, count, reporters) = (FormatTargets(keyFaults), CountTargets(keyFaults), keyFaults.Select(static fault => fault.Node).Distinct().ToList());
+        var targetNames = FormatTargets(keyFaults);
+        var count = CountTargets(keyFaults);
+        var reporters = keyFaults.Select(static fault => fault.Node).Distinct().ToList();
         var knownPeers = keyFaults.Select(static fault => fault.Data.Peer).OfType<PeerId>().Where(_nodes.ContainsKey).Distinct().ToList();
-        _explainedNodes.UnionWith(_overview.Nodes.Where(node => keyFaults.Exists(fault => fault.Data.Peer == node.Id || fault.Data.Target == node.Address)).Select(static node => node.Id));
-        var peerHasNoKey = keyFaults.Exists(static fault => fault.Data.Kind == ContactFaultKind.PeerHasNoKey) && !keyFaults.Exists(static fault => fault.Data.Kind == ContactFaultKind.DifferentKey);
-        var nodesWithoutKey = keyFaults.Where(static fault => fault.Data.Kind == ContactFaultKind.KeyRequired).Select(static fault => fault.Node).Distinct().ToList();
+        var targetNodes = _overview.Nodes.Where(node => keyFaults.Exists(fault => fault.Data.Peer == node.Id || fault.Data.Target == node.Address));
+        _explainedNodes.UnionWith(targetNodes.Select(static node => node.Id));
+        var reportersByKind = keyFaults.ToLookup(static fault => fault.Data.Kind, static fault => fault.Node);
+        var nodesWithoutKey = reportersByKind[ContactFaultKind.KeyRequired].Distinct().ToList();
 
         // If only one node is visible, there is no way to determine which side has the wrong key.
         var isAlone = RunningNodes.ToList() is [var onlyNode] && reporters.Contains(onlyNode);
         var areBothSidesUp = knownPeers.Exists(IsUp);
-        var summary = nodesWithoutKey.Count > 0 ? $"{FormatNames(nodesWithoutKey)} {Phrases.Pluralize(nodesWithoutKey.Count, "has", "have")} no network key, but {targetNames} {Phrases.Pluralize(count, "requires", "require")} one."
-            : peerHasNoKey ? $"{targetNames} {Phrases.Pluralize(count, "has", "have")} no network key."
-            : isAlone ? $"{FormatNames(RunningNodes)} does not have the same network key as {targetNames}."
-            : areBothSidesUp ? $"{FormatNames(reporters.Concat(knownPeers).Where(_nodes.ContainsKey))} do not have the same network key."
-            : $"{targetNames} {Phrases.Pluralize(count, "has", "have")} a different network key.";
+        var addresses = Phrases.FormatList(keyFaults.Select(static fault => fault.Data.Target));
         var fix = isAlone || areBothSidesUp || nodesWithoutKey.Count > 0
             ? "Set the same Mosaik:Key (NetworkOptions.Key) on all nodes, and restart those that you change."
             : $"Set Mosaik:Key (NetworkOptions.Key) on {targetNames} to the key of the other nodes, then restart {Phrases.Pluralize(count, "it", "them")}.";
         AddRootCause(
             new Problem(
                 Level.Degraded,
-                summary,
-                $"Connections between {FormatNames(reporters)} and the {Phrases.Pluralize(count, "node", "nodes")} at {Phrases.FormatList(keyFaults.Select(static fault => fault.Data.Target))} fail the key check.",
+                Summarize(),
+                $"Connections between {FormatNames(reporters)} and the {Phrases.Pluralize(count, "node", "nodes")} at {addresses} fail the key check.",
                 "Nodes with different network keys cannot work together.",
                 fix)
             { Since = keyFaults.Min(static fault => fault.Since), Nodes = isAlone ? [.. RunningNodes] : [.. _explainedNodes.Order()] },
             isAlone ? FindGroupsMissingAnyVoters() : FindGroupsMissingVotersUpTo(count));
+
+        string Summarize()
+        {
+            if (nodesWithoutKey.Count > 0)
+                return $"{FormatNamesWithHave(nodesWithoutKey)} no network key, but {targetNames} {Phrases.Pluralize(count, "requires", "require")} one.";
+            if (reportersByKind.Contains(ContactFaultKind.PeerHasNoKey) && !reportersByKind.Contains(ContactFaultKind.DifferentKey))
+                return $"{targetNames} {Phrases.Pluralize(count, "has", "have")} no network key.";
+            if (isAlone)
+                return $"{FormatNames(RunningNodes)} does not have the same network key as {targetNames}.";
+            return areBothSidesUp
+                ? $"{FormatNames(reporters.Concat(knownPeers).Where(_nodes.ContainsKey))} do not have the same network key."
+                : $"{targetNames} {Phrases.Pluralize(count, "has", "have")} a different network key.";
+        }
     }
 
     /// <summary>
@@ -93,7 +116,8 @@ internal sealed partial class HealthAnalyzer
             select (Node: node, Address: item.Data.Text, Since: item.At, NodeStartedLater: (bool?)null);
         foreach (var (node, address, since, nodeStartedLater) in fromFaults.Concat(fromEvents).DistinctBy(static entry => entry.Node).ToList())
         {
-            var (name, laterProcessName) = (_overview.GetNodeName(node), nodeStartedLater switch { true => _overview.GetNodeName(node), false => $"the process at {address}", null => "the process that started later" });
+            var name = _overview.GetNodeName(node);
+            var laterProcessName = nodeStartedLater switch { true => name, false => $"the process at {address}", null => "the process that started later" };
             _explainedNodes.UnionWith(_overview.Nodes.Where(other => other.Address == address).Select(static other => other.Id));
             AddRootCause(
                 new Problem(
@@ -116,7 +140,9 @@ internal sealed partial class HealthAnalyzer
         var (cause, fix) = ExplainSeparation(nodes);
 
         // A group with a TargetVoterCount of 0 needs no quorum, so it keeps running in each cluster.
-        var splitBrainGroups = UnexplainedGroups.Where(group => group is { TargetVoterCount: 0 } && clusters.Count(cluster => cluster.Any(node => IsMember(group, node))) > 1).ToList();
+        var splitBrainGroups = UnexplainedGroups
+            .Where(group => group.TargetVoterCount == 0 && clusters.Count(cluster => cluster.Any(node => IsMember(group, node))) > 1).ToList();
+        var splitBrainImpact = FormatGroupSentence(splitBrainGroups, "has separate data in each cluster.", "have separate data in each cluster.");
         AddRootCause(
             new Problem(
                 Level.Unhealthy,
@@ -124,7 +150,7 @@ internal sealed partial class HealthAnalyzer
                     ? $"{FormatNames(nodes)} do not know each other."
                     : $"The nodes form {clusters.Count} clusters that do not know each other: {Phrases.JoinLists(nameLists)}.",
                 cause,
-                Phrases.JoinSentences("The clusters share no data and no messages.", FormatGroupSentence(splitBrainGroups, "has separate data in each cluster.", "have separate data in each cluster.")),
+                Phrases.JoinSentences("The clusters share no data and no messages.", splitBrainImpact),
                 fix)
             {
                 Since = _overview.Faults.Where(static fault => fault.Data.IsSeedFault).Min(static fault => (DateTimeOffset?)fault.Since),
@@ -137,14 +163,16 @@ internal sealed partial class HealthAnalyzer
     private (string Cause, string Fix) ExplainSeparation(List<PeerId> nodes)
     {
         var faults = _overview.Faults.Where(fault => fault.Data.IsSeedFault && nodes.Contains(fault.Node)).ToList();
-        if (GetRecentEvents(NodeEventKind.ClocksDiffer, OngoingEventAge).FirstOrDefault(item => nodes.Contains(item.Data.Peer.GetValueOrDefault()) && item.Reporters.Any(nodes.Contains)) is { } skew)
+        var skew = GetRecentEvents(NodeEventKind.ClocksDiffer, OngoingEventAge)
+            .FirstOrDefault(item => nodes.Contains(item.Data.Peer.GetValueOrDefault()) && item.Reporters.Any(nodes.Contains));
+        if (skew is not null)
             return ($"The clock of {_overview.GetNodeName(skew.Data.Peer.GetValueOrDefault())} is {skew.Data.Text} that of {FormatNames(skew.Reporters)}.", ClockSkewFix);
         if (faults.Count > 0)
             return DescribePeerFaults(faults);
         var nodesWithoutSeeds = nodes.FindAll(node => _nodes[node].Configuration is { SeedCount: 0 });
         const string fix = "Set Mosaik:Peers (NetworkOptions.Peers) on every node to a name that resolves to all nodes, and allow UDP between them.";
         return nodesWithoutSeeds.Count > 0
-            ? ($"{FormatNames(nodesWithoutSeeds)} {Phrases.Pluralize(nodesWithoutSeeds.Count, "has", "have")} no configured peers.", fix)
+            ? ($"{FormatNamesWithHave(nodesWithoutSeeds)} no configured peers.", fix)
             : ($"No catalog lists nodes of two clusters, so the configured peers are wrong or unreachable. {DiscoveryLogHint}", fix);
     }
 
@@ -154,14 +182,19 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindUnresolvedPeers()
     {
+        if (_overview.SeparateClusters.Count > 0)
+            return; // FindSeparateClusters reports these faults
         var unresolvedByNode = _overview.Faults
-            .Where(fault => fault.Data.Kind == ContactFaultKind.NameNotResolved && _overview.At - fault.Since >= DnsGracePeriod && _overview.SeparateClusters.Count == 0)
+            .Where(fault => fault.Data.Kind == ContactFaultKind.NameNotResolved && _overview.At - fault.Since >= DnsGracePeriod)
             .GroupBy(static fault => fault.Node)
-            .Where(faults => _nodes.GetValueOrDefault(faults.Key)?.Configuration is { } configuration && faults.Count() >= Math.Min(configuration.SeedCount, ContactFaults.MaxFaultsPerKind))
+            .Where(faults => _nodes.GetValueOrDefault(faults.Key)?.Configuration is { } configuration
+                && faults.Count() >= Math.Min(configuration.SeedCount, ContactFaults.MaxFaultsPerKind))
             .ToList();
         if (unresolvedByNode.Count == 0)
             return;
-        var (faults, nodes, isAlone) = (unresolvedByNode.SelectMany(static faults => faults).ToList(), unresolvedByNode.ConvertAll(static faults => faults.Key), RunningNodes.Count() == 1);
+        var faults = unresolvedByNode.SelectMany(static nodeFaults => nodeFaults).ToList();
+        var nodes = unresolvedByNode.ConvertAll(static nodeFaults => nodeFaults.Key);
+        var isAlone = RunningNodes.Count() == 1;
         var (cause, fix) = DescribePeerFaults(faults);
         AddRootCause(
             new Problem(
@@ -174,15 +207,13 @@ internal sealed partial class HealthAnalyzer
             isAlone ? FindGroupsMissingAnyVoters() : []);
     }
 
-    /// <summary>
-    /// Returns the cause and fix for unreachable configured peers. DNS failures take precedence over timeouts, because they are more
-    /// specific.
-    /// </summary>
+    /// <summary>Explains why configured peers (seeds) are unreachable. DNS failures are more specific than timeouts, so they win.</summary>
     private (string Cause, string Fix) DescribePeerFaults(List<FaultView> faults)
     {
         var dnsFaults = faults.FindAll(static fault => fault.Data.Kind == ContactFaultKind.NameNotResolved);
         var relevantFaults = dnsFaults.Count > 0 ? dnsFaults : faults;
-        var (targets, nodes) = (relevantFaults.Select(static fault => fault.Data.Target).Distinct(StringComparer.Ordinal).ToList(), FormatNames(relevantFaults.Select(static fault => fault.Node)));
+        var targets = relevantFaults.Select(static fault => fault.Data.Target).Distinct(StringComparer.Ordinal).ToList();
+        var nodes = FormatNames(relevantFaults.Select(static fault => fault.Node));
         var detail = relevantFaults[0].Data.Detail is { Length: > 0 } text ? $" ({text})" : "";
         return dnsFaults.Count > 0
             ? ($"The peer {Phrases.Pluralize(targets.Count, "name", "names")} {Phrases.FormatList(targets)} {Phrases.Pluralize(targets.Count, "does", "do")} not resolve on {nodes}{detail}.",
@@ -197,7 +228,8 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindRejectedNodes()
     {
-        foreach (var item in GetRecentEvents(NodeEventKind.ClocksDiffer, OngoingEventAge).Concat(GetRecentEvents(NodeEventKind.OtherNetwork, OngoingEventAge)).DistinctBy(static item => item.Data.Peer))
+        var rejections = GetRecentEvents(NodeEventKind.ClocksDiffer, OngoingEventAge).Concat(GetRecentEvents(NodeEventKind.OtherNetwork, OngoingEventAge));
+        foreach (var item in rejections.DistinctBy(static item => item.Data.Peer))
         {
             if (item.Data.Peer is not { } peer || IsUp(peer) || !item.Reporters.Any(node => HasRunSince(node, item)))
                 continue;
@@ -220,8 +252,10 @@ internal sealed partial class HealthAnalyzer
         foreach (var item in GetRecentEvents(NodeEventKind.ClockIgnored, OngoingEventAge).Concat(GetRecentEvents(NodeEventKind.TimeAhead, OngoingEventAge))
             .DistinctBy(static item => (item.Data.Peer, item.Data.Subject)))
         {
-            if (item.Data.Peer is not { } peer || !HasRunSince(peer, item)
-                || GetRecentEvents(NodeEventKind.ClockCorrected, _overview.At - item.At).Any(correction => correction.Data.Peer == peer && correction.Data.Subject == item.Data.Subject))
+            if (item.Data.Peer is not { } peer || !HasRunSince(peer, item))
+                continue;
+            var laterCorrections = GetRecentEvents(NodeEventKind.ClockCorrected, _overview.At - item.At);
+            if (laterCorrections.Any(correction => correction.Data.Peer == peer && correction.Data.Subject == item.Data.Subject))
                 continue;
             var problem = item.Data.Kind == NodeEventKind.ClockIgnored
                 ? new Problem(
@@ -235,10 +269,10 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>
-    /// Returns the groups that are missing any number of voters for no other known reason. Used when a node is alone, because its isolation
-    /// explains every missing voter.
-    /// </summary>
+    /// <summary>Returns "a has" or "a and b have".</summary>
+    private string FormatNamesWithHave(List<PeerId> nodes) => $"{FormatNames(nodes)} {Phrases.Pluralize(nodes.Count, "has", "have")}";
+
+    /// <summary>Used when a node is alone, because its isolation explains every missing voter.</summary>
     private List<GroupView> FindGroupsMissingAnyVoters() => FindGroupsMissingVotersUpTo(int.MaxValue);
 
     private static int CountTargets(List<FaultView> faults) => faults.DistinctBy(static fault => fault.Data.Target, StringComparer.Ordinal).Count();

@@ -4,8 +4,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for nodes that disagree on a group's definition (its types and options), and for voters that lack disks or share a zone. A group is
-// explained once a reported problem covers it. Its OriginalName is the name that members or the user supplied, or empty if unknown.
+// Health rules for nodes that disagree on a Raft group's definition (its types and options), and for voters that lack disks or share a zone.
+// Each rule reads _overview (the status reports of all nodes), and adds a Problem: a level, summary, cause, impact and fix.
+// For example, if two nodes open "stock" as Map<string, int> and a third as Map<string, long>, the first definition is the baseline and the
+// second is an outlier. A group has a Store if it is a replicated collection, and an empty OriginalName if its name is unknown or secret.
+// UnexplainedGroups are those that no problem covers yet. AddRootCause adds a problem that also covers the groups in its second argument.
 internal sealed partial class HealthAnalyzer
 {
     private const string SafetyOptionHint = "If the code sets a Safety option for the group, correct that instead.";
@@ -35,19 +38,16 @@ internal sealed partial class HealthAnalyzer
             from @group in _overview.Groups
             let members = @group.Members.Where(static member => member.Status is not null).ToList()
             where members.Count > 0 && (@group.Store is not null || @group.OriginalName.Length > 0)
-            select new Definition(@group.OriginalName.Length > 0 ? @group.OriginalName : @group.Name, @group.Type, @group.Store, @group.TargetVoterCount, members.ConvertAll(static member => member.Node))
-            {
-                Group = @group,
-            };
+            let name = @group.OriginalName.Length > 0 ? @group.OriginalName : @group.Name
+            let nodes = members.ConvertAll(static member => member.Node)
+            select new Definition(name, @group.Type, @group.Store, @group.TargetVoterCount, nodes) { Group = @group };
         var suspendedDefinitions =
             from suspension in _overview.Suspensions
             where suspension.Data.Cause == SuspensionCause.DefinitionConflict
             group suspension by suspension.Data.Id into grouping
             let first = grouping.First()
-            select new Definition(first.Name, first.Data.Type, first.Data.Store, first.Data.ConfiguredVoterCount, [.. grouping.Select(static suspension => suspension.Node)])
-            {
-                Reason = first.Data.Reason,
-            };
+            let nodes = grouping.Select(static suspension => suspension.Node).ToList()
+            select new Definition(first.Name, first.Data.Type, first.Data.Store, first.Data.ConfiguredVoterCount, nodes) { Reason = first.Data.Reason };
         return runningDefinitions.Concat(suspendedDefinitions);
     }
 
@@ -58,29 +58,65 @@ internal sealed partial class HealthAnalyzer
     private static IEnumerable<Conflict> FindConflicts(List<Definition> definitions)
     {
         var runningDefinitions = definitions.FindAll(static definition => definition.Group is not null);
-        var baseline = runningDefinitions.MaxBy(static definition => (definition.Group?.Voters.Count > 0, definition.Group?.CommitIndex > 0, definition.Nodes.Count, definition.Group?.CommitIndex));
-        var hasNodeWithSeveralDefinitions = runningDefinitions.SelectMany(static definition => definition.Nodes).CountBy(static node => node).Any(static node => node.Value > 1);
+        var baseline = runningDefinitions.MaxBy(static definition =>
+            (definition.Group?.Voters.Count > 0, definition.Group?.CommitIndex > 0, definition.Nodes.Count, definition.Group?.CommitIndex));
+        var definitionsPerNode = runningDefinitions.SelectMany(static definition => definition.Nodes).CountBy(static node => node);
+        var hasNodeWithSeveralDefinitions = definitionsPerNode.Any(static count => count.Value > 1);
         foreach (var outlier in definitions.Where(definition => !ReferenceEquals(definition, baseline)))
         {
-            var difference = baseline is null ? Difference.Unknown
-                : outlier.Type != baseline.Type ? Difference.Type
-                : outlier.VoterCount != baseline.VoterCount ? Difference.VoterCount
-                : Difference.Unknown;
+            var difference = Difference.Unknown;
+            if (baseline is not null && outlier.Type != baseline.Type)
+                difference = Difference.Type;
+            else if (baseline is not null && outlier.VoterCount != baseline.VoterCount)
+                difference = Difference.VoterCount;
 
             // Some differences are intentional: state machines with different Signature values, and collections with different secrets, are
-            // meant to form separate groups.
-            var mayBeSeparate = difference == Difference.Unknown && (outlier.Store is null || outlier.Group?.OriginalName.Length == 0 || baseline?.Group?.OriginalName.Length == 0);
-            if (outlier.Group is null || !(hasNodeWithSeveralDefinitions || mayBeSeparate))
+            // meant to form separate groups. So are definitions that one node runs side by side.
+            var mayHaveSecret = outlier.Group is { OriginalName: "" } || baseline?.Group is { OriginalName: "" };
+            var mayDifferInSignatureOrSecret = difference == Difference.Unknown && (outlier.Store is null || mayHaveSecret);
+            var mayBeIntentional = hasNodeWithSeveralDefinitions || mayDifferInSignatureOrSecret;
+            var isSuspended = outlier.Group is null;
+            if (isSuspended || !mayBeIntentional)
                 yield return new Conflict(outlier, baseline, difference);
         }
     }
 
+    private static string FormatOutlierNames(List<Conflict> conflicts) => Phrases.FormatList(conflicts.Select(static conflict => conflict.Outlier.Name));
+
+    /// <summary>Reports one problem for conflicts that have the same outlier nodes and the same kind of difference.</summary>
     private void ReportConflicts(List<Conflict> conflicts)
     {
+        var (outlier, baseline, _) = conflicts[0];
+        var (summary, cause, fix) = DescribeDefinitionConflicts(conflicts);
+        var nodes = FormatNames(outlier.Nodes);
+
+        // An outlier that has elected its own leader accepts writes. Any other outlier fails its calls.
+        var serving = conflicts.FindAll(static conflict => conflict.Outlier.Group?.Leader is not null);
+        var failing = conflicts.Except(serving).ToList();
+        var servingImpact = serving.Count == 0
+            ? ""
+            : $"{nodes} {Phrases.Pluralize(outlier.Nodes.Count, "serves", "serve")} a separate copy of {FormatOutlierNames(serving)}: "
+                + "writes there do not reach the other nodes, and are not merged later.";
+        var impact = Phrases.JoinSentences(servingImpact, failing.Count == 0 ? "" : $"Calls to {FormatOutlierNames(failing)} fail on {nodes}.");
+        var level = serving.Count > 0 || baseline is null ? Level.Unhealthy : Level.Degraded;
+        var separateGroups = conflicts.Select(static conflict => conflict.Outlier.Group).OfType<GroupView>().ToList();
+        var groupsMissingVoters = conflicts.Select(static conflict => conflict.Baseline?.Group).OfType<GroupView>()
+            .Where(group => !HasReportedProblem(group.Id) && CouldBeOutlierNodes(CountMissingVoters(group)) && !HasUnexplainedOutage(group));
+        AddRootCause(
+            new Problem(level, summary, cause, impact, fix) { Nodes = outlier.Nodes, Subjects = ToSubjects(separateGroups, Level.Unhealthy) },
+            [.. groupsMissingVoters]);
+
+        bool CouldBeOutlierNodes(int missingVoterCount) => missingVoterCount > 0 && missingVoterCount <= outlier.Nodes.Count;
+    }
+
+    private (string Summary, string Cause, string Fix) DescribeDefinitionConflicts(List<Conflict> conflicts)
+    {
         var (outlier, baseline, difference) = conflicts[0];
-        var (nodes, names, peers) = (FormatNames(outlier.Nodes), Phrases.FormatList(conflicts.Select(static conflict => conflict.Outlier.Name)), FormatNames(baseline?.Nodes ?? []));
-        var (hasVerb, pronoun, peersHaveVerb) = (Phrases.Pluralize(outlier.Nodes.Count, "has", "have"), Phrases.Pluralize(outlier.Nodes.Count, "it", "them"), Phrases.Pluralize(baseline?.Nodes.Count ?? 0, "has", "have"));
-        var (summary, cause, fix) = (difference, baseline) switch
+        var nodes = FormatNames(outlier.Nodes);
+        var names = FormatOutlierNames(conflicts);
+        var peers = FormatNames(baseline?.Nodes ?? []);
+        var hasVerb = Phrases.Pluralize(outlier.Nodes.Count, "has", "have");
+        return (difference, baseline) switch
         {
             (Difference.Type, { } other) => (
                 $"{nodes} {hasVerb} opened {names} with a different type.",
@@ -88,8 +124,9 @@ internal sealed partial class HealthAnalyzer
                 $"Deploy a version that opens {outlier.Name} as {other.Type} to {nodes}. To change the type, open a collection with a new name and migrate the data."),
             (Difference.VoterCount, { } other) => (
                 $"{nodes} {hasVerb} opened {names} with a different Replicas setting.",
-                $"{nodes} {hasVerb} {DescribeSafety(outlier.VoterCount)}; {peers} {peersHaveVerb} {DescribeSafety(other.VoterCount)}.",
-                $"{(other.VoterCount == 0 ? "Remove Mosaik:Replicas" : $"Set Mosaik:Replicas={other.VoterCount}")} on {nodes}, then restart {pronoun}. {SafetyOptionHint}"),
+                $"{nodes} {hasVerb} {DescribeSafety(outlier.VoterCount)}; {FormatNamesWithHave(other.Nodes)} {DescribeSafety(other.VoterCount)}.",
+                (other.VoterCount == 0 ? "Remove Mosaik:Replicas" : $"Set Mosaik:Replicas={other.VoterCount}")
+                    + $" on {nodes}, then restart {Phrases.Pluralize(outlier.Nodes.Count, "it", "them")}. {SafetyOptionHint}"),
             _ when outlier.Reason is { } reason => (
                 $"{nodes} {hasVerb} opened {names} with a conflicting definition.",
                 $"{_overview.GetNodeName(outlier.Nodes[0])} reports: {reason}.",
@@ -99,18 +136,6 @@ internal sealed partial class HealthAnalyzer
                 $"The group has another id on {nodes} than on {peers}, so the wire names of its types or its options differ.",
                 $"Deploy the same types and collection options to {nodes} as to {peers}."),
         };
-        var separateGroups = conflicts.Select(static conflict => conflict.Outlier.Group).OfType<GroupView>().ToList();
-        var conflictsWithLeader = conflicts.FindAll(static conflict => conflict.Outlier.Group?.Leader is not null);
-        var conflictsWithoutLeader = conflicts.Except(conflictsWithLeader).ToList();
-        var impact = Phrases.JoinSentences(
-            conflictsWithLeader.Count == 0 ? "" : $"{nodes} {Phrases.Pluralize(outlier.Nodes.Count, "serves", "serve")} a separate copy of {Phrases.FormatList(conflictsWithLeader.Select(static conflict => conflict.Outlier.Name))}: "
-                + "writes there do not reach the other nodes, and are not merged later.",
-            conflictsWithoutLeader.Count == 0 ? "" : $"Calls to {Phrases.FormatList(conflictsWithoutLeader.Select(static conflict => conflict.Outlier.Name))} fail on {nodes}.");
-        var groupsMissingVoters = conflicts.Select(static conflict => conflict.Baseline?.Group).OfType<GroupView>()
-            .Where(group => !HasReportedProblem(group.Id) && CountMissingVoters(group) is > 0 and var missingCount && missingCount <= outlier.Nodes.Count && !HasUnexplainedOutage(group));
-        AddRootCause(
-            new Problem(conflictsWithLeader.Count > 0 || baseline is null ? Level.Unhealthy : Level.Degraded, summary, cause, impact, fix) { Nodes = outlier.Nodes, Subjects = ToSubjects(separateGroups, Level.Unhealthy) },
-            [.. groupsMissingVoters]);
     }
 
     /// <summary>
@@ -121,20 +146,25 @@ internal sealed partial class HealthAnalyzer
         var mismatches =
             from @group in _overview.Groups
             let voters = @group.Members.Where(static member => member is { ConfiguredVoterCount: > 0, Status.Role: Groups.GroupRole.Voter }).ToList()
-            where @group.Voters.Count > 0 && voters.DistinctBy(static member => member.ConfiguredVoterCount).Skip(1).Any()
-            let counts = voters.GroupBy(static member => member.ConfiguredVoterCount.GetValueOrDefault(), static member => member.Node).OrderBy(static count => count.Key).ToList()
-            let outlier = counts.Where(count => count.Key != @group.TargetVoterCount).SelectMany(static count => count).Order().ToList()
-            group (Group: @group, Outliers: outlier) by (Settings: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {FormatNames(count)}")), VoterCount: @group.TargetVoterCount);
+            let nodesBySetting = voters.GroupBy(static member => member.ConfiguredVoterCount.GetValueOrDefault(), static member => member.Node)
+                .OrderBy(static nodes => nodes.Key).ToList()
+            where @group.Voters.Count > 0 && nodesBySetting.Count > 1
+            let outliers = nodesBySetting.Where(nodes => nodes.Key != @group.TargetVoterCount).SelectMany(static nodes => nodes).Order().ToList()
+            let settings = string.Join("; ", nodesBySetting.Select(nodes => $"Replicas={nodes.Key} on {FormatNames(nodes)}"))
+            group (Group: @group, Outliers: outliers) by (Settings: settings, VoterCount: @group.TargetVoterCount);
         foreach (var grouping in mismatches.ToList())
         {
-            var (groups, outlier, voterCount) = (grouping.Select(static mismatch => mismatch.Group).ToList(), grouping.First().Outliers, grouping.Key.VoterCount);
+            var groups = grouping.Select(static mismatch => mismatch.Group).ToList();
+            var outliers = grouping.First().Outliers;
+            var ending = $"data and {Phrases.FormatCount(grouping.Key.VoterCount, "voter")} until the replicas agree.";
             _problems.Add(new Problem(
                 Level.Degraded,
-                $"{FormatNames(outlier)} {Phrases.Pluralize(outlier.Count, "has", "have")} a different Replicas setting.",
+                $"{FormatNamesWithHave(outliers)} a different Replicas setting.",
                 $"The members are configured with {grouping.Key.Settings}.",
-                FormatGroupSentence(groups, $"keeps its data and {Phrases.FormatCount(voterCount, "voter")} until the replicas agree.", $"keep their data and {Phrases.FormatCount(voterCount, "voter")} until the replicas agree."),
-                $"If a rolling change of Mosaik:Replicas is in progress, let it finish. Otherwise set Mosaik:Replicas={voterCount} on {FormatNames(outlier)}, then restart {Phrases.Pluralize(outlier.Count, "it", "them")}.")
-            { Nodes = outlier });
+                FormatGroupSentence(groups, $"keeps its {ending}", $"keep their {ending}"),
+                $"If a rolling change of Mosaik:Replicas is in progress, let it finish. Otherwise set Mosaik:Replicas={grouping.Key.VoterCount} "
+                    + $"on {FormatNames(outliers)}, then restart {Phrases.Pluralize(outliers.Count, "it", "them")}.")
+            { Nodes = outliers });
         }
     }
 
@@ -174,7 +204,8 @@ internal sealed partial class HealthAnalyzer
             select (Zone: zone.Key, Group: @group, Voters: zone.ToList());
         foreach (var zone in singleZoneQuorums.GroupBy(static entry => entry.Zone, static entry => (entry.Group, entry.Voters), StringComparer.Ordinal).ToList())
         {
-            var (groups, (first, voters)) = (zone.Select(static entry => entry.Group).ToList(), zone.MinBy(static entry => entry.Group.Name, Phrases.NaturalOrder));
+            var groups = zone.Select(static entry => entry.Group).ToList();
+            var (first, voters) = zone.MinBy(static entry => entry.Group.Name, Phrases.NaturalOrder);
             var level = zoneCount >= MinZonesForRedundancy ? Level.Degraded : Level.Healthy;
             _problems.Add(new Problem(
                 level,
@@ -188,12 +219,7 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>A definition of a named group, and the nodes that have opened the group with that definition.</summary>
-    /// <param name="Name">The name, or the id of a collection that keeps its name secret.</param>
-    /// <param name="Type">The type of the state machine, or the kind of collection with its types.</param>
-    /// <param name="Store">The id derived from the collection's name, or null if the group is not a collection.</param>
-    /// <param name="VoterCount">The voter count; 0 for <c>Safety.Available</c>.</param>
-    /// <param name="Nodes">The nodes that use this definition.</param>
+    /// <summary>A definition of a group, and the nodes that use it. <c>VoterCount</c> is 0 if the group needs no quorum.</summary>
     private sealed record Definition(string Name, string Type, StoreId? Store, int VoterCount, List<PeerId> Nodes)
     {
         /// <summary>The running group, or null if the group is suspended.</summary>

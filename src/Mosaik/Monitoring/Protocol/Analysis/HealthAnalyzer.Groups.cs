@@ -6,17 +6,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for groups that cannot accept writes, or are close to losing their quorum. UnexplainedGroups omits groups already reported.
+// Health rules for Raft groups that cannot accept writes, or are close to losing their quorum. Each rule reads _overview (the status reports
+// of all nodes), and adds a Problem: a level, summary, cause, impact and fix. A problem covers the groups in its Subjects and those passed
+// to AddRootCause. UnexplainedGroups are the groups that no problem covers yet, so one failure is reported only once.
+// FormatGroupSentence joins the names of groups with the singular or the plural ending of a sentence.
 internal sealed partial class HealthAnalyzer
 {
     private const int MaxLeaderChanges = 5;
 
-    /// <summary>
-    /// How long a group may be without a leader before a problem is reported. This exceeds the duration of a normal bootstrap or election.
-    /// </summary>
+    /// <summary>How long a group may lack a leader before it is reported. This exceeds a normal bootstrap or election.</summary>
     private static readonly TimeSpan MaxElectionTime = TimeSpan.FromSeconds(8);
 
-    private static readonly TimeSpan MaxStallTime = TimeSpan.FromSeconds(15), LeaderChangeWindow = TimeSpan.FromMinutes(10), HandoverWindow = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan MaxStallTime = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LeaderChangeWindow = TimeSpan.FromMinutes(10), HandoverWindow = TimeSpan.FromSeconds(30);
 
     private static string FormatQuorumLossSummary(List<GroupView> groupsWithoutQuorum)
     {
@@ -56,8 +58,10 @@ internal sealed partial class HealthAnalyzer
             ? $"{FormatNames(grouping)} had {(hasDisk ? "a" : "no")} data directory."
             : $"It is unknown whether {FormatNames(grouping)} had a data directory.");
 
-    private string FormatQuorumLossImpact(List<GroupView> groupsWithoutQuorum) =>
-        Phrases.JoinSentences("Writes wait or fail.", GetNodesWithData(groupsWithoutQuorum).Any() ? $"Local reads still work on {FormatNames(GetNodesWithData(groupsWithoutQuorum))}." : "", DescribeAbsentDisks(groupsWithoutQuorum));
+    private string FormatQuorumLossImpact(List<GroupView> groups) => Phrases.JoinSentences(
+        "Writes wait or fail.",
+        GetNodesWithData(groups).Any() ? $"Local reads still work on {FormatNames(GetNodesWithData(groups))}." : "",
+        DescribeAbsentDisks(groups));
 
     /// <summary>
     /// Returns the recommended fix for a lost quorum. Restarting a voter helps only if the voter has a data directory, because it otherwise
@@ -66,8 +70,13 @@ internal sealed partial class HealthAnalyzer
     private string FormatQuorumLossFix(List<GroupView> groupsWithoutQuorum, IReadOnlyList<PeerId> unresponsiveNodes)
     {
         if (groupsWithoutQuorum.TrueForAll(IsVoterSetBelowQuorum))
-            return $"Start {Phrases.FormatCount(groupsWithoutQuorum.Max(static group => group.Quorum - group.PresentVoterCount), "more replica")}; writes then resume automatically. Keep the remaining replicas running.";
-        var (canRecoverByRestart, names) = (groupsWithoutQuorum.TrueForAll(CanRecoverByRestart), unresponsiveNodes.Count > 0 ? FormatNames(unresponsiveNodes) : "the missing voters");
+        {
+            var replicas = Phrases.FormatCount(groupsWithoutQuorum.Max(static group => group.Quorum - group.PresentVoterCount), "more replica");
+            return $"Start {replicas}; writes then resume automatically. Keep the remaining replicas running.";
+        }
+
+        var canRecoverByRestart = groupsWithoutQuorum.TrueForAll(CanRecoverByRestart);
+        var names = unresponsiveNodes.Count > 0 ? FormatNames(unresponsiveNodes) : "the missing voters";
         var nodesWithData = GetNodesWithData(groupsWithoutQuorum).ToList();
         var recoverySteps = nodesWithData.Count > 0
             ? $"keep {FormatNames(nodesWithData)} running, and run 'mosaik cluster recover'. Writes that only the missing voters had are then lost."
@@ -89,13 +98,17 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Finds members that were suspended by a transient fault and are automatically trying to rejoin.</summary>
     private void FindRejoiningGroups()
     {
-        foreach (var node in _overview.Suspensions.Where(static entry => entry.Data.Cause is not (SuspensionCause.DefinitionConflict or SuspensionCause.HistoryConflict)).GroupBy(static entry => entry.Node))
+        var transientSuspensions = _overview.Suspensions
+            .Where(static entry => entry.Data.Cause is not (SuspensionCause.DefinitionConflict or SuspensionCause.HistoryConflict));
+        foreach (var node in transientSuspensions.GroupBy(static entry => entry.Node))
         {
-            var (name, first) = (_overview.GetNodeName(node.Key), node.MinBy(static entry => entry.Name, Phrases.NaturalOrder) ?? node.First());
+            var name = _overview.GetNodeName(node.Key);
+            var first = node.MinBy(static entry => entry.Name, Phrases.NaturalOrder) ?? node.First();
             var names = Phrases.FormatList(node.Select(static entry => entry.Name));
+            var allRunElsewhere = node.All(entry => _overview.Groups.Any(group => group.Id == entry.Data.Id));
             AddRootCause(
                 new Problem(
-                    node.All(entry => _overview.Groups.Any(group => group.Id == entry.Data.Id)) ? Level.Degraded : Level.Unhealthy,
+                    allRunElsewhere ? Level.Degraded : Level.Unhealthy,
                     $"{name} is waiting to rejoin {names}.",
                     $"{name} reports: {first.Data.Reason}.",
                     $"Calls to {names} fail on {name}.",
@@ -105,24 +118,40 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>Finds groups that have failed on a node. The problem lasts until the node restarts or rejoins the group.</summary>
+    /// <summary>Whether an event reports that a group has failed on a node that has neither restarted nor rejoined the group since.</summary>
+    private bool IsOngoingGroupFailure(EventView item)
+    {
+        if (item.Data is not { Kind: NodeEventKind.GroupEnded, Peer: { } node } || !IsUp(node))
+            return false;
+        if (_overview.Suspensions.Any(entry => entry.Node == node && (UniqueId)entry.Data.Id == item.Data.Subject))
+            return false; // other rules report suspended groups
+        var isSameProcess = _overview.At - item.At <= _nodes[node].Uptime;
+        return isSameProcess && !HasRejoined();
+
+        bool HasRejoined() => FindGroup(item) is { } group && group.Members.Any(member => member.Node == node && member.Status is not null);
+    }
+
     private void FindFailedGroups()
     {
-        var failures = _overview.Events.Where(item => item.Data is { Kind: NodeEventKind.GroupEnded, Peer: { } node } && IsUp(node)
-            && !_overview.Suspensions.Any(entry => entry.Node == node && (UniqueId)entry.Data.Id == item.Data.Subject)
-            && _overview.At - item.At <= _nodes[node].Uptime && FindGroup(item)?.Members.Any(member => member.Node == node && member.Status is not null) != true);
-        foreach (var grouping in failures.GroupBy(static item => (Node: item.Data.Peer.GetValueOrDefault(), item.Data.Number)))
+        var failures = _overview.Events.Where(IsOngoingGroupFailure);
+        foreach (var grouping in failures.GroupBy(static item => (Node: item.Data.Peer.GetValueOrDefault(), FailureCode: item.Data.Number)))
         {
-            var (name, subjects) = (_overview.GetNodeName(grouping.Key.Node), grouping.DistinctBy(static item => item.Data.Subject).ToList());
-            var (reason, fix) = Phrases.DescribeGroupFailure(grouping.Key.Number, name);
+            var name = _overview.GetNodeName(grouping.Key.Node);
+            var subjects = grouping.DistinctBy(static item => item.Data.Subject).ToList(); // one event per failed group
+            var groupNames = Phrases.FormatList(subjects.Select(item => EventFormatter.GetSubjectName(_overview, item.Data)));
+            var (reason, fix) = Phrases.DescribeGroupFailure(grouping.Key.FailureCode, name);
             var groups = subjects.Select(FindGroup).OfType<GroupView>().ToList();
             var groupsWithoutQuorum = groups.FindAll(LacksQuorum);
             var hasNoMembers = groups.Count < subjects.Count;
             _problems.Add(new Problem(
                 hasNoMembers || groupsWithoutQuorum.Count > 0 ? Level.Unhealthy : Level.Degraded,
-                $"{Phrases.FormatList(subjects.Select(item => EventFormatter.GetSubjectName(_overview, item.Data)))} {Phrases.Pluralize(subjects.Count, "has", "have")} stopped on {name}: {reason}.",
+                $"{groupNames} {Phrases.Pluralize(subjects.Count, "has", "have")} stopped on {name}: {reason}.",
                 "A member that cannot store or apply entries stops, to protect the group's data.",
-                Phrases.JoinSentences($"Calls on {name} fail.", hasNoMembers ? "No other member is left." : "", FormatGroupSentence(groupsWithoutQuorum, "has no quorum and cannot accept writes.", "have no quorum and cannot accept writes."), DescribeQuorumRisk(groups.FindAll(IsDegraded))),
+                Phrases.JoinSentences(
+                    $"Calls on {name} fail.",
+                    hasNoMembers ? "No other member is left." : "",
+                    FormatGroupSentence(groupsWithoutQuorum, "has no quorum and cannot accept writes.", "have no quorum and cannot accept writes."),
+                    DescribeQuorumRisk(groups.FindAll(IsDegraded))),
                 fix)
             {
                 Since = subjects.Min(static item => item.At),
@@ -135,11 +164,14 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Finds voters that have left the network or the group, or have restarted without their state.</summary>
     private void FindMissingVoters()
     {
-        var (groupsWithoutQuorum, degradedGroups) = (UnexplainedGroups.Where(LacksQuorum).ToList(), UnexplainedGroups.Where(IsDegraded).ToList());
+        var groupsWithoutQuorum = UnexplainedGroups.Where(LacksQuorum).ToList();
+        var degradedGroups = UnexplainedGroups.Where(IsDegraded).ToList();
         if (groupsWithoutQuorum.Count > 0)
         {
             var (cause, fix) = ExplainMissingVoters(groupsWithoutQuorum);
-            _problems.Add(new Problem(Level.Unhealthy, FormatQuorumLossSummary(groupsWithoutQuorum), cause, FormatQuorumLossImpact(groupsWithoutQuorum), fix ?? FormatQuorumLossFix(groupsWithoutQuorum, []))
+            _problems.Add(new Problem(
+                Level.Unhealthy, FormatQuorumLossSummary(groupsWithoutQuorum), cause, FormatQuorumLossImpact(groupsWithoutQuorum),
+                fix ?? FormatQuorumLossFix(groupsWithoutQuorum, unresponsiveNodes: []))
             { Code = "quorum-lost", Since = groupsWithoutQuorum.Min(static group => group.LeaderlessSince), Subjects = ToSubjects(groupsWithoutQuorum, Level.Unhealthy) });
         }
 
@@ -157,32 +189,34 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>
-    /// Returns the cause of the missing voters and a specific fix. The fix is null if the default advice, to start a replica, applies.
-    /// </summary>
+    /// <summary>Explains why voters are missing. The fix is null if the default advice, to start a replica, applies.</summary>
     private (string Cause, string? Fix) ExplainMissingVoters(List<GroupView> groups)
     {
         var absentVoters = groups.SelectMany(static group => group.Voters.Where(voter => !IsMember(group, voter))).Distinct().ToList();
-
-        // Also match by name, because a replica without a data directory gets a new id when it restarts.
-        var runningVoters = RunningNodes.Where(node => absentVoters.Exists(voter => voter == node || _overview.GetNodeName(voter) == _overview.GetNodeName(node))).ToList();
+        var runningVoters = RunningNodes.Where(node => absentVoters.Exists(voter => IsSameReplica(voter, node))).ToList();
         var nonMembers = runningVoters.FindAll(node => groups.Exists(group => !IsMember(group, node)));
-        var departedVoters = absentVoters.FindAll(voter => !runningVoters.Exists(node => voter == node || _overview.GetNodeName(voter) == _overview.GetNodeName(node)));
-        var departureText = departedVoters.Count == 0 ? "" : $"{FormatNames(departedVoters)} {Phrases.Pluralize(departedVoters.Count, "has", "have")} left the network.";
+        var departedVoters = absentVoters.FindAll(voter => !runningVoters.Exists(node => IsSameReplica(voter, node)));
+        var departureText = departedVoters.Count == 0 ? "" : $"{FormatNamesWithHave(departedVoters)} left the network.";
         if (nonMembers.Count > 0)
         {
-            var (names, unopenedGroups) = (FormatNames(nonMembers), FormatNames(groups.Where(group => nonMembers.Exists(node => !IsMember(group, node)))));
-            return (
-                Phrases.JoinSentences($"{names} {Phrases.Pluralize(nonMembers.Count, "is running, but has", "are running, but have")} not opened {unopenedGroups}.", departureText),
-                $"If {names} {Phrases.Pluralize(nonMembers.Count, "is", "are")} starting or stopping, wait. Otherwise check that the deployed version opens {unopenedGroups} with the same name, types and options.");
+            var names = FormatNames(nonMembers);
+            var unopenedGroups = FormatNames(groups.Where(group => nonMembers.Exists(node => !IsMember(group, node))));
+            var cause = $"{names} {Phrases.Pluralize(nonMembers.Count, "is running, but has", "are running, but have")} not opened {unopenedGroups}.";
+            var fix = $"If {names} {Phrases.Pluralize(nonMembers.Count, "is", "are")} starting or stopping, wait. "
+                + $"Otherwise check that the deployed version opens {unopenedGroups} with the same name, types and options.";
+            return (Phrases.JoinSentences(cause, departureText), fix);
         }
 
-        return (
-            departedVoters.Count > 0 ? departureText
-                : runningVoters.Count > 0 || groups.Exists(static group => group.LostStateVoterCount > 0) ? "A voter has restarted without its state, and does not count until the leader has replaced it."
-                : groups.Exists(static group => group.Voters.Count < group.TargetVoterCount) ? "The group has fewer voters than Mosaik:Replicas asks for."
-                : "All voters are running, but not all of them are connected to each other.",
-            null);
+        if (departedVoters.Count > 0)
+            return (departureText, Fix: null);
+        if (runningVoters.Count > 0 || groups.Exists(static group => group.LostStateVoterCount > 0))
+            return ("A voter has restarted without its state, and does not count until the leader has replaced it.", Fix: null);
+        if (groups.Exists(static group => group.Voters.Count < group.TargetVoterCount))
+            return ("The group has fewer voters than Mosaik:Replicas asks for.", Fix: null);
+        return ("All voters are running, but not all of them are connected to each other.", Fix: null);
+
+        // Also match by name, because a replica without a data directory gets a new id when it restarts.
+        bool IsSameReplica(PeerId voter, PeerId node) => voter == node || _overview.GetNodeName(voter) == _overview.GetNodeName(node);
     }
 
     /// <summary>
@@ -194,7 +228,8 @@ internal sealed partial class HealthAnalyzer
         var pendingGroups = UnexplainedGroups.Where(group => group.BootstrapProgress is not null && !IsHaltedByMigration(group));
         foreach (var grouping in pendingGroups.GroupBy(static group => group.BootstrapProgress.GetValueOrDefault()).ToList())
         {
-            var (groups, (presentCount, requiredCount)) = (grouping.ToList(), grouping.Key);
+            var groups = grouping.ToList();
+            var (presentCount, requiredCount) = grouping.Key;
             var seedFaults = _overview.Faults.Where(fault => fault.Data.IsSeedFault && IsMember(groups[0], fault.Node)).ToList();
             var (cause, fix) = seedFaults.Count > 0 ? DescribePeerFaults(seedFaults) : ("", "");
             _problems.Add(new Problem(
@@ -202,15 +237,18 @@ internal sealed partial class HealthAnalyzer
                 FormatGroupSentence(groups, "has not been bootstrapped yet.", "have not been bootstrapped yet."),
                 Phrases.JoinSentences($"Bootstrapping needs {Phrases.FormatCount(requiredCount, "member")}, and {presentCount} {Phrases.Pluralize(presentCount, "is", "are")} present.", cause),
                 $"Calls to {FormatNames(groups)} wait or fail until then. No data is at risk.",
-                Phrases.JoinSentences($"Let the roll-out continue, or start {Phrases.FormatCount(requiredCount - presentCount, "more replica")}.", fix.Length > 0 ? $"If they are already running: {fix}" : ""))
+                Phrases.JoinSentences(
+                    $"Let the roll-out continue, or start {Phrases.FormatCount(requiredCount - presentCount, "more replica")}.",
+                    fix.Length > 0 ? $"If they are already running: {fix}" : ""))
             { Since = groups.Min(static group => group.LeaderlessSince), Subjects = ToSubjects(groups, Level.Degraded) });
         }
     }
 
     private void FindGroupsWithoutLeader()
     {
-        var groupsWithoutLeader = UnexplainedGroups.Where(group => _overview.At - group.LeaderlessSince >= MaxElectionTime && group.BootstrapProgress is null && !RequiresRestore(group)
-            && group.Members.All(member => member.Status is not null || IsUnresponsive(member.Node)));
+        var groupsWithoutLeader = UnexplainedGroups
+            .Where(group => _overview.At - group.LeaderlessSince >= MaxElectionTime && group.BootstrapProgress is null && !RequiresRestore(group))
+            .Where(group => group.Members.All(member => member.Status is not null || IsUnresponsive(member.Node))); // no report is outstanding
         foreach (var grouping in groupsWithoutLeader.GroupBy(static group => group.MissingVotersText, StringComparer.Ordinal).ToList())
         {
             var groups = grouping.ToList();
@@ -243,7 +281,7 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>Finds rolled-back writes. Collections are excluded, because they merge their writes after a partition.</summary>
+    /// <summary>Finds rolled-back writes. Collections (groups with a Store) are excluded, because they merge writes after a partition.</summary>
     private void FindRollbacks()
     {
         foreach (var item in GetRecentEvents(NodeEventKind.TakenBack, TimeSpan.FromMinutes(1)).DistinctBy(static item => item.Data.Subject))
@@ -290,7 +328,8 @@ internal sealed partial class HealthAnalyzer
         foreach (var grouping in _overview.Conflicts.GroupBy(static member => member.Group).GroupBy(members => DescribeSides([.. members]), StringComparer.Ordinal))
         {
             var names = Phrases.FormatList(grouping.Select(static members => members.First().DisplayName));
-            var fencedNodes = grouping.SelectMany(static members => members).Where(static member => member.HasFlag(MemberReportFlags.IsFenced)).Select(static member => member.Node).Distinct().ToList();
+            var fencedNodes = grouping.SelectMany(static members => members).Where(static member => member.HasFlag(MemberReportFlags.IsFenced))
+                .Select(static member => member.Node).Distinct().ToList();
             _problems.Add(new Problem(
                 Level.Unhealthy,
                 $"{names} {Phrases.Pluralize(grouping.Count(), "has", "have")} conflicting histories (split brain).",
