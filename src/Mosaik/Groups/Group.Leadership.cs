@@ -4,7 +4,9 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups;
 
-/// <content>Leadership transfer, and commands that only a leader may append.</content>
+// Leadership transfer, commands that only a leader may append, and the hooks for migrations and backups.
+// A migration copies one group's data into another group, the target. The source group is sealed (made read-only) for the copy.
+// A seal holder is a migration on this node that needs the source to stay sealed.
 public partial class Group<TCommand, TQuery, TResult>
 {
     /// <summary>The group's replicated clock. Requires <see cref="GroupOptions.AgreesOnTime"/>.</summary>
@@ -34,15 +36,15 @@ public partial class Group<TCommand, TQuery, TResult>
 
     /// <summary>
     /// Executes encoded commands only if this node is still the leader in <paramref name="term"/>. This prevents a former leader from
-    /// writing after a long pause. If the group timestamps commands, each command is prefixed with zeros that the leader replaces with the
-    /// time.
+    /// writing after a long pause.
     /// </summary>
     internal ValueTask<LogRange> ExecuteAsLeaderAsync(ReadOnlyMemory<byte>[] encodedCommands, Term term, CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         if (Options.AgreesOnTime)
-            encodedCommands = Array.ConvertAll(encodedCommands, static command => new ReadOnlyMemory<byte>([.. new byte[Protocol.AgreedClock.TimestampLength], .. command.Span]));
-        var call = Submit(new CommandCall(encodedCommands, encodedCommands.Sum(static command => (long)command.Length), SubmitMode.WaitForCommit, Scheduler) { LeaderTerm = term });
+            encodedCommands = Array.ConvertAll(encodedCommands, PrependTimestampPlaceholder);
+        var totalBytes = encodedCommands.Sum(static command => (long)command.Length);
+        var call = Submit(new CommandCall(encodedCommands, totalBytes, SubmitMode.WaitForCommit, Scheduler) { LeaderTerm = term });
         return WithTracing(call, AwaitRangeAsync([], call, cancellationToken));
     }
 
@@ -50,12 +52,7 @@ public partial class Group<TCommand, TQuery, TResult>
     /// Sends one request to the leader to seal the group (make it read-only). Returns a sentence fragment that explains why sealing is
     /// currently impossible, or null if no blocker is known.
     /// </summary>
-    internal async ValueTask<string?> RequestSealAsync()
-    {
-        string? blocker = null;
-        await Loop.InvokeAsync(() => (blocker = _driver.RequestSeal(isSealed: true)?.Reason) is null).ConfigureAwait(false);
-        return blocker;
-    }
+    internal ValueTask<string?> RequestSealAsync() => EvaluateOnLoopAsync(() => _driver.RequestSeal(isSealed: true)?.Reason);
 
     /// <inheritdoc cref="Backups.Driver.GroupBackup.IsMigrationPending"/>
     internal void MarkAsMigrationTargetForBackup(Func<bool> isMigrationPending)
@@ -72,5 +69,21 @@ public partial class Group<TCommand, TQuery, TResult>
     {
         _driver.SealHolders.AdjustCount(delta);
         Loop.Wake();
+    }
+
+    /// <summary>Prefixes a command with zeros, which the leader replaces with the time.</summary>
+    private static ReadOnlyMemory<byte> PrependTimestampPlaceholder(ReadOnlyMemory<byte> command) =>
+        new([.. new byte[Protocol.AgreedClock.TimestampLength], .. command.Span]);
+
+    /// <summary>Runs a function on the group's event loop. Returns <paramref name="fallback"/> if the loop has stopped.</summary>
+    private async ValueTask<T?> EvaluateOnLoopAsync<T>(Func<T?> function, T? fallback = default)
+    {
+        var result = fallback;
+        await Loop.InvokeAsync(() =>
+        {
+            result = function();
+            return true;
+        }).ConfigureAwait(false);
+        return result;
     }
 }

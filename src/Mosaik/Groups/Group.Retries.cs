@@ -5,11 +5,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
-// Calls that are retried across leader changes.
+// Commands and queries that are retried across leader changes. An attempt that seems to fail may still commit, so a retry could execute
+// a command twice. ExecuteOnceAsync prevents that: the command carries a deduplication id, and members skip ids that they have applied.
 public partial class Group<TCommand, TQuery, TResult>
 {
-    /// <summary>The default options for overloads without a <see cref="CallOptions"/> parameter.</summary>
-    private protected static readonly CallOptions RetryUntilCanceled = new() { Timeout = Timeout.InfiniteTimeSpan }, NoRetries = new() { Timeout = TimeSpan.Zero };
+    private protected static readonly CallOptions RetryUntilCanceled = new() { Timeout = Timeout.InfiniteTimeSpan };
+    private protected static readonly CallOptions NoRetries = new() { Timeout = TimeSpan.Zero };
 
     /// <summary>
     /// Executes a command exactly once, even across leader changes. The call is retried until the command is committed
@@ -94,13 +95,14 @@ public partial class Group<TCommand, TQuery, TResult>
         }
         catch (TimeoutException)
         {
-            throw new GroupQueryOfflineException<TQuery>(Id, query, OfflineReason.NotYetOnline, MissingVoters);
+            throw CreateNotYetOnlineError(query);
         }
 
         return await QueryAsync(query, consistency, cancellationToken).ConfigureAwait(false);
     }
 
-    internal ReadOnlyMemory<byte>[] Encode(TCommand[] commands) => CommandEncoder.Encode(_instance.Machine.CommandCodec, commands, Options, deduplicationId: null).Commands;
+    internal ReadOnlyMemory<byte>[] Encode(TCommand[] commands) =>
+        CommandEncoder.Encode(_instance.Machine.CommandCodec, commands, Options, deduplicationId: null).Commands;
 
     /// <summary>Executes a command with a deduplication id, so that the command is applied only once even if it is retried.</summary>
     /// <returns>The command's log index and result. The result is null if the command had been applied before this call started.</returns>
@@ -121,9 +123,13 @@ public partial class Group<TCommand, TQuery, TResult>
                 return (appliedCommand.Index, appliedCommand);
             if (!result.IsSuccess)
                 ThrowIfDisposed();
-            return result is { IsSuccess: true, AssignedRange: { } range }
-                ? (range.Start, null)
-                : throw CreateOfflineException([command], call.IdMayBeEvicted ? result with { Failure = new(OfflineOutcome.Unknown, OfflineReason.Overwritten) } : result);
+            if (result is { IsSuccess: true, AssignedRange: { } range })
+                return (range.Start, Applied: null);
+
+            // This node has installed a snapshot that may include the command's effect but no longer its id, so the outcome is unknown.
+            if (call.IdMayBeEvicted)
+                result = result with { Failure = new(OfflineOutcome.Unknown, OfflineReason.Overwritten) };
+            throw CreateOfflineException([command], result);
         }
         finally
         {

@@ -8,6 +8,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 // Compatibility checks for groups whose members run different releases, for example during a rolling upgrade.
+// - A feature level is a version of the state machine's behavior. The leader activates a level only if the members support it.
+// - A layout is the serialization schema of a member's commands, queries and results. Members announce their layouts, so this node can
+//   reject a command or query that another member could not decode, before sending it.
 public partial class Group<TCommand, TQuery, TResult>
 {
     /// <summary>
@@ -31,15 +34,19 @@ public partial class Group<TCommand, TQuery, TResult>
             await RequestLevelAsync(level, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Returns the merged type layout (serialization schema) of all connected members. Returns null if no member has announced a layout or
-    /// if the layouts are incompatible.
-    /// </summary>
+    /// <summary>Merges the layouts of all connected members. Returns null if none has announced a layout, or if the layouts conflict.</summary>
     internal async ValueTask<Layout?> GetPeerLayoutAsync()
     {
-        List<Layout> layouts = [];
-        await Loop.InvokeAsync(() => (layouts = [.. _driver.PeerLayouts]).Count > 0).ConfigureAwait(false);
-        return layouts.Aggregate(layouts.FirstOrDefault(), static (mergedLayout, next) => mergedLayout?.FindConflict(next) is null ? mergedLayout?.Merge(next) : null);
+        var layouts = await EvaluateOnLoopAsync(() => _driver.PeerLayouts.ToList()).ConfigureAwait(false) ?? [];
+        var merged = layouts.FirstOrDefault();
+        foreach (var layout in layouts)
+        {
+            if (merged is null || merged.FindConflict(layout) is not null)
+                return null;
+            merged = merged.Merge(layout);
+        }
+
+        return merged;
     }
 
     /// <summary>
@@ -56,7 +63,7 @@ public partial class Group<TCommand, TQuery, TResult>
             bytes.ResetWrittenCount();
             CommandEncoder.Encode(_instance.Machine.CommandCodec, command, bytes);
             if (members.FindDecodingProblem(bytes.WrittenSpan) is { } unsupportedPart)
-                return new(Id, commands.ToArray(), OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, null, unsupportedPart);
+                return new(Id, commands.ToArray(), OfflineOutcome.NotSubmitted, OfflineReason.UpgradePending, assigned: null, unsupportedPart);
         }
 
         return null;
@@ -65,13 +72,14 @@ public partial class Group<TCommand, TQuery, TResult>
     private async Task RequestLevelAsync(int level, CancellationToken cancellationToken)
     {
         if (Options.Safety == Safety.Available)
-            throw new NotSupportedException($"The group {Id:N} cannot activate feature level {level} without a quorum. Set Replicas, or use Safety.Majority.");
+            throw new NotSupportedException(
+                $"The group {Id:N} cannot activate feature level {level} without a quorum. Set Replicas, or use Safety.Majority.");
         var deadline = _groups.Context.Now + RetrySettings.DefaultTimeout;
         FeatureLevelBlocker? blocker = null;
         while (_groups.Context.Now < deadline)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            await Loop.InvokeAsync(() => (blocker = _driver.RequestFeatureLevel(level)) is null).ConfigureAwait(false);
+            blocker = await EvaluateOnLoopAsync(() => _driver.RequestFeatureLevel(level), fallback: blocker).ConfigureAwait(false);
 
             // Give up only if this node is online. A node that is still catching up may yet learn that the level is already active, even
             // though it is connected to a member with an older release.
@@ -89,14 +97,14 @@ public partial class Group<TCommand, TQuery, TResult>
             }
         }
 
-        var (reason, detail) = IsOnline
-            ? (OfflineReason.UpgradePending, blocker?.Reason ?? $"the leader has not activated feature level {level}; it may be connected to an older member")
-            : (OfflineReason.NoLeader, MissingVoters);
-        if (Status.Core.ActiveLevel < level)
-            throw new GroupOfflineException<TCommand>(Id, [], OfflineOutcome.NotSubmitted, reason, null, detail);
+        var upgradeDetail = blocker?.Reason ?? $"the leader has not activated feature level {level}; it may be connected to an older member";
+        var (reason, detail) = IsOnline ? (OfflineReason.UpgradePending, upgradeDetail) : (OfflineReason.NoLeader, MissingVoters);
+        if (Status.Core.ActiveLevel < level) // the level may have become active since the last wait
+            throw new GroupOfflineException<TCommand>(Id, [], OfflineOutcome.NotSubmitted, reason, assigned: null, detail);
     }
 
-    private MosaikDecodeException? GetQueryConflictError() => Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict
-        ? new MosaikDecodeException($"the leader {leader:N} cannot answer strong queries of this node, because {conflict}", 0)
-        : null;
+    private MosaikDecodeException? GetQueryConflictError() =>
+        Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict
+            ? new MosaikDecodeException($"the leader {leader:N} cannot answer strong queries of this node, because {conflict}", 0)
+            : null;
 }

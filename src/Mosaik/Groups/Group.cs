@@ -33,6 +33,8 @@ namespace Mosaik.Groups;
 /// <typeparam name="TResult">The type of the query results.</typeparam>
 public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDisposable
 {
+    // Each command or query becomes a call object in the driver's CallQueue. The driver runs the group's event loop, which passes the call
+    // to Raft and completes its Result. The Await...Async methods turn that result into a return value or an exception.
     private readonly NetworkGroups _groups;
     private readonly GroupInstance<TCommand, TQuery, TResult> _instance;
     private readonly GroupDriver _driver;
@@ -152,8 +154,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         var call = new CommandCall([encoded], encoded.Length, SubmitMode.WaitForCommit, Scheduler);
         if (options.Timeout != TimeSpan.Zero)
             call.EnableRetries(RetrySettings.FromOptions(options), _groups.Context.Now, deduplicatedCall: null, CancellationToken.None);
-        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck([]);
-        return WithTracing(Submit(call), AwaitIndexAsync(command, call, CancellationToken.None));
+        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands: []); // without commands, only disposal blocks a retry
+        Submit(call);
+        return WithTracing(call, AwaitIndexAsync(command, call, CancellationToken.None));
     }
 
     private protected TaskScheduler Scheduler => _groups.Context.Scheduler;
@@ -234,12 +237,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         if (consistency == Consistency.Weak)
         {
             if (!Options.AnswersBeforeOnline && IsAwaitingReplicas)
-                return ValueTask.FromException<QueryResultAt<TResult>>(new GroupQueryOfflineException<TQuery>(Id, query, OfflineReason.NotYetOnline, MissingVoters));
+                return ValueTask.FromException<QueryResultAt<TResult>>(CreateNotYetOnlineError(query));
             var machine = _instance.Machine;
-            var localQuery = new LocalQueryCall<TResult>(
-                () => machine.Query(query),
-                () => new GroupQueryOfflineException<TQuery>(Id, query, OfflineReason.NotYetOnline, MissingVoters),
-                Scheduler);
+            var localQuery = new LocalQueryCall<TResult>(() => machine.Query(query), () => CreateNotYetOnlineError(query), Scheduler);
             _driver.CallQueue.Add(localQuery);
             return localQuery.Result.WaitAsync(cancellationToken);
         }
@@ -282,8 +282,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     {
         ArgumentNullException.ThrowIfNull(commands);
         TCommand[] array = [.. commands];
-        return array.Length > 0 ? array : throw new ArgumentException(
-            "At least one command is required.", nameof(commands));
+        return array.Length > 0 ? array : throw new ArgumentException("At least one command is required.", nameof(commands));
     }
 
     private ValueTask<LogRange> AwaitRangeAsync(TCommand[] commands, SubmitMode mode, RetrySettings retry, CancellationToken cancellationToken)
@@ -302,14 +301,17 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     private protected static ValueTask<T> WithTracing<T>(CommandCall call, ValueTask<T> result) => call.Trace?.ObserveAsync(result) ?? result;
 
     private protected CommandCall Submit(
-        ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, DeduplicatedCall? deduplicatedCall = null, CancellationToken cancellationToken = default)
+        ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, DeduplicatedCall? deduplicatedCall = null,
+        CancellationToken cancellationToken = default)
     {
         ThrowIfDisposed();
         var (encoded, totalBytes) = CommandEncoder.Encode(_instance.Machine.CommandCodec, commands, Options, deduplicatedCall?.Id);
         var call = CreateCall(encoded, totalBytes, mode);
         if (retry.Timeout != TimeSpan.Zero)
             call.EnableRetries(retry, _groups.Context.Now, deduplicatedCall, cancellationToken);
-        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands.ToArray()); // checks that the members can still accept the commands
+
+        // During a rolling upgrade, a member with an older release may be unable to decode the commands. Check now and before each retry.
+        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands.ToArray());
         if (GetUpgradePendingError(commands) is not { } upgradeError)
             return Submit(call);
         call.Fail(upgradeError);
@@ -329,12 +331,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     {
         if (Tracing.IsEnabled && Options.IsTraced)
         {
-            call.Trace = CallTrace.Start(
-                call.Mode == SubmitMode.WaitForCommit ? "execute" : "feed",
-                _driver.MachineType,
-                _groups.Context.NetworkId,
-                Id,
-                call.CommandCount);
+            var operation = call.Mode == SubmitMode.WaitForCommit ? "execute" : "feed";
+            call.Trace = CallTrace.Start(operation, _driver.MachineType, _groups.Context.NetworkId, Id, call.CommandCount);
         }
 
         _driver.CallQueue.Add(call);
@@ -352,15 +350,13 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<LogRange> AwaitRangeAsync(TCommand[] commands, CommandCall call, CancellationToken cancellationToken) =>
-        ToRange(commands, await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false));
-
-    private LogRange ToRange(TCommand[] commands, in CommandCompletion result)
+    private async ValueTask<LogRange> AwaitRangeAsync(TCommand[] commands, CommandCall call, CancellationToken cancellationToken)
     {
-        if (result is { IsSuccess: true, AssignedRange: { } range })
-            return range;
-        throw CreateOfflineException(commands, result);
+        var result = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return result is { IsSuccess: true, AssignedRange: { } range } ? range : throw CreateOfflineException(commands, result);
     }
+
+    private GroupQueryOfflineException<TQuery> CreateNotYetOnlineError(TQuery query) => new(Id, query, OfflineReason.NotYetOnline, MissingVoters);
 
     private protected GroupOfflineException<TCommand> CreateOfflineException(TCommand[] commands, in CommandCompletion result)
     {

@@ -16,7 +16,7 @@ namespace Mosaik.Groups;
 public readonly record struct GroupCondition : IEquatable<GroupCondition>
 {
     private readonly Func<bool>? _isMet;
-    private readonly Func<bool, CancellationToken, ValueTask>? _wait;
+    private readonly Func<bool, CancellationToken, ValueTask>? _wait; // the bool argument is _isInverted
     private readonly bool _isInverted;
     private readonly TimeProvider? _time;
 
@@ -47,8 +47,7 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     /// The condition can never be met, because this node has diverged from the group.
     /// </exception>
     public ValueTask WaitAsync(CancellationToken cancellationToken = default) => _wait is null
-        ? throw new InvalidOperationException(
-            "The condition is uninitialized. Get it from the When property of a group.")
+        ? throw new InvalidOperationException("The condition is uninitialized. Get it from the When property of a group.")
         : _wait(_isInverted, cancellationToken);
 
     /// <summary>Waits until the condition is met or the timeout expires on the node's clock.</summary>
@@ -77,6 +76,7 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
         where T : class => new(
         () => predicate(value.Current),
         async (isInverted, token) =>
+            // Wait for the predicate to be true, or false if inverted. Only a wait that is not inverted can fail as unreachable.
             await value.WaitAsync(v => predicate(v) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false),
         isInverted: false,
         value.Clock);
@@ -88,17 +88,17 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     internal static GroupCondition CreateRecurring<T>(ObservedValue<T> value, Func<T, long> getCount, bool isMetNow, Func<T, Exception?> getFailure)
         where T : class
     {
-        var lastSeenCount = getCount(value.Current) - (isMetNow ? 1 : 0);
-        return new(
-            () => getCount(value.Current) > Volatile.Read(ref lastSeenCount),
-            async (isInverted, token) =>
-            {
-                var matchingValue = await value.WaitAsync(
-                    v => (getCount(v) > Volatile.Read(ref lastSeenCount)) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false);
-                if (!isInverted)
-                    Volatile.Write(ref lastSeenCount, getCount(matchingValue));
-            },
-            isInverted: false,
-            value.Clock);
+        var lastSeenCount = getCount(value.Current) - (isMetNow ? 1 : 0); // one less makes the first wait complete immediately
+        return new(() => HasIncreased(value.Current), WaitForCountAsync, isInverted: false, value.Clock);
+
+        bool HasIncreased(T current) => getCount(current) > Volatile.Read(ref lastSeenCount);
+
+        async ValueTask WaitForCountAsync(bool isInverted, CancellationToken token)
+        {
+            bool IsDone(T current) => isInverted ? !HasIncreased(current) : HasIncreased(current) || ThrowIfUnreachable(getFailure, current);
+            var matchingValue = await value.WaitAsync(IsDone, token).ConfigureAwait(false);
+            if (!isInverted)
+                Volatile.Write(ref lastSeenCount, getCount(matchingValue));
+        }
     }
 }

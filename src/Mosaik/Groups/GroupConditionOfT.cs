@@ -34,8 +34,7 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
     /// The condition can never be met, because this node has diverged from the group.
     /// </exception>
     public ValueTask<TValue> WaitAsync(CancellationToken cancellationToken = default) => _wait is null
-        ? throw new InvalidOperationException(
-            "The condition is uninitialized. Get it from the When property of a group.")
+        ? throw new InvalidOperationException("The condition is uninitialized. Get it from the When property of a group.")
         : _wait(cancellationToken);
 
     /// <summary>Waits until the condition is met or the timeout expires on the node's clock.</summary>
@@ -46,7 +45,8 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
     [OverloadResolutionPriority(-1)] // makes WaitAsync(default) bind to the CancellationToken overload
     public async ValueTask<TValue> WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default)
     {
-        var (self, result) = (this, default(TValue));
+        var self = this; // a lambda in a struct cannot capture this
+        var result = default(TValue);
         await TimeLimit.WaitAsync(
             async token => result = await self.WaitAsync(token).ConfigureAwait(false), timeout, _time ?? TimeProvider.System, "a group",
             cancellationToken).ConfigureAwait(false);

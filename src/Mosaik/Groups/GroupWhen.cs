@@ -33,7 +33,9 @@ public sealed class GroupWhen
         var initialStatus = Status.Current;
         return GroupCondition<PeerId>.Create(
             Status,
-            s => initialStatus.Leader is null ? s.ElectionCount > initialStatus.ElectionCount : s.LeaderChangeCount > initialStatus.LeaderChangeCount,
+            s => initialStatus.Leader is null
+                ? s.ElectionCount > initialStatus.ElectionCount // without a current leader, any elected leader is a change
+                : s.LeaderChangeCount > initialStatus.LeaderChangeCount,
             static s => s.LastLeader!.Value); // the predicate implies that a leader was elected
     }
 

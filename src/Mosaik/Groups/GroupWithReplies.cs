@@ -63,7 +63,8 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
     /// <inheritdoc cref="Group{TCommand, TQuery, TResult}.ExecuteAsync(TCommand, CallOptions, CancellationToken)" path="/summary|/param|/exception"/>
     public new ValueTask<ReplyAt<TReply>> ExecuteAsync(TCommand command, CallOptions options, CancellationToken cancellationToken = default)
     {
-        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.WaitForCommit, RetrySettings.FromOptions(options), deduplicatedCall: null, cancellationToken);
+        var retry = RetrySettings.FromOptions(options);
+        var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.WaitForCommit, retry, deduplicatedCall: null, cancellationToken);
         return WithTracing(call, AwaitReplyAsync(command, (ReplyCall<TReply>)call, cancellationToken));
     }
 
@@ -83,14 +84,14 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         TCommand command, UniqueId? id, CallOptions options, CancellationToken cancellationToken = default)
     {
         var (index, appliedCommand) = await ExecuteDeduplicatedAsync(command, id, options, cancellationToken).ConfigureAwait(false);
-        return appliedCommand is null
-            ? throw new GroupOfflineException<TCommand>(
-                Id, [command], OfflineOutcome.Unknown, OfflineReason.ReplyLost, new LogRange(index, index))
-            : new ReplyAt<TReply>((TReply)appliedCommand.Reply!, index); // the state machine's replies are always TReply
+        if (appliedCommand is null) // an earlier call with the same id executed the command
+            throw new GroupOfflineException<TCommand>(Id, [command], OfflineOutcome.Unknown, OfflineReason.ReplyLost, new LogRange(index, index));
+        return new ReplyAt<TReply>((TReply)appliedCommand.Reply!, index); // the state machine's replies are always TReply
     }
 
     /// <summary>Like <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, but returns the state machine's reply.</summary>
-    internal ValueTask<ReplyAt<TReply>> ExecuteEncodedWithReplyAsync(TCommand command, ReadOnlyMemory<byte> encoded, RetrySettings retry, CancellationToken cancellationToken)
+    internal ValueTask<ReplyAt<TReply>> ExecuteEncodedWithReplyAsync(
+        TCommand command, ReadOnlyMemory<byte> encoded, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(new ReplyCall<TReply>([encoded], encoded.Length, Scheduler), retry, cancellationToken);
         return WithTracing(call, AwaitReplyAsync(command, call, cancellationToken));

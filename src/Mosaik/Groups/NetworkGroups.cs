@@ -19,8 +19,9 @@ namespace Mosaik.Groups;
 
 /// <summary>Joins Raft groups on a node, through <c>network.Groups</c>. This class is thread-safe.</summary>
 /// <remarks>
-/// The node's peer entry lists its groups and is updated atomically with each join and leave, so a group that is left
-/// and rejoined concurrently stays listed.
+/// Joining validates the options and derives the group id from the key, the options and the state machine. The first join of an id starts
+/// the group on this node. Later joins only add handles, and disposing the last handle leaves the group. The node's peer entry (the record
+/// that it gossips) lists its groups and is updated atomically with each join and leave, so a concurrently rejoined group stays listed.
 /// </remarks>
 public sealed class NetworkGroups
 {
@@ -87,7 +88,8 @@ public sealed class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return new(this, Acquire(key, machine, new StateMachineAdapter<TCommand, TQuery, TResult>(machine, null, ResolveFormat(options)), options));
+        var adapter = new StateMachineAdapter<TCommand, TQuery, TResult>(machine, factory: null, ResolveFormat(options));
+        return new(this, Acquire(key, machine, adapter, options));
     }
 
     /// <summary>
@@ -110,9 +112,9 @@ public sealed class NetworkGroups
         GroupKey key, Func<IStateMachine<TCommand, TQuery, TResult>> machineFactory, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machineFactory);
-        var machine = machineFactory() ?? throw new ArgumentException(
-            "The state machine factory returned null.", nameof(machineFactory));
-        return new(this, Acquire(key, machine, new StateMachineAdapter<TCommand, TQuery, TResult>(machine, machineFactory, ResolveFormat(options)), options));
+        var machine = machineFactory() ?? throw new ArgumentException("The state machine factory returned null.", nameof(machineFactory));
+        var adapter = new StateMachineAdapter<TCommand, TQuery, TResult>(machine, machineFactory, ResolveFormat(options));
+        return new(this, Acquire(key, machine, adapter, options));
     }
 
     /// <summary>Joins a group with a state machine that replies to commands.</summary>
@@ -125,7 +127,8 @@ public sealed class NetworkGroups
         GroupKey key, IStateMachine<TCommand, TQuery, TResult, TReply> machine, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return new(this, Acquire(key, machine, new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, null, ResolveFormat(options)), options));
+        var adapter = new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, factory: null, ResolveFormat(options));
+        return new(this, Acquire(key, machine, adapter, options));
     }
 
     /// <summary>Joins a group with a factory for a state machine that replies to commands.</summary>
@@ -138,10 +141,9 @@ public sealed class NetworkGroups
         GroupKey key, Func<IStateMachine<TCommand, TQuery, TResult, TReply>> machineFactory, GroupOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(machineFactory);
-        var machine = machineFactory() ?? throw new ArgumentException(
-            "The state machine factory returned null.", nameof(machineFactory));
-        return new(
-            this, Acquire(key, machine, new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, machineFactory, ResolveFormat(options)), options));
+        var machine = machineFactory() ?? throw new ArgumentException("The state machine factory returned null.", nameof(machineFactory));
+        var adapter = new ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(machine, machineFactory, ResolveFormat(options));
+        return new(this, Acquire(key, machine, adapter, options));
     }
 
     /// <summary>Joins a group without state, for leader election only.</summary>
@@ -154,10 +156,7 @@ public sealed class NetworkGroups
 
     internal GroupDriver? Find(GroupId group) => Context.Definitions.Find(group);
 
-    /// <summary>
-    /// Wakes all groups so that they re-read node-wide state. Called when a seed peer responds, and when another process starts or stops
-    /// using this node's identity.
-    /// </summary>
+    /// <summary>Makes all groups re-read node-wide state: whether a seed peer has responded, or another process uses this node's id.</summary>
     internal void WakeAll()
     {
         foreach (var driver in Drivers)
@@ -224,67 +223,31 @@ public sealed class NetworkGroups
         return names;
     }
 
-    /// <summary>
-    /// Returns the group's family id. Groups in the same family are treated as conflicting configurations of one logical group. Collections
-    /// are in the same family if they have the same name. Groups registered with the .NET host are in the same family if they have the same
-    /// key and signature (the state machine's version id). Other groups are in the same family if they differ only in the safety mode, the
-    /// secret, the format or the state machine's class name.
-    /// </summary>
-    private static UniqueId GetFamilyId(GroupKey key, GroupId idWithoutMachineName, UniqueId signature, GroupOptions options) =>
-        options.Collection is not null ? GroupDefinition.GetCollectionFamily(GroupKey.FromName(key.Secret, options.Secret))
-        : options.IsHosted ? key.Secret.Hashed().Derive("hosted").Derive(signature)
-        : idWithoutMachineName.Derive("group");
-
     private static string GetLabel<TCommand, TQuery, TResult>(StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options) =>
         options.Label ?? (adapter.Format.IsPostcard ? adapter.MachineType.Name : $"{adapter.MachineType.Name} ({adapter.Format})");
 
     /// <summary>Adds a handle to a group, and joins the group if necessary.</summary>
     private GroupInstance<TCommand, TQuery, TResult> Acquire<TCommand, TQuery, TResult>(
-        GroupKey key,
-        IStateMachine<TCommand, TQuery, TResult> machine,
-        StateMachineAdapter<TCommand, TQuery, TResult> adapter,
-        GroupOptions? options)
+        GroupKey key, IStateMachine<TCommand, TQuery, TResult> machine, StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions? options)
     {
         ArgumentNullException.ThrowIfNull(key);
-        options = WithDefaultSafety(options ?? new GroupOptions(), () => machine.Preference);
-        if (options.Consensus is { InheritedElectionTimeout: null } consensus)
-            options = options with { Consensus = consensus with { InheritedElectionTimeout = options.ElectionTimeout ?? Context.Options.ElectionTimeout } };
-        options.Validate();
-        options = ApplyNodeConstraints(Context.Policy.PrepareGroup?.Invoke(options, machine is NoOp ? null : machine.StateSync) ?? options);
+        options = ResolveOptions(options ?? new GroupOptions(), machine);
         OptionCheck.Require(options.Secret is null || !key.IsSecret, nameof(options.Secret), "must not be set for a group that has its own key");
         var originalKey = key;
-        // In these cases key.Secret holds only a name, from which the real key is derived.
         if (options.Secret is not null || options.Collection is not null)
-            (options, key) = (options with { KeyName = (StoreId)key.Secret }, GroupKey.FromName(key.Secret, options.Secret));
-        if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
-            throw new MosaikConfigurationException(nameof(GroupOptions.Role), "must be Learner for a state machine "
-                + "whose Preference is Observer");
-        var sync = machine.StateSync;
-        if (sync is LogReplaySync replay)
-            replay.Validate();
-        else if (sync is SnapshotSync snapshots && machine is ISnapshotable)
-            snapshots.Validate();
-        else if (sync is SnapshotSync)
-            throw new MosaikConfigurationException(
-                nameof(machine.StateSync), $"is {nameof(SnapshotSync)}, so {machine.GetType().Name} must implement "
-                    + $"{nameof(ISnapshotable)}");
-        else if (sync is not ISyncSchemeSource)
-            throw new MosaikConfigurationException(
-                nameof(machine.StateSync),
-                $"is {sync?.GetType().Name ?? "null"}, but must be {nameof(LogReplaySync)} or {nameof(SnapshotSync)}");
-        if (adapter.Format.IsPostcard)
-            _wireNames.Resolve(machine.GetType());
-        var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
-        if (options.AgreesOnTime)
-            signature = signature.Derive(AgreedClock.Signature);
-        GroupId ComputeIdWithoutSafety(GroupKey groupKey, string? machineName, IEnumerable<ITicketValidator> tickets) => GroupIdentity.ComputeId(
-            groupKey, options.Consensus, signature, TransferStore.GetSignature(machine, MachineFormat.WithMachineName(sync, machineName)), tickets, Safety.Available);
-        var family = GetFamilyId(originalKey, ComputeIdWithoutSafety(originalKey, "", options.IsIdentifiedByKey ? [] : options.Tickets), machine.Signature, options);
-        var definition = new GroupDefinition(ComputeIdWithoutSafety(key, adapter.Format.WireName, options.Tickets), family, options.Safety, GroupFile.RemoveCollectionId(GetLabel(adapter, options)))
         {
-            AllowsEmptyStart = options.AllowEmptyStart,
-            FamilyWithoutSecret = options is { Collection: not null, Secret: not null } ? GroupDefinition.GetCollectionFamily(originalKey) : default(UniqueId?),
-        };
+            // In these cases key.Secret holds only a name, from which the real key is derived.
+            options = options with { KeyName = (StoreId)key.Secret };
+            key = GroupKey.FromName(key.Secret, options.Secret);
+        }
+
+        if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
+            throw new MosaikConfigurationException(nameof(GroupOptions.Role), "must be Learner for a state machine whose Preference is Observer");
+        var sync = machine.StateSync;
+        ValidateStateSync(machine, sync);
+        if (adapter.Format.IsPostcard) // with this format, the state machine's type name is part of the group id
+            _wireNames.Resolve(machine.GetType());
+        var definition = CreateDefinition(key, originalKey, machine, adapter, options, sync);
         lock (_lock)
         {
             if (_isStopped)
@@ -305,39 +268,94 @@ public sealed class NetworkGroups
 
     private DatumFormat ResolveFormat(GroupOptions? options) => options?.Format ?? Context.DefaultFormat;
 
-    /// <summary>
-    /// Applies the node's default safety mode if the options do not specify a mode. If the default mode uses a quorum, a state machine with
-    /// the Observer preference joins as a learner.
-    /// </summary>
-    private GroupOptions WithDefaultSafety(GroupOptions options, Func<LeadershipPreference> getPreference) => options.IsSafetySet ? options : options with
+    private static void ValidateStateSync(object machine, IStateSync? sync)
     {
-        Safety = Context.DefaultSafety,
-        Role = options.Role ?? (Context.DefaultSafety.VoterCount > 0 && getPreference().IsObserver ? GroupRole.Learner : null),
-    };
+        if (sync is LogReplaySync replay)
+            replay.Validate();
+        else if (sync is SnapshotSync snapshots && machine is ISnapshotable)
+            snapshots.Validate();
+        else if (sync is SnapshotSync)
+            throw new MosaikConfigurationException(
+                "StateSync", $"is {nameof(SnapshotSync)}, so {machine.GetType().Name} must implement {nameof(ISnapshotable)}");
+        else if (sync is not ISyncSchemeSource)
+            throw new MosaikConfigurationException(
+                "StateSync", $"is {sync?.GetType().Name ?? "null"}, but must be {nameof(LogReplaySync)} or {nameof(SnapshotSync)}");
+    }
+
+    /// <summary>
+    /// Computes the group's id and its family. Changing a setting such as the safety mode changes the id, but not the family. Two ids in one
+    /// family therefore reveal conflicting configurations of the same logical group.
+    /// </summary>
+    private static GroupDefinition CreateDefinition<TCommand, TQuery, TResult>(
+        GroupKey key, GroupKey originalKey, IStateMachine<TCommand, TQuery, TResult> machine,
+        StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync)
+    {
+        var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
+        if (options.AgreesOnTime)
+            signature = signature.Derive(AgreedClock.Signature);
+        var idWithoutMachineName = ComputeIdWithoutSafety(originalKey, machineName: "", options.IsIdentifiedByKey ? [] : options.Tickets);
+        var family = GetFamilyId(originalKey, idWithoutMachineName, machine.Signature, options);
+        var idWithoutSafety = ComputeIdWithoutSafety(key, adapter.Format.WireName, options.Tickets);
+        var isCollectionWithSecret = options is { Collection: not null, Secret: not null };
+        return new GroupDefinition(idWithoutSafety, family, options.Safety, GroupFile.RemoveCollectionId(GetLabel(adapter, options)))
+        {
+            AllowsEmptyStart = options.AllowEmptyStart,
+            FamilyWithoutSecret = isCollectionWithSecret ? GroupDefinition.GetCollectionFamily(originalKey) : default(UniqueId?),
+        };
+
+        GroupId ComputeIdWithoutSafety(GroupKey groupKey, string? machineName, IEnumerable<ITicketValidator> tickets)
+        {
+            var syncSignature = TransferStore.GetSignature(machine, MachineFormat.WithMachineName(sync, machineName));
+            return GroupIdentity.ComputeId(groupKey, options.Consensus, signature, syncSignature, tickets, Safety.Available);
+        }
+    }
+
+    private static UniqueId GetFamilyId(GroupKey key, GroupId idWithoutMachineName, UniqueId signature, GroupOptions options)
+    {
+        if (options.Collection is not null) // one family per collection name and secret
+            return GroupDefinition.GetCollectionFamily(GroupKey.FromName(key.Secret, options.Secret));
+        if (options.IsHosted) // registered with the .NET host: one family per key and signature (the state machine's version id)
+            return key.Secret.Hashed().Derive("hosted").Derive(signature);
+        return idWithoutMachineName.Derive("group"); // ignores the safety mode, the secret, the format and the state machine's class name
+    }
+
+    /// <summary>Fills in the node's defaults, validates the options, and lets the node's policy adjust or reject them.</summary>
+    private GroupOptions ResolveOptions<TCommand, TQuery, TResult>(GroupOptions options, IStateMachine<TCommand, TQuery, TResult> machine)
+    {
+        if (!options.IsSafetySet)
+        {
+            var defaultsToLearner = options.Role is null && DefaultSafety.VoterCount > 0 && machine.Preference.IsObserver;
+            options = options with { Safety = DefaultSafety, Role = defaultsToLearner ? GroupRole.Learner : options.Role };
+        }
+
+        var electionTimeout = options.ElectionTimeout ?? Context.Options.ElectionTimeout;
+        if (options.Consensus is { InheritedElectionTimeout: null } consensus)
+            options = options with { Consensus = consensus with { InheritedElectionTimeout = electionTimeout } };
+        options.Validate();
+        var adjustedOptions = Context.Policy.PrepareGroup?.Invoke(options, machine is NoOp ? null : machine.StateSync);
+        return ApplyNodeConstraints(adjustedOptions ?? options);
+    }
+
+    private bool IsPersisted(GroupOptions options) => Context.DataDirectory is not null && (options.IsStored ?? true);
 
     /// <summary>Validates and adjusts the options that depend on this node's id and data directory.</summary>
     private GroupOptions ApplyNodeConstraints(GroupOptions options)
     {
         if (options.IsStored == true && Context.DataDirectory is null)
-            throw new MosaikConfigurationException(nameof(options.IsStored),
-                "is true, so NetworkOptions.DataDirectory must be set");
+            throw new MosaikConfigurationException(nameof(options.IsStored), "is true, so NetworkOptions.DataDirectory must be set");
         if (options.Safety is not Safety.StrictProfile)
             return options;
         if (!options.Safety.AllowsVoter(Context.LocalId))
             return options with { Role = GroupRole.Learner };
-        return Context.DataDirectory is not null && options.IsStored != false ? options : throw new MosaikConfigurationException(
-            nameof(options.Safety), "is Strict and lists this node as a voter, so the group must be persisted: set "
-                + "NetworkOptions.DataDirectory");
+        return IsPersisted(options) ? options : throw new MosaikConfigurationException(
+            nameof(options.Safety), "is Strict and lists this node as a voter, so the group must be persisted: set NetworkOptions.DataDirectory");
     }
 
-    /// <summary>
-    /// Adds a group to the local peer entry and then creates the group. This order ensures that no group is created if the peer entry is
-    /// full.
-    /// </summary>
+    /// <summary>Adds a group to the local peer entry before creating the group, so that no group is created if the entry is full.</summary>
     private T RegisterAndCreate<T>(GroupDefinition definition, GroupOptions options, Func<OpenGroupRegistration, T> create)
         where T : GroupInstance
     {
-        var announcement = DefinitionDriver.CreateInitialAnnouncement(definition, options, isStored: options.IsStored != false && Context.DataDirectory is not null);
+        var announcement = DefinitionDriver.CreateInitialAnnouncement(definition, options, isStored: IsPersisted(options));
         var registration = Context.Definitions.Add(definition, announcement);
         try
         {
@@ -358,8 +376,7 @@ public sealed class NetworkGroups
         var machineType = adapter.MachineType;
         if (existing is not GroupInstance<TCommand, TQuery, TResult> typedInstance || existing.MachineType != machineType)
             throw new MosaikConfigurationException(
-                "machine", $"is a {machineType.Name}, but this node has already joined the group with a "
-                    + $"{existing.MachineType.Name}");
+                "machine", $"is a {machineType.Name}, but this node has already joined the group with a {existing.MachineType.Name}");
         if (adapter.HasReplies && !existing.HasReplies)
             throw new MosaikConfigurationException(
                 "machine", "replies to commands, but this node has already joined the group without replies; use the "
@@ -372,16 +389,14 @@ public sealed class NetworkGroups
     }
 
     private GroupInstance<TCommand, TQuery, TResult> Create<TCommand, TQuery, TResult>(
-        GroupKey key,
-        OpenGroupRegistration registration,
-        IStateMachine<TCommand, TQuery, TResult> machine,
-        StateMachineAdapter<TCommand, TQuery, TResult> adapter,
-        GroupOptions options,
-        IStateSync sync)
+        GroupKey key, OpenGroupRegistration registration, IStateMachine<TCommand, TQuery, TResult> machine,
+        StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync)
     {
         var id = registration.Definition.Id;
-        if ((options.Collection is { } collection ? collection.Name : options.Name ?? machine.GetType().Name.Split('`')[0]) is { } name)
-            RecentNames.Add(id, name);
+        var typeName = machine.GetType().Name.Split('`')[0];
+        var displayName = options.Collection is { } collection ? collection.Name : options.Name ?? typeName;
+        if (displayName is not null)
+            RecentNames.Add(id, displayName);
         var context = new GroupContext(Context, key, registration.Definition, options, new GroupMetrics(Context.Meter, Context.NetworkId, id))
         {
             RequiresPeerExtensions = machine.RequiresExtendedPeers,
@@ -390,8 +405,11 @@ public sealed class NetworkGroups
             // This id detects that a changed key would leave existing data behind. A stateless group has no data to lose.
             HostedId = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
         };
-        context.Layouts = LayoutGuard.Create(context, options.Layouts ?? GroupLayouts.Create(adapter.CommandCodec, adapter.QueryCodec, adapter.ResultCodec));
+        var layouts = options.Layouts ?? GroupLayouts.Create(adapter.CommandCodec, adapter.QueryCodec, adapter.ResultCodec);
+        context.Layouts = LayoutGuard.Create(context, layouts); // checks that the members' serialization schemas (layouts) are compatible
         adapter.Attach(context);
+
+        // The scheme is the protocol by which a lagging member catches up.
         var scheme = sync is SnapshotSync snapshots
             ? new StateScheme(TransferStore.Create(machine, adapter, Context))
             {
@@ -405,8 +423,9 @@ public sealed class NetworkGroups
         adapter.Time = context.ClockSampler?.Time;
         adapter.Watchdog = context.ApplyWatchdog;
         var log = options.LogStore ?? new InMemoryLogStore();
-        var dataDirectory = options.IsStored == false ? null : Context.DataDirectory;
-        var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = dataDirectory is not null && context.RequiresQuorum, MaxLevel = adapter.MaxFeatureLevel };
+        var dataDirectory = IsPersisted(options) ? Context.DataDirectory : null;
+        var isDurable = dataDirectory is not null && context.RequiresQuorum;
+        var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = isDurable, MaxLevel = adapter.MaxFeatureLevel };
         var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, scheme), registration, dataDirectory, OnFailed);
         adapter.Traces = driver.Traces;
         return new GroupInstance<TCommand, TQuery, TResult>(driver, registration, options, adapter);
@@ -449,9 +468,7 @@ public sealed class NetworkGroups
             MaxBatchCommands = options.MaxBatchCommands,
             MaxBufferedBytes = options.MaxBufferedBytes,
         };
-        return replay is null
-            ? settings
-            : settings with { ReplayBatchSize = replay.BatchSize, ReplayFetchTimeout = replay.FetchTimeout };
+        return replay is null ? settings : settings with { ReplayBatchSize = replay.BatchSize, ReplayFetchTimeout = replay.FetchTimeout };
     }
 
     private void OnFailed(GroupDriver driver)

@@ -10,10 +10,13 @@ namespace Mosaik.Groups.Driver;
 /// <summary>
 /// The snapshot store for an <see cref="IStateTransfer"/> state machine. Instead of a full snapshot, a member sends only an offer:
 /// application-defined data that describes how to get the state. The receiving state machine then fetches the state itself.
-/// <paramref name="machine"/> is never replaced, because a state machine is rebuilt only in groups that retain their whole log.
-/// <paramref name="withGroupState"/> prepends the state that the group maintains (replicated clock and deduplication ids) to a snapshot,
-/// and <paramref name="fullStore"/> saves and loads full snapshots.
 /// </summary>
+/// <remarks>
+/// The sender calls <see cref="CreateOffer"/>. The receiver passes the offer to <see cref="StartFetch"/>, polls until the fetch is done, and
+/// loads the result like a full snapshot. <paramref name="fullStore"/> saves and loads full snapshots. <paramref name="withGroupState"/>
+/// prepends the state that the group itself maintains (replicated clock and deduplication ids) to a snapshot. Keeping a reference to
+/// <paramref name="machine"/> is safe, because only groups without snapshots ever replace their state machine instance.
+/// </remarks>
 internal sealed partial class TransferStore(
     IStateTransfer machine, Func<ISnapshotable, ISnapshotable> withGroupState, IStateStore fullStore, LinkContext linkContext, ILogger logger, GroupId group)
     : IFetchingStore
@@ -33,25 +36,24 @@ internal sealed partial class TransferStore(
     public static IStateStore Create<TCommand, TQuery, TResult>(object machine, StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupsContext context)
     {
         var fullStore = adapter.CreateSnapshotStore(context.Logger);
-        return machine is not IStateTransfer fetcher ? fullStore : new TransferStore(
-            fetcher,
-            adapter.WithGroupState,
-            fullStore,
-            context.Discovery.Driver.Node.Links,
-            context.Logger,
-            adapter.GroupId);
+        if (machine is not IStateTransfer fetcher)
+            return fullStore;
+        return new TransferStore(fetcher, adapter.WithGroupState, fullStore, context.Discovery.Driver.Node.Links, context.Logger, adapter.GroupId);
     }
 
     /// <summary>Returns the signature (configuration fingerprint) of the catch-up mechanism, which is part of the group id.</summary>
     /// <exception cref="MosaikConfigurationException">
     /// The state machine implements <see cref="IStateTransfer"/>, but does not use snapshots.
     /// </exception>
-    public static UniqueId GetSignature(object machine, IStateSync sync) =>
-        machine is not IStateTransfer ? sync.Signature
-        : sync is SnapshotSync ? sync.Signature.Derive("state transfer")
-        : throw new MosaikConfigurationException(
-            "StateSync", $"must be {nameof(SnapshotSync)}, because {machine.GetType().Name} implements "
-                + $"{nameof(IStateTransfer)}");
+    public static UniqueId GetSignature(object machine, IStateSync sync)
+    {
+        if (machine is not IStateTransfer)
+            return sync.Signature;
+        if (sync is SnapshotSync)
+            return sync.Signature.Derive("state transfer");
+        throw new MosaikConfigurationException(
+            "StateSync", $"must be {nameof(SnapshotSync)}, because {machine.GetType().Name} implements {nameof(IStateTransfer)}");
+    }
 
     public ISnapshotReader Save() => fullStore.Save();
 
@@ -131,7 +133,7 @@ internal sealed partial class TransferStore(
             if (!_isCompleted)
                 return FetchProgress.Running;
             var state = _state;
-            Abandon();
+            Abandon(); // makes CancelWhenAbandonedAsync release _state and exit
             if (state is null)
                 return FetchProgress.Failed;
             chunks = state;

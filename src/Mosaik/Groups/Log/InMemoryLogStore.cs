@@ -16,7 +16,7 @@ public sealed class InMemoryLogStore : ILogStore
     private readonly List<LogSegment> _segments = [];
     private readonly List<int> _sharedEntryScratch = [];
 
-    // The log index that precedes the first slot of the first segment.
+    // A slot is an entry's zero-based position across all segments: slot n holds the log index _baseIndex + 1 + n.
     private ulong _baseIndex;
     private LogCursor _lastPruned;
     private ulong _lastIndex;
@@ -134,7 +134,8 @@ public sealed class InMemoryLogStore : ILogStore
     {
         for (var slot = entries.Start.Value - 1 - _baseIndex; slot < entries.End.Value - _baseIndex && !values.IsEmpty; slot++)
         {
-            var (segment, slotInSegment) = (_segments[(int)(slot / SegmentLength)], (int)(slot % SegmentLength));
+            var segment = _segments[(int)(slot / SegmentLength)];
+            var slotInSegment = (int)(slot % SegmentLength);
             segment.Replace(slotInSegment, SharedEntry.Create(segment.GetBytes(slotInSegment), ref values, _sharedEntryScratch));
         }
     }

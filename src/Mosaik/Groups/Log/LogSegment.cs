@@ -28,7 +28,7 @@ internal sealed class LogSegment(LogSegment? previous)
     private ulong[]? _terms;
     private int _count;
 
-    private int UsedBlockBytes => _count == 0 ? 0 : _endOffsets[_count - 1];
+    private int UsedBlockBytes => GetStartOffset(_count);
 
     public void Append(ulong term, ReadOnlyMemory<byte> entry)
     {
@@ -62,7 +62,7 @@ internal sealed class LogSegment(LogSegment? previous)
 
     public ReadOnlyMemory<byte> GetBytes(int slot)
     {
-        var start = slot == 0 ? 0 : _endOffsets[slot - 1];
+        var start = GetStartOffset(slot);
         var end = _endOffsets[slot];
         return start == end && _largeEntries is not null ? _largeEntries[slot] : _block.AsMemory(start, end - start);
     }
@@ -70,7 +70,7 @@ internal sealed class LogSegment(LogSegment? previous)
     /// <summary>The total size of the entries from slot <paramref name="from"/> up to, but excluding, slot <paramref name="to"/>.</summary>
     public long GetSize(int from, int to)
     {
-        long size = to == 0 ? 0 : _endOffsets[to - 1] - (from == 0 ? 0 : _endOffsets[from - 1]);
+        long size = to == 0 ? 0 : _endOffsets[to - 1] - GetStartOffset(from);
         for (var slot = from; _largeEntries is not null && slot < to; slot++)
             size += _largeEntries[slot].Length;
         return size;
@@ -89,6 +89,8 @@ internal sealed class LogSegment(LogSegment? previous)
 
     private static byte[] AllocateBlock(int length) =>
         GC.AllocateUninitializedArray<byte>(Math.Clamp(length, MinBlockBytes, Capacity * MaxCopiedBytes));
+
+    private int GetStartOffset(int slot) => slot == 0 ? 0 : _endOffsets[slot - 1];
 
     private void Reallocate(int usedBytes, int length)
     {

@@ -6,6 +6,8 @@ namespace Mosaik.Groups;
 /// An applied log entry that saves memory by referencing the values stored in the state machine instead of duplicating them. (If the state
 /// machine referenced the log instead, one small row could keep a whole batch in memory.) Each read reassembles the entry's bytes. Reads
 /// are rare: they are needed only to catch up lagging members and to merge data after a partition.
+/// <para>A gap is the bytes before a value. With the values AAA and BBB, the entry "x=AAA,y=BBB;" has the gap lengths 2 and 3, and only
+/// its unshared bytes "x=,y=;" are copied.</para>
 /// </summary>
 internal sealed class SharedEntry : MemoryManager<byte>
 {
@@ -19,7 +21,10 @@ internal sealed class SharedEntry : MemoryManager<byte>
 
     private SharedEntry(ReadOnlySpan<byte> entry, ReadOnlyMemory<byte>[] values, int[] gapLengths, int unsharedLength)
     {
-        (_values, _gapLengths, _unsharedBytes, _length) = (values, gapLengths, new byte[unsharedLength], entry.Length);
+        _values = values;
+        _gapLengths = gapLengths;
+        _unsharedBytes = new byte[unsharedLength];
+        _length = entry.Length;
         var unshared = _unsharedBytes.AsSpan();
         for (var i = 0; i < values.Length; i++)
         {
@@ -47,8 +52,12 @@ internal sealed class SharedEntry : MemoryManager<byte>
     {
         gapLengths.Clear();
         var sharedBytes = 0;
-        for (var unread = entry.Span; gapLengths.Count < values.Length && values[gapLengths.Count] is var value && unread.IndexOf(value.Span) is >= 0 and var gap;)
+        var unread = entry.Span;
+        foreach (var value in values)
         {
+            var gap = unread.IndexOf(value.Span);
+            if (gap < 0)
+                break;
             gapLengths.Add(gap);
             sharedBytes += value.Length;
             unread = unread[(gap + value.Length)..];

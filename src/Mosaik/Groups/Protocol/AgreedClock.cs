@@ -6,10 +6,13 @@ namespace Mosaik.Groups.Protocol;
 
 /// <summary>
 /// The replicated clock of a group, also called the agreed time: the highest timestamp that a leader has attached to an applied command, in
-/// Unix milliseconds (docs/protocol/groups.md#agreed-time). The clock moves backward (rewinds) only when a timestamp has the rewind flag.
+/// Unix milliseconds (docs/protocol/groups.md#agreed-time). It is equal on all members at the same log index, and is included in snapshots.
 /// </summary>
 /// <remarks>
-/// <see cref="Time"/> is part of the replicated state. It is equal on all members at the same log index, and is included in snapshots.
+/// <para>The leader normally stamps commands with the voters' wall time. If their wall clocks are set back, this clock is ahead of them. By
+/// default it then keeps running at 90% of real time until they catch up. With <see cref="FollowsWallClock"/>, it instead pauses if it is
+/// slightly ahead, and rewinds if it is far ahead: the leader sets a flag in the timestamp that lets the clock jump backward.</para>
+/// <para>Every <c>now</c> parameter and every <c>TimeSpan?</c> field is a local monotonic time, which is not replicated.</para>
 /// </remarks>
 internal sealed class AgreedClock
 {
@@ -33,23 +36,18 @@ internal sealed class AgreedClock
     // How long this clock must be ahead before it pauses or rewinds. The delays filter out brief backward jumps of the voters' wall clocks.
     private static readonly TimeSpan PauseDelay = TimeSpan.FromSeconds(5), RewindDelay = TimeSpan.FromSeconds(30);
 
-    // The agreed time from which GetMinTimestamp extrapolates. The other fields, like every "now", are local monotonic times: when that
-    // bound was observed, since when this clock has been ahead of the voters' wall clocks, and since when by more than MaxPauseMs.
-    private long _lowerBound;
-    private TimeSpan? _lowerBoundAt, _aheadSince, _farAheadSince;
+    private long _lowerBound; // the agreed time from which GetMinTimestamp extrapolates
+    private TimeSpan? _lowerBoundAt; // when _lowerBound was observed
+    private TimeSpan? _aheadSince; // null unless this clock is ahead of the voters' wall clocks; comparisons with null are false
+    private TimeSpan? _farAheadSince; // null unless this clock is ahead by more than MaxPauseMs
 
-    /// <summary>
-    /// An id that is hashed into the signature (configuration fingerprint) of every state machine whose commands have timestamps.
-    /// </summary>
+    /// <summary>An id that is hashed into the group id if the group's commands have timestamps.</summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/agreed-time/1");
 
     /// <summary>The agreed time in Unix milliseconds, or zero before the first command is applied.</summary>
     public long Time { get; private set; }
 
-    /// <summary>
-    /// Whether this clock pauses or rewinds when it is ahead of the voters' wall clocks. State machines that store absolute times need
-    /// this.
-    /// </summary>
+    /// <summary>Whether this clock pauses or rewinds when it is ahead. State machines that store absolute times need this.</summary>
     public bool FollowsWallClock { get; init; }
 
     /// <summary>Whether <see cref="RewindLevel"/> is active.</summary>
@@ -103,10 +101,17 @@ internal sealed class AgreedClock
         if (!FollowsWallClock)
             return;
 
-        // A paused clock stays paused while there are too few samples. Otherwise it would jump ahead by the length of the pause.
-        if (maxQuorumOffset is not null)
-            _aheadSince = QuorumClock.ToOffset(GetMinTimestamp(now), now) - maxQuorumOffset > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
-        _farAheadSince = QuorumClock.ToOffset(Time, now) - maxQuorumOffset > MaxPauseMs ? _farAheadSince ?? now : null;
+        if (maxQuorumOffset is not { } quorumOffset)
+        {
+            // Keep _aheadSince, so that a paused clock stays paused. Otherwise the clock would jump ahead by the length of the pause.
+            _farAheadSince = null;
+            return;
+        }
+
+        var isAhead = QuorumClock.ToOffset(GetMinTimestamp(now), now) - quorumOffset > QuorumClock.ToleranceMs;
+        var isFarAhead = QuorumClock.ToOffset(Time, now) - quorumOffset > MaxPauseMs;
+        _aheadSince = isAhead ? _aheadSince ?? now : null;
+        _farAheadSince = isFarAhead ? _farAheadSince ?? now : null;
     }
 
     public bool NeedsRewind(TimeSpan now) => now - _farAheadSince >= RewindDelay;
@@ -117,16 +122,23 @@ internal sealed class AgreedClock
     /// </summary>
     public void Advance(long timestamp, TimeSpan now)
     {
-        if (timestamp <= Time)
+        if (timestamp <= Time) // never true with the rewind flag, which is a high bit
             return;
         if (timestamp >= RewindFlag)
             Reset();
         Time = ClearRewindFlag(timestamp);
-        if (Time > GetMinTimestamp(now) || (_farAheadSince is null && now - _aheadSince >= PauseDelay))
+
+        // Restart the extrapolation if the clock has overtaken it, or if the clock is paused and the extrapolation must not run ahead.
+        var isPaused = _farAheadSince is null && _aheadSince is { } aheadSince && now - aheadSince >= PauseDelay;
+        if (Time > GetMinTimestamp(now) || isPaused)
             (_lowerBound, _lowerBoundAt) = (Time, now);
     }
 
-    public void Reset() => (Time, _lowerBound, _lowerBoundAt, _aheadSince, _farAheadSince) = (0, 0, null, null, null);
+    public void Reset()
+    {
+        Time = _lowerBound = 0;
+        _lowerBoundAt = _aheadSince = _farAheadSince = null;
+    }
 
     public ReadOnlyMemory<byte> Save()
     {
@@ -149,5 +161,6 @@ internal sealed class AgreedClock
     /// The lowest timestamp that a leader may assign. It advances at 90% of real time, so that entries still expire while the voters' wall
     /// clocks are behind this clock.
     /// </summary>
-    private long GetMinTimestamp(TimeSpan now) => _lowerBoundAt is { } observedAt ? _lowerBound + ((now - observedAt).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
+    private long GetMinTimestamp(TimeSpan now) =>
+        _lowerBoundAt is { } observedAt ? _lowerBound + ((now - observedAt).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
 }

@@ -10,6 +10,10 @@ namespace Mosaik.Groups.Driver.Traces;
 /// Creates tracing spans for the commands that this member applies. Each span belongs to the trace of the caller that submitted the
 /// command. Used only on the group's event loop, and only while a trace listener is attached.
 /// </summary>
+/// <remarks>
+/// Log entries carry no trace context. The submitting node sends the context separately, as a <see cref="TraceRecord"/> that names the log
+/// range of its commands. The <see cref="TraceCorrelator"/> matches these records with the applied batches, whichever arrives first.
+/// </remarks>
 internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func<bool> isLeader)
 {
     private readonly TraceCorrelator _correlator = new();

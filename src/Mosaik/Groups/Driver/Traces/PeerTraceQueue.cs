@@ -71,7 +71,8 @@ internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<Pe
 
     private async Task SendAsync(CancellationToken cancellationToken)
     {
-        var link = await Deadline.RunAsync(context.TimeProvider, OperationTimeout, "Connecting", peer, token => openAsync(peer, token), cancellationToken).ConfigureAwait(false);
+        var link = await Deadline.RunAsync(
+            context.TimeProvider, OperationTimeout, "Connecting", peer, token => openAsync(peer, token), cancellationToken).ConfigureAwait(false);
         await using var linkScope = link.ConfigureAwait(false);
         do
         {

@@ -9,6 +9,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <summary>
 /// The result of searching the data directory for stored groups that conflict with the group being opened: they have the same name but
 /// different settings, and therefore a different id (docs/protocol/definitions.md#on-the-disk).
+/// For example, a map that was stored in Available mode (no quorum) gets a new id in Majority mode, and would otherwise silently start empty.
 /// </summary>
 /// <param name="ConflictingGroups">The conflicting groups, plus the group being opened if it is stored too. Empty if there is no conflict.</param>
 /// <param name="SeedMembers">
@@ -16,17 +17,21 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// be converted to Majority mode.
 /// </param>
 /// <param name="RelatedGroups">The ids of all other stored groups that have the same key or name, whether or not they conflict.</param>
-internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
+internal sealed record DirectoryScan(
+    IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
 {
     /// <summary>Scans the data directory, skipping the groups that are currently open on this node. The call blocks.</summary>
-    /// <remarks><paramref name="earlierListings"/> is the index's number of directory listings when the scan was requested.</remarks>
+    /// <remarks>
+    /// <paramref name="earlierListings"/> is <see cref="GroupFileIndex.ListingCount"/> when the scan was requested. Any later directory
+    /// listing is recent enough to be reused.
+    /// </remarks>
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public static DirectoryScan Run(NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, long earlierListings)
     {
-        var (definition, metadata) = (context.Definition, context.Metadata);
-        // The fingerprints identify the group's key, its name (definition), and its name plus state machine (registration with the host).
-        var related = dataDirectory.GroupFiles.Find(file => HasDifferentSecret(context, file)
-            || file.KeyFingerprint == metadata.KeyFingerprint || file.DefinitionFingerprint == metadata.DefinitionFingerprint || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint),
+        var definition = context.Definition;
+        var metadata = context.Metadata;
+        var related = dataDirectory.GroupFiles.Find(
+            file => HasDifferentSecret(context, file) || file.KeyFingerprint == metadata.KeyFingerprint || HasSameName(file, metadata),
             earlierListings);
         related.RemoveAll(r => localGroups.IsOpen(r.Id));
         var relatedIds = related.Where(r => r.Id != definition.Id).Select(static r => r.Id).ToList();
@@ -36,42 +41,53 @@ internal sealed record DirectoryScan(IReadOnlyList<DiscoveredGroup> ConflictingG
         var groups = conflicting.ConvertAll(r => Inspect(dataDirectory, r.Id, r.File));
 
         // IdWithoutSafety is the group's id in Available mode. That group is the seed only if no other safety mode has stored data.
-        var seedIndex = groups.FindIndex(g => g.Id == definition.IdWithoutSafety && g.HasFlags(GroupStateFlags.Stored));
-        if (definition.Safety is not Safety.MajorityProfile || seedIndex < 0 || groups.Exists(g => g.Id != definition.IdWithoutSafety && g.HasFlags(GroupStateFlags.Stored) && definition.MatchesIgnoringSafety(g)))
-            return new DirectoryScan(groups, [], relatedIds);
-        var (log, restored) = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{definition.IdWithoutSafety}"), definition.IdWithoutSafety, context.Random);
+        var seedId = definition.IdWithoutSafety;
+        var seedIndex = groups.FindIndex(g => g.Id == seedId && g.HasFlags(GroupStateFlags.Stored));
+        bool IsStoredInOtherMode(DiscoveredGroup g) => g.Id != seedId && g.HasFlags(GroupStateFlags.Stored) && definition.MatchesIgnoringSafety(g);
+        if (definition.Safety is not Safety.MajorityProfile || seedIndex < 0 || groups.Exists(IsStoredInOtherMode))
+            return new DirectoryScan(groups, SeedMembers: [], relatedIds);
+        var (log, restored) = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{seedId}"), seedId, context.Random);
         groups[seedIndex] = groups[seedIndex] with { SeedPosition = log.Last };
         return new DirectoryScan(groups, restored.HardState.KnownPeers, relatedIds);
     }
 
-    /// <summary>
-    /// Whether a directory holds this collection from before its secret was added. A node with the strict policy (<c>AddMosaikCluster</c>)
-    /// also detects a changed or removed secret. Other nodes allow that, because existing applications may use one name with a secret per
-    /// tenant.
-    /// </summary>
-    private static bool HasDifferentSecret(GroupContext context, GroupFile file) =>
-        (context.Definition.FamilyWithoutSecret is { } fingerprintWithoutSecret && file.DefinitionFingerprint == $"{fingerprintWithoutSecret}")
-        || (context.NodeContext.Policy.IsStrict && context.Options.Collection is { Name: var name } && file.Name == name && file.Label == context.Label);
+    /// <summary>Compares the fingerprints of the name and, for a group registered with the .NET host, of the name plus state machine.</summary>
+    private static bool HasSameName(GroupFile file, GroupFile metadata) =>
+        file.DefinitionFingerprint == metadata.DefinitionFingerprint
+        || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint);
+
+    /// <summary>Whether a directory may hold this collection under another collection secret, which changes the fingerprints.</summary>
+    private static bool HasDifferentSecret(GroupContext context, GroupFile file)
+    {
+        if (context.Definition.FamilyWithoutSecret is { } fingerprintWithoutSecret && file.DefinitionFingerprint == $"{fingerprintWithoutSecret}")
+            return true; // the collection was stored before its secret was added
+
+        // Only the strict policy (AddMosaikCluster) detects a changed or removed secret. Other applications may use one secret per tenant.
+        if (!context.NodeContext.Policy.IsStrict || context.Options.Collection is not { } collection)
+            return false;
+        return file.Name == collection.Name && file.Label == context.Label;
+    }
 
     private static bool HasConflict(GroupContext context, GroupId id, GroupFile file)
     {
         var metadata = context.Metadata;
         if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.IdWithoutSafety, safety) == id)
-            return true;
+            return true; // the same group, apart from its safety mode
 
         // Files from earlier releases have no definition fingerprint and were matched by group key alone. For a collection that proves a
         // conflict, because the key is derived from the name. Other groups can share a key without being related.
-        return file.DefinitionFingerprint is null
-            ? context.Options.Collection is not null
-            : file.DefinitionFingerprint == metadata.DefinitionFingerprint || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint);
+        return file.DefinitionFingerprint is null ? context.Options.Collection is not null : HasSameName(file, metadata);
     }
 
     private static DiscoveredGroup Inspect(NodeDataDirectory dataDirectory, GroupId id, GroupFile file)
     {
-        var (probe, safety) = (DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file), Safety.TryParse(file.Safety));
-        var flags = (probe.HasEntries ? GroupStateFlags.Bootstrapped | GroupStateFlags.Stored : GroupStateFlags.None)
-            | (probe.HasTerm && safety == Safety.Available ? GroupStateFlags.Bootstrapped : GroupStateFlags.None)
-            | (file.ConvertedFrom is null ? GroupStateFlags.None : GroupStateFlags.Converted);
+        var probe = DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file);
+        var safety = Safety.TryParse(file.Safety);
+        var flags = probe.HasEntries ? GroupStateFlags.Bootstrapped | GroupStateFlags.Stored : GroupStateFlags.None;
+        if (probe.HasTerm && safety == Safety.Available)
+            flags |= GroupStateFlags.Bootstrapped;
+        if (file.ConvertedFrom is not null)
+            flags |= GroupStateFlags.Converted;
         return new DiscoveredGroup(id, safety, flags) { Description = GroupFile.RemoveCollectionId(file.Label) };
     }
 }

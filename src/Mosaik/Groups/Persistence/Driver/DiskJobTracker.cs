@@ -46,11 +46,12 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
     /// <summary>Marks each finished job as done, and invokes <see cref="CompletionCallback"/> for it.</summary>
     public void ProcessCompleted()
     {
-        for (; _completedJobs.TryDequeue(out var job); _runningCount--)
+        while (_completedJobs.TryDequeue(out var job))
         {
             job.IsDone = true;
             _waitingSince = null;
             CompletionCallback?.Invoke(job);
+            _runningCount--;
         }
     }
 
@@ -83,7 +84,8 @@ internal sealed class DiskJobTracker(GroupContext context, DiskWorkers workers, 
     {
         if (isClosing || isLeaving())
         {
-            var remaining = (_waitingSince ??= context.Now) + ShutdownTimeout - context.Now;
+            _waitingSince ??= context.Now;
+            var remaining = _waitingSince.Value + ShutdownTimeout - context.Now;
             if (remaining <= TimeSpan.Zero)
                 throw new DiskTimeoutException();
             timeout = timeout == Timeout.InfiniteTimeSpan || remaining < timeout ? remaining : timeout;

@@ -131,7 +131,8 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
     {
         lock (_queue)
         {
-            for (var wasSignaled = true; !_queue.TryDequeue(out next);)
+            var wasSignaled = true; // false once this thread has been idle for IdleTimeout
+            while (!_queue.TryDequeue(out next))
             {
                 if (!wasSignaled || _isClosed)
                 {

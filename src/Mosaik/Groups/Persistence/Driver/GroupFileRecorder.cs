@@ -21,7 +21,7 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker job
     private readonly RejoinTimer _retryTimer = new(context); // used only for its exponential backoff
     private (LayoutRecord? Layout, GroupHistory? History) _storedContent = (storedLayout, null); // Layout is null without type checking
     private (DiskJob Job, (LayoutRecord?, GroupHistory?) Content)? _pendingWrite;
-    private LogCursor? _lastEntryAtOpen;
+    private LogCursor? _lastEntryAtOpen; // null once the log has changed
     private bool _hasWriteFailed;
 
     /// <summary>When a failed write will be retried, or <see cref="TimeSpan.MaxValue"/> if no retry is pending.</summary>
@@ -36,16 +36,18 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker job
     /// </summary>
     public bool HasUnsavedRecoveryId { get; private set; }
 
-    /// <summary>
-    /// Records the log position and history found when the directory was opened. A new layout is written only after the log changes,
-    /// because until then the other members may reject it as incompatible. A member that had stored a rejected layout could not rejoin,
-    /// even after a downgrade.
-    /// </summary>
-    public void Initialize(LogCursor lastEntry, GroupHistory? history) => (_lastEntryAtOpen, _storedContent.History) = (lastEntry, history);
+    /// <summary>Records the log position and history found when the directory was opened.</summary>
+    public void Initialize(LogCursor lastEntry, GroupHistory? history)
+    {
+        _lastEntryAtOpen = lastEntry;
+        _storedContent.History = history;
+    }
 
     /// <summary>Starts a write if the layout or the history has changed. Called after each iteration of the event loop.</summary>
     public void WriteIfChanged(LayoutRecord? layout, GroupHistory? history, LogCursor lastEntry)
     {
+        // Keep the stored layout until the log changes, because until then the other members may reject the new layout as incompatible.
+        // A member that had stored a rejected layout could not rejoin, even after a downgrade.
         if (lastEntry == _lastEntryAtOpen)
             layout = _storedContent.Layout;
         else
@@ -73,7 +75,8 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker job
         _pendingWrite = null;
         if (error is null)
         {
-            (_storedContent, _hasWriteFailed) = (writtenContent, false);
+            _storedContent = writtenContent;
+            _hasWriteFailed = false;
             return;
         }
 

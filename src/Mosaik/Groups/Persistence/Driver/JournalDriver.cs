@@ -14,19 +14,22 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>
-/// Performs the I/O for one group's write-ahead log (<see cref="JournalCore"/>): opens the directory, runs the disk jobs, and handles their
-/// errors.
+/// Performs the I/O for one group's journal (its write-ahead log and snapshots). <see cref="JournalCore"/> decides what to write. This class
+/// opens the directory, runs the resulting jobs on disk threads, and handles their errors.
 /// </summary>
 /// <remarks>
+/// <para>Only the group's event loop uses this class. After <see cref="OpenAsync"/>, each loop iteration (a step) calls <see cref="Advance"/>
+/// to collect finished jobs, and <see cref="Persist"/> to start new jobs. Shutdown calls <see cref="TryDrain"/> and <see cref="CloseAsync"/>.</para>
+/// <para>The incarnation is a random id of this member's state; a new incarnation tells peers that the state was lost. The history identifies
+/// the bootstrap, restore or recovery that started the log, and the layout is the serialization schema of its entries. History and layout
+/// are stored in a separate metadata file, the group file.</para>
 /// <para>A full disk and a hung fsync are treated as temporary outages. The member is suspended but keeps its in-memory state, which is at
 /// least as recent as the data on disk. A failed write leaves the files in an unknown state, so after a full disk the journal is replayed
-/// as at startup, and the missing entries are written again. Any other error stops the group.</para> <para>Only the group's event loop uses
-/// this class. A step is one iteration of that loop.</para>
+/// as at startup, and the missing entries are written again. Any other error stops the group.</para>
 /// </remarks>
 internal sealed class JournalDriver
 {
-    // A hung fsync is detected by counting polls instead of measuring elapsed time, so that a process pause is not mistaken for a disk
-    // stall.
+    // A hung fsync is detected by counting polls instead of measuring time, so that a process pause is not mistaken for a disk stall.
     private const int MaxFlushPolls = 12;
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
@@ -47,13 +50,17 @@ internal sealed class JournalDriver
     private (JournalCore Core, JournalWriter Writer)? _journal;
     private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _pendingFlush;
     private DiskJob? _reopenJob;
-    private OpenedJournal? _openResult;
+    private OpenedJournal? _openResult; // set by a disk thread; ReleaseAsync disposes it if the event loop never takes it
     private GroupFileRecorder? _groupFileRecorder;
 
     public JournalDriver(GroupContext context, NodeDataDirectory dataDirectory, DiskJobTracker jobs, ILogStore log)
     {
         _log = log;
-        (_context, _dataDirectory, _jobs, _groupId, _reservation) = (context, dataDirectory, jobs, context.GroupId, dataDirectory.Reserve(context.GroupId));
+        _context = context;
+        _dataDirectory = dataDirectory;
+        _jobs = jobs;
+        _groupId = context.GroupId;
+        _reservation = dataDirectory.Reserve(context.GroupId);
         _metrics = new StorageMetrics(context);
         VoteBackoff = new SlowVoteBackoff(context.Options.Consensus.ElectionTimeout, context.Random);
         _retryTimer = new RejoinTimer(context);
@@ -72,12 +79,10 @@ internal sealed class JournalDriver
 
     public bool IsSavingSnapshot => _journal?.Core.IsSavingSnapshot == true;
 
-    /// <summary>
-    /// Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened instead.
-    /// </summary>
+    /// <summary>Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened.</summary>
     public HistoryDiscard? DiscardedHistory { get; init; }
 
-    /// <summary>The history that new entries belong to. Each bootstrap, restore or recovery of a group starts a new history.</summary>
+    /// <summary>The history that new entries belong to.</summary>
     public GroupHistory? History { get; set; }
 
     /// <summary>The current disk outage, or null while the disk works. During an outage the member must disconnect from its peers.</summary>
@@ -103,23 +108,23 @@ internal sealed class JournalDriver
 
     private JournalCore Journal => CoreAndWriter.Core;
 
-    private (JournalCore Core, JournalWriter Writer) CoreAndWriter => _journal ?? throw new InvalidOperationException("The group's directory is not open.");
+    private (JournalCore Core, JournalWriter Writer) CoreAndWriter =>
+        _journal ?? throw new InvalidOperationException("The group's directory is not open.");
+
+    private bool IsWritingGroupFile => _groupFileRecorder is { IsWriting: true };
+
+    private bool HasUnsavedRecoveryId => _groupFileRecorder is { HasUnsavedRecoveryId: true };
 
     private bool IsDiskFull => ReferenceEquals(Outage, FullDiskOutage);
 
     private string Path => _dataDirectory.GetGroupPath(_groupId);
 
-    /// <summary>
-    /// Opens the directory and replays the journal. In Majority mode, the member then reuses its stored incarnation id, so that peers know
-    /// that it has retained its state.
-    /// </summary>
+    /// <summary>Opens the directory and replays the journal. In Majority mode, the member then reuses its stored incarnation.</summary>
     /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
     /// <param name="snapshotStore">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
     /// <param name="seedGroup">The stored group in Available mode that this Majority group replaces, if any.</param>
     /// <param name="shouldConvert">Whether to copy the data of <paramref name="seedGroup"/> into this directory.</param>
-    /// <returns>
-    /// The journal, or null if the stored entries are incompatible with this release's types. In that case no file was changed.
-    /// </returns>
+    /// <returns>The journal, or null if the stored layout is incompatible with this release's types. No file was changed in that case.</returns>
     /// <exception cref="StorageException">The directory cannot be used.</exception>
     public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? snapshotStore, GroupId? seedGroup, bool shouldConvert)
     {
@@ -137,14 +142,15 @@ internal sealed class JournalDriver
             return null;
         var limits = _dataDirectory.Limits with { MaxLogBytesDuringSnapshot = _context.NodeContext.Memory.MaxLogBytesDuringSnapshot };
         _journal = (new JournalCore(opened, _log, snapshotStore, settings.IsDurable, limits), new JournalWriter(opened));
-        _groupFileRecorder?.Initialize(opened.Log.Last, History = opened.History);
+        History = opened.History;
+        _groupFileRecorder?.Initialize(opened.Log.Last, History);
         if (opened.Damage is { } damage)
             StorageLog.Quarantined(_context.Logger, _groupId, Path, damage);
         else if (!opened.IsNew)
             StorageLog.Restored(_context.Logger, _groupId, opened.Log.Last, opened.HardState.CommitIndex, opened.HardState.Term);
         foreach (var name in opened.Files.CorruptedSnapshots)
             StorageLog.SnapshotSkipped(_context.Logger, _groupId, name, Path);
-        settings.AllowBootstrap &= !opened.IsReplacement;
+        settings.AllowBootstrap &= !opened.IsReplacement; // a member that has lost its journal must fetch the data instead of starting empty
 
         // Available mode delays fsyncs, so after a crash the node may not remember that it was the leader of a term. In that mode the node
         // therefore uses a new incarnation at every start.
@@ -174,9 +180,7 @@ internal sealed class JournalDriver
         return null;
     }
 
-    /// <summary>
-    /// Passes Raft's write request to the journal, and starts the jobs that are due. Called after each step has processed its inputs.
-    /// </summary>
+    /// <summary>Passes Raft's write request to the journal, and starts the due jobs. Called after each step has processed its inputs.</summary>
     /// <exception cref="StorageException">The disk has failed.</exception>
     public void Persist(WriteRequest? request)
     {
@@ -189,7 +193,7 @@ internal sealed class JournalDriver
             var wasWriting = Journal.IsWriting;
             Journal.Plan(_context.Now);
             if (Journal.IsWriting && !wasWriting)
-                _pendingFlush = (null, _context.Now, _context.Now + PollInterval, 0);
+                _pendingFlush = (Job: null, Since: _context.Now, PollAt: _context.Now + PollInterval, Polls: 0);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -200,8 +204,9 @@ internal sealed class JournalDriver
         _groupFileRecorder?.WriteIfChanged(_context.Layouts?.Record, History, _log.Last);
         if (Journal.TakeSnapshotError() is { } failure)
             StorageLog.SnapshotNotSaved(_context.Logger, failure, _groupId, Path);
-        // Jobs wait for the group's metadata file. Restarting with the history id from before a recovery would discard acknowledged writes.
-        while (_groupFileRecorder is not ({ IsWriting: true } or { HasUnsavedRecoveryId: true }) && Journal.Jobs.TryDequeue(out var job))
+
+        // Jobs wait until the group file is written. Restarting with the history id from before a recovery would discard acknowledged writes.
+        while (!IsWritingGroupFile && !HasUnsavedRecoveryId && Journal.Jobs.TryDequeue(out var job))
             StartJob(job);
     }
 
@@ -219,8 +224,12 @@ internal sealed class JournalDriver
             return true;
         Journal.BeginShutdown();
         Advance();
-        Persist(null);
-        return IsDiskFull || ((Journal.IsIdle || _groupFileRecorder is { HasUnsavedRecoveryId: true }) && _groupFileRecorder is not { IsWriting: true });
+        Persist(request: null);
+        if (IsDiskFull)
+            return true;
+
+        // If the recovery's history id could not be saved, Persist starts no jobs, so do not wait for the journal to become idle.
+        return !IsWritingGroupFile && (Journal.IsIdle || HasUnsavedRecoveryId);
     }
 
     /// <inheritdoc cref="JournalCore.RequestCompaction"/>
@@ -278,8 +287,14 @@ internal sealed class JournalDriver
         _dataDirectory.Flusher.Detach(_groupId); // makes the files independent of the redo log that the node's groups share
         var disk = _dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
         _dataDirectory.GroupsDirectory.FlushDirectory(); // a killed process may have created the directory without an fsync
-        if (_context.Layouts is { } layouts && !(layouts.CheckCompatibility(disk) && (seedGroup is null || layouts.CheckCompatibility(_dataDirectory.GroupsDirectory.OpenDirectory($"{seedGroup}")))))
-            return null;
+        if (_context.Layouts is { } layouts)
+        {
+            if (!layouts.CheckCompatibility(disk))
+                return null;
+            if (seedGroup is not null && !layouts.CheckCompatibility(_dataDirectory.GroupsDirectory.OpenDirectory($"{seedGroup}")))
+                return null;
+        }
+
         if (shouldConvert && seedGroup is { } source)
         {
             var journal = SeedConversion.Read(_dataDirectory.GroupsDirectory.OpenDirectory($"{source}"), source, _context.Random);
@@ -301,7 +316,8 @@ internal sealed class JournalDriver
         _groupFileRecorder = new GroupFileRecorder(_context, _jobs, directory, layoutRecord);
         if (DiscardedHistory is { } discard)
         {
-            var emptyJournal = directory.ReplaceDiscardedJournal(discard, new StoredLog(disk), _context.Random, _dataDirectory.Limits.Segments, out var suffix);
+            var emptyJournal = directory.ReplaceDiscardedJournal(
+                discard, new StoredLog(disk), _context.Random, _dataDirectory.Limits.Segments, out var suffix);
             HistoriesLog.FilesArchived(_context.Logger, _groupId, Path, suffix);
             return emptyJournal;
         }
@@ -323,9 +339,16 @@ internal sealed class JournalDriver
         var writer = CoreAndWriter.Writer;
         DiskJob diskJob;
         if (job is JournalJob.Batch batch)
-            _pendingFlush.Job = diskJob = _jobs.StartBatch(_dataDirectory.Flusher, _groupId, writer, batch);
+        {
+            diskJob = _jobs.StartBatch(_dataDirectory.Flusher, _groupId, writer, batch);
+            _pendingFlush.Job = diskJob;
+        }
         else
-            _jobs.Start(diskJob = new DiskJob(() => writer.Execute(job)));
+        {
+            diskJob = new DiskJob(() => writer.Execute(job));
+            _jobs.Start(diskJob);
+        }
+
         _runningJobs.Add((job, diskJob));
     }
 
@@ -353,6 +376,7 @@ internal sealed class JournalDriver
         _retryTimer.ScheduleRetry();
     }
 
+    /// <summary>Starts a job that reopens the journal when a retry is due. A later call finds the job finished, and ends the outage.</summary>
     private void RecoverFromFullDisk()
     {
         if (!_jobs.IsIdle)
@@ -370,10 +394,12 @@ internal sealed class JournalDriver
         }
         else if (_context.Now >= _retryTimer.Deadline)
         {
-            var (incarnation, durableIndex) = (CoreAndWriter.Writer.Incarnation, Journal.DurableIndex);
+            var incarnation = CoreAndWriter.Writer.Incarnation;
+            var durableIndex = Journal.DurableIndex;
             Journal.AbandonSnapshot();
             CoreAndWriter.Writer.Dispose();
-            _jobs.Start(_reopenJob = new DiskJob(() => Reopen(incarnation, durableIndex)));
+            _reopenJob = new DiskJob(() => Reopen(incarnation, durableIndex));
+            _jobs.Start(_reopenJob);
         }
     }
 
@@ -385,7 +411,8 @@ internal sealed class JournalDriver
         disk.Delete(SnapshotWriter.TempFileName);
         _dataDirectory.Flusher.Detach(_groupId);
         JournalFiles.PreallocateSegment(disk, _dataDirectory.Limits.Segments.MinBytes);
-        _openResult = _groupDirectory!.Open(new StoredLog(disk), mayQuarantine: false, _context.Random, _dataDirectory.Limits.Segments); // Open has set it
+        var directory = _groupDirectory!; // Open has set it
+        _openResult = directory.Open(new StoredLog(disk), mayQuarantine: false, _context.Random, _dataDirectory.Limits.Segments);
         if (_openResult.Files.Incarnation != incarnation || _openResult.Log.Last.Index < durableIndex)
             throw new IOException("Files were removed from the directory while the group was running.");
     }

@@ -31,7 +31,11 @@ internal sealed class NodeDataDirectory : IDisposable
 
     private NodeDataDirectory(IDisk groupsDirectory, IDisposable directoryLock, SecretKey key, DiskOverrides overrides, TaskScheduler scheduler)
     {
-        (GroupsDirectory, _directoryLock, Key, Limits, _scheduler) = (groupsDirectory, directoryLock, key, overrides.Limits, scheduler);
+        GroupsDirectory = groupsDirectory;
+        _directoryLock = directoryLock;
+        Key = key;
+        Limits = overrides.Limits;
+        _scheduler = scheduler;
         GroupFiles = new GroupFileIndex(groupsDirectory);
     }
 
@@ -67,22 +71,29 @@ internal sealed class NodeDataDirectory : IDisposable
             disk ??= path is null ? null : new SystemDisk(path);
             if (disk is null)
                 return null;
-            directoryLock = disk.TryLock() ?? throw CreateConfigurationError(disk, "is in use by another node; give each node its own "
-                + "data directory");
+            directoryLock = disk.TryLock()
+                ?? throw CreateConfigurationError(disk, "is in use by another node; give each node its own data directory");
             key = LoadOrCreateIdentity(disk, network, key, random);
             var groupsDirectory = disk.OpenDirectory(GroupsDirectoryName);
-            RedoReplay.Recover(disk, groupsDirectory); // also fsyncs the directory, which a killed process may have changed without an fsync
+
+            // After a crash, the latest writes may be only in the redo log that all groups share, so copy them into the groups' own logs.
+            // This also fsyncs the directory, which a killed process may have changed without an fsync.
+            RedoReplay.Recover(disk, groupsDirectory);
             var workers = new DiskWorkers(scheduler, overrides.Latency);
             var logger = new GuardedLogger(loggers?.CreateLogger("Mosaik.Groups") ?? NullLogger.Instance);
             var flusher = new SharedFlusher(disk, overrides.Limits, workers.Start, time ?? TimeProvider.System, random, logger);
-            var directory = new NodeDataDirectory(groupsDirectory, directoryLock, key, overrides, scheduler) { Root = disk, Workers = workers, Flusher = flusher };
-            directoryLock = null;
+            var directory = new NodeDataDirectory(groupsDirectory, directoryLock, key, overrides, scheduler)
+            {
+                Root = disk, Workers = workers, Flusher = flusher,
+            };
+            directoryLock = null; // the new object owns the lock now
             return directory;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            var isFull = error is IOException io && disk?.IsDiskFullError(io) == true;
-            var problem = isFull ? StorageProblem.Full : error is JournalDamagedException ? StorageProblem.Damaged : StorageProblem.Failed;
+            var problem = error is JournalDamagedException ? StorageProblem.Damaged : StorageProblem.Failed;
+            if (error is IOException io && disk is not null && disk.IsDiskFullError(io))
+                problem = StorageProblem.Full;
             throw new StorageException(disk?.Path ?? path!, problem, error); // disk or path is set
         }
         finally
@@ -98,7 +109,7 @@ internal sealed class NodeDataDirectory : IDisposable
         var reservation = new Completion(_scheduler);
         lock (_lock)
         {
-            var availableTask = _reservations.TryGetValue(group, out var previousReservation) ? previousReservation.WaitAsync().AsTask() : Task.CompletedTask;
+            var availableTask = _reservations.TryGetValue(group, out var previous) ? previous.WaitAsync().AsTask() : Task.CompletedTask;
             _reservations[group] = reservation;
             return (availableTask, () => Release(group, reservation));
         }
@@ -133,7 +144,11 @@ internal sealed class NodeDataDirectory : IDisposable
             throw CreateConfigurationError(disk, $"belongs to node {nodeFile["peer"]} but "
                 + "does not contain its key; set NetworkOptions.SecretKey to the key that was used before");
         if (key is null)
-            TextFile.WriteText(disk, KeyFileName, (key = SecretKey.Random(random)).ToSecretText() + "\n");
+        {
+            key = SecretKey.Random(random);
+            TextFile.WriteText(disk, KeyFileName, key.ToSecretText() + "\n");
+        }
+
         if (nodeFile is null)
             TextFile.Write(disk, NodeFileName, ("peer", $"{key.PeerId}"), ("network", $"{network}"));
         else if (nodeFile["peer"] != $"{key.PeerId}")
@@ -146,9 +161,12 @@ internal sealed class NodeDataDirectory : IDisposable
         return key;
     }
 
-    private static SecretKey? ReadKey(IDisk disk) => TextFile.ReadText(disk, KeyFileName) is not { } text ? null
-        : SecretKey.TryParse(text.Trim(), out var key) ? key
-        : throw new IOException($"The file '{KeyFileName}' is corrupted: it does not contain a valid secret key.");
+    private static SecretKey? ReadKey(IDisk disk) => TextFile.ReadText(disk, KeyFileName) switch
+    {
+        null => null,
+        var text when SecretKey.TryParse(text.Trim(), out var key) => key,
+        _ => throw new IOException($"The file '{KeyFileName}' is corrupted: it does not contain a valid secret key."),
+    };
 
     private static MosaikConfigurationException CreateConfigurationError(IDisk disk, string problem) => new(OptionName, $"'{disk.Path}' {problem}");
 

@@ -9,12 +9,13 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>
-/// Writes the journal batches of all groups of a node. While several groups are busy, one thread writes their small batches and fsyncs
-/// only the <see cref="RedoLog"/> (docs/protocol/storage.md#redo-log). Thread-safe.
+/// Lets the groups of a node share fsyncs. Each group appends batches of changes to the segment files of its own journal (write-ahead log),
+/// which normally costs one fsync per batch. While several groups are busy, one thread instead writes their small batches both to the
+/// journals and to one node-wide <see cref="RedoLog"/>, and fsyncs only the redo log (docs/protocol/storage.md#redo-log). Thread-safe.
 /// </summary>
 /// <remarks>
-/// In Shared mode, all queued batches (a round) share one fsync. While the redo log is being created or emptied (Preparing), or is unused
-/// or has failed (Direct), each group fsyncs its own segment. Batches therefore do not queue behind work on the redo log.
+/// The batches that share one fsync are a round. The journals depend on the redo log until it is applied, which means that its records are
+/// rewritten to the journals and fsynced there. A full redo log is applied and reused. An idle or failed redo log is applied and deleted.
 /// </remarks>
 internal sealed class SharedFlusher(
     IDisk root, JournalLimits limits, Action<DiskJob, Action<DiskJob>> startDiskJob, TimeProvider time, RandomSource random, ILogger logger)
@@ -33,7 +34,7 @@ internal sealed class SharedFlusher(
     private readonly Queue<BatchRequest> _queue = new();
     private readonly List<BatchRequest> _round = [];
 
-    // The groups that have records in the redo log, each with its BatchRequest.FlushLock.
+    // The groups that have records in the redo log, each with the lock that serializes the fsyncs of its journal.
     private readonly Dictionary<GroupId, Lock> _flushLocksOfLoggedGroups = [];
     private RedoLog? _log;
     private ITimer? _idleTimer;
@@ -42,9 +43,9 @@ internal sealed class SharedFlusher(
 
     private enum Mode
     {
-        Direct,
-        Preparing,
-        Shared,
+        Direct, // each group fsyncs its own journal, until the policy sees enough overlapping batches
+        Preparing, // the redo log is being created or emptied; batches do not wait for that, and are written as in Direct mode
+        Shared, // batches are queued and written in rounds
     }
 
     /// <summary>Whether <see cref="Stop"/> has work to do.</summary>
@@ -61,7 +62,9 @@ internal sealed class SharedFlusher(
 
     public void Start(BatchRequest request)
     {
-        if (_isDisabled || request.Batch is not JournalJob.Append || request.MaxBytes > Math.Min(request.Writer.AppendableBytes, limits.MaxSharedBatchBytes))
+        var canShare = !_isDisabled && request.Batch is JournalJob.Append
+            && request.MaxBytes <= Math.Min(request.Writer.AppendableBytes, limits.MaxSharedBatchBytes);
+        if (!canShare)
         {
             startDiskJob(request.Job, request.Done);
             return;
@@ -75,11 +78,17 @@ internal sealed class SharedFlusher(
             _policy.OnBatchStarted(now);
             isQueued = _mode == Mode.Shared;
             if (isQueued)
+            {
                 _queue.Enqueue(request);
-            if (isQueued && !_isWritingQueuedBatches)
-                (_isWritingQueuedBatches, work) = (true, WriteQueuedBatches);
+                if (!_isWritingQueuedBatches)
+                    work = WriteQueuedBatches;
+                _isWritingQueuedBatches = true;
+            }
             else if (_mode == Mode.Direct && _policy.ShouldShare(now))
-                (_mode, work) = (Mode.Preparing, PrepareLog);
+            {
+                _mode = Mode.Preparing;
+                work = PrepareLog;
+            }
         }
 
         if (!isQueued)
@@ -171,6 +180,7 @@ internal sealed class SharedFlusher(
         StorageLog.RedoLogFailed(logger, error, root.Path);
     }
 
+    /// <summary>Stops sharing for at least <paramref name="pause"/>, and writes each queued batch with its own fsync.</summary>
     private void SwitchToDirect(TimeSpan pause)
     {
         BatchRequest[] waiting;
@@ -178,7 +188,9 @@ internal sealed class SharedFlusher(
         {
             _policy.Pause(Now + pause);
             _idleTimer?.Dispose();
-            (_mode, _idleTimer, waiting) = (Mode.Direct, null, [.. _queue]);
+            _idleTimer = null;
+            _mode = Mode.Direct;
+            waiting = [.. _queue];
             _queue.Clear();
         }
 
@@ -225,14 +237,14 @@ internal sealed class SharedFlusher(
         {
             if (_idleTimer is null || _policy.ShouldShare(Now))
                 return;
-            _idleTimer?.Dispose();
+            _idleTimer.Dispose(); // the field stays set, so that the job below can detect whether sharing was stopped in the meantime
         }
 
         RunInBackground(() =>
         {
             lock (_logLock)
             {
-                if (_idleTimer is not null) // otherwise the node may have released the directory
+                if (_idleTimer is not null) // after a Stop, the node may have released the directory, so no file may be accessed
                     StopOrScheduleRetry();
             }
         });
@@ -267,7 +279,10 @@ internal sealed class SharedFlusher(
         }
     }
 
-    /// <summary>Moves the queued batches that fit into the redo log to the round. Returns the log, or null if no batch is queued.</summary>
+    /// <summary>
+    /// Moves the queued batches that fit into the redo log to the round, and the others to <paramref name="overflow"/>. Returns the redo
+    /// log, or null if no batch is queued.
+    /// </summary>
     private RedoLog? TakeRound(out BatchRequest[] overflow)
     {
         overflow = [];
@@ -277,14 +292,20 @@ internal sealed class SharedFlusher(
             _isWritingQueuedBatches = _queue.Count > 0;
             if (!_isWritingQueuedBatches || _log is not { } log)
                 return null;
-            for (long free = log.FreeSpace.Length; _queue.TryPeek(out var next) && next.MaxBytes <= free; free -= next.MaxBytes + RedoRecord.HeaderLength)
+            long freeBytes = log.FreeSpace.Length;
+            while (_queue.TryPeek(out var next) && next.MaxBytes <= freeBytes)
             {
                 _flushLocksOfLoggedGroups[next.Group] = next.FlushLock;
                 _round.Add(_queue.Dequeue());
+                freeBytes -= next.MaxBytes + RedoRecord.HeaderLength;
             }
 
             if (_queue.Count > 0)
-                (_mode, overflow) = (Mode.Preparing, [.. _queue]);
+            {
+                _mode = Mode.Preparing; // the redo log is full
+                overflow = [.. _queue];
+            }
+
             _queue.Clear();
             return log;
         }
@@ -300,6 +321,7 @@ internal sealed class SharedFlusher(
         }
         catch (Exception error)
         {
+            // The batches are already in their journals, so fall back to one fsync per journal.
             OnFailed(error);
             _round.ForEach(static request => request.Job.Run(request.Writer.Flush));
             StopOrScheduleRetry();

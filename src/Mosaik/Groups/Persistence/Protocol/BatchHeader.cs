@@ -24,6 +24,8 @@ internal readonly record struct BatchHeader(
 {
     public const int Length = 104;
 
+    private const int SaltOffset = 8, NumberOffset = 16, BodyLengthOffset = 24, BatchCountOffset = 28;
+    private const int TermOffset = 32, VoteOffset = 40, CommitIndexOffset = 88;
     private const int ChecksumOffset = Length - sizeof(ulong);
 
     public ulong NextNumber => Number + BatchCount;
@@ -41,9 +43,7 @@ internal readonly record struct BatchHeader(
         WriteChecksum(batch, checksum);
     }
 
-    /// <summary>
-    /// Stores the final checksum in the header. The caller must have appended the body to the hash from <see cref="WriteFields"/>.
-    /// </summary>
+    /// <summary>Stores the final checksum. The caller must have appended the body to the hash from <see cref="WriteFields"/>.</summary>
     public static void WriteChecksum(Span<byte> headerBytes, XxHash3 checksum) =>
         BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[ChecksumOffset..], checksum.GetCurrentHashAsUInt64());
 
@@ -52,18 +52,18 @@ internal readonly record struct BatchHeader(
     {
         headerBytes.Clear();
         Magic.CopyTo(headerBytes);
-        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[8..], Salt);
-        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[16..], Number);
-        BinaryPrimitives.WriteInt32LittleEndian(headerBytes[24..], BodyLength);
-        BinaryPrimitives.WriteUInt32LittleEndian(headerBytes[28..], BatchCount);
-        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[32..], Term.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[SaltOffset..], Salt);
+        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[NumberOffset..], Number);
+        BinaryPrimitives.WriteInt32LittleEndian(headerBytes[BodyLengthOffset..], BodyLength);
+        BinaryPrimitives.WriteUInt32LittleEndian(headerBytes[BatchCountOffset..], BatchCount);
+        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[TermOffset..], Term.Value);
         if (Vote is { } vote)
         {
-            vote.PeerId.CopyTo(headerBytes[40..]);
-            vote.Incarnation.CopyTo(headerBytes[(40 + Primitives.PeerId.Length)..]);
+            vote.PeerId.CopyTo(headerBytes[VoteOffset..]);
+            vote.Incarnation.CopyTo(headerBytes[(VoteOffset + Primitives.PeerId.Length)..]);
         }
 
-        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[88..], CommitIndex.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(headerBytes[CommitIndexOffset..], CommitIndex.Value);
         return StartChecksum(headerBytes);
     }
 
@@ -71,28 +71,31 @@ internal readonly record struct BatchHeader(
     public static bool TryRead(ReadOnlySpan<byte> bytes, ulong salt, out BatchHeader header)
     {
         header = default;
-        if (bytes.Length < Length || !bytes.StartsWith(Magic) || BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]) != salt)
+        if (!StartsWithHeader(bytes, salt))
             return false;
-        var length = BinaryPrimitives.ReadInt32LittleEndian(bytes[24..]);
+        var length = BinaryPrimitives.ReadInt32LittleEndian(bytes[BodyLengthOffset..]);
         if (length < 0 || length > bytes.Length - Length
             || BinaryPrimitives.ReadUInt64LittleEndian(bytes[ChecksumOffset..]) != ComputeChecksum(bytes, length))
             return false;
         header = new BatchHeader(
             salt,
-            BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(bytes[28..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(bytes[NumberOffset..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(bytes[BatchCountOffset..]),
             length,
-            new Term(BinaryPrimitives.ReadUInt64LittleEndian(bytes[32..])),
-            ReadVote(bytes.Slice(40, GroupMember.Length)),
-            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(bytes[88..])));
+            new Term(BinaryPrimitives.ReadUInt64LittleEndian(bytes[TermOffset..])),
+            ReadVote(bytes.Slice(VoteOffset, GroupMember.Length)),
+            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(bytes[CommitIndexOffset..])));
         return header.BatchCount > 0;
     }
 
     /// <summary>Whether the bytes start with a header that has this salt and number, but end before the batch's body is complete.</summary>
     public static bool IsTruncated(ReadOnlySpan<byte> bytes, ulong salt, ulong number) =>
-        bytes.Length >= Length && bytes.StartsWith(Magic) && BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]) == salt
-        && BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]) == number
-        && BinaryPrimitives.ReadInt32LittleEndian(bytes[24..]) > bytes.Length - Length;
+        StartsWithHeader(bytes, salt)
+        && BinaryPrimitives.ReadUInt64LittleEndian(bytes[NumberOffset..]) == number
+        && BinaryPrimitives.ReadInt32LittleEndian(bytes[BodyLengthOffset..]) > bytes.Length - Length;
+
+    private static bool StartsWithHeader(ReadOnlySpan<byte> bytes, ulong salt) =>
+        bytes.Length >= Length && bytes.StartsWith(Magic) && BinaryPrimitives.ReadUInt64LittleEndian(bytes[SaltOffset..]) == salt;
 
     private static GroupMember? ReadVote(ReadOnlySpan<byte> bytes) => bytes.ContainsAnyExcept((byte)0)
         ? new GroupMember(

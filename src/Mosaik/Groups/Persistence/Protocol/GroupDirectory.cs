@@ -10,6 +10,11 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// Opens the directory that holds one group's journal (write-ahead log and snapshots), and handles directories that are corrupted or were
 /// restored from an outdated copy (docs/protocol/storage.md#starting).
 /// </summary>
+/// <remarks>
+/// An unusable journal is replaced in three crash-safe steps: mark it as Damaged in the metadata file, quarantine it (rename its files so
+/// that replay ignores them), and create an empty journal. Each new journal gets a random id, the incarnation, so that peers treat the node
+/// as a new member. The metadata also holds the history, which identifies the bootstrap, restore or recovery that started the group's log.
+/// </remarks>
 /// <param name="disk">The directory.</param>
 /// <param name="group">The group's id.</param>
 /// <param name="metadata">The content for the directory's metadata file.</param>
@@ -21,10 +26,7 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     /// <summary>The highest feature level (state machine version) to accept. Tools that do not apply commands set no limit.</summary>
     public int MaxFeatureLevel { get; init; } = int.MaxValue;
 
-    /// <summary>
-    /// Replays the journal. In an empty directory, creates a journal with a new incarnation id, so that peers treat the node as a new
-    /// member.
-    /// </summary>
+    /// <summary>Replays the journal, or creates a journal if the directory is empty.</summary>
     /// <param name="log">Receives the entries.</param>
     /// <param name="mayQuarantine">Whether a corrupted journal may be quarantined and replaced, because other members may have its data.</param>
     /// <param name="random">The source of the incarnation and the salts.</param>
@@ -71,8 +73,10 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     {
         if (last.IsZero)
             throw new InvalidOperationException("This member has no data for the group.");
-        var (member, term) = (new GroupMember(localId, files.Incarnation), RaftCore.GetRecoveryTerm(currentTerm));
-        var (index, batch) = (last.Next, new JournalBatch());
+        var member = new GroupMember(localId, files.Incarnation);
+        var term = RaftCore.GetRecoveryTerm(currentTerm);
+        var index = last.Next;
+        var batch = new JournalBatch();
         batch.Append(index, term, ConfigEntry.CreateRecovery(member, previousConfig).Encode());
         files.Write(batch, term, member, index);
 
@@ -93,10 +97,12 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     /// <summary>Renames the files of a log that has lost a split-brain conflict, and opens an empty journal in their place.</summary>
     public OpenedJournal ReplaceDiscardedJournal(HistoryDiscard discard, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)
     {
-        // The same history can be discarded twice, so append "+" until the suffix is unused. When resuming an interrupted attempt, reuse
-        // that attempt's suffix.
-        var (names, storedMetadata) = (disk.ListFiles(), GroupFile.Read(disk));
-        var isResumed = storedMetadata?.Condition == JournalCondition.Damaged;
+        var names = disk.ListFiles();
+        var storedMetadata = GroupFile.Read(disk);
+        var isResumed = storedMetadata?.Condition == JournalCondition.Damaged; // a crash interrupted an earlier attempt
+
+        // The same history can be discarded twice, so append "+" until no copy of the metadata file has the suffix. An interrupted attempt
+        // has already made its copy, so a resumed attempt stops one "+" earlier, at the last suffix in use.
         suffix = $".replaced-{discard.DiscardedHistoryId.ToString(null, null)[..8]}";
         while (names.Contains(GroupFile.FileName + suffix + (isResumed ? "+" : ""), StringComparer.Ordinal))
             suffix += "+";
@@ -107,7 +113,8 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
         // Mark the directory as damaged. If the process crashes now, any release will finish renaming the files at the next startup.
         (_metadata with { Condition = JournalCondition.Damaged }).Write(disk);
         JournalFiles.Quarantine(disk, suffix);
-        return OpenJournal(null, discard.AwaitsData ? JournalCondition.Replaced : JournalCondition.Intact, log, random, sizes) with { IsNew = false };
+        var condition = discard.AwaitsData ? JournalCondition.Replaced : JournalCondition.Intact;
+        return OpenJournal(storedMetadata: null, condition, log, random, sizes) with { IsNew = false };
     }
 
     /// <summary>Marks the directory as an outdated copy, so that later startups reject it even if no peer is available.</summary>
@@ -139,7 +146,7 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     {
         _metadata = _metadata with { History = null };
         JournalFiles.Quarantine(disk);
-        return OpenJournal(null, JournalCondition.Replaced, log, random, sizes) with { Damage = damage, IsNew = false };
+        return OpenJournal(storedMetadata: null, JournalCondition.Replaced, log, random, sizes) with { Damage = damage, IsNew = false };
     }
 
     private OpenedJournal OpenJournal(GroupFile? storedMetadata, JournalCondition condition, ILogStore log, RandomSource random, SegmentSizes sizes)
@@ -149,13 +156,13 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
         try
         {
             var isNew = files.SegmentNumber == 0;
-            if (isNew && storedMetadata is not null)
+            if (isNew && storedMetadata is not null) // the metadata file is written only after the first segment
                 throw new JournalDamagedException("all log segments are missing");
             if (isNew)
             {
                 // Many groups never fill their first segment, so its space is only reserved. If that fails, Write fills the file with zeros.
                 _ = disk.TryReserveFile(JournalFiles.PreallocatedName, sizes.MinBytes);
-                files.Write(new JournalBatch(), Term.Zero, null, LogIndex.Zero);
+                files.Write(new JournalBatch(), Term.Zero, vote: null, LogIndex.Zero);
             }
 
             var journal = new OpenedJournal(files, log, restored, restored.HardState)
@@ -167,7 +174,8 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
             };
             if (initialVoterCount > 0 && FindLastConfigEntry(journal) is { } last && last.Level > MaxFeatureLevel)
                 throw new JournalFormatException(last.Level, MaxFeatureLevel);
-            if (_metadata with { Condition = condition } is var newMetadata && newMetadata != storedMetadata)
+            var newMetadata = _metadata with { Condition = condition };
+            if (newMetadata != storedMetadata)
                 newMetadata.Write(disk);
             return journal;
         }
@@ -182,7 +190,8 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     {
         if (restored.Snapshot is not { Header.ConfigIndex.IsZero: false } snapshot)
             return null;
-        return snapshot.ChunkRanges.Count > 0 && ConfigEntry.TryRead(snapshot.Chunks.First().Span, initialVoterCount, out var entry) && entry is not null
+        return snapshot.ChunkRanges.Count > 0 // the first chunk is the configuration entry
+            && ConfigEntry.TryRead(snapshot.Chunks.First().Span, initialVoterCount, out var entry) && entry is not null
             ? (snapshot.Header.ConfigIndex, entry)
             : throw new IOException($"The snapshot at entry {snapshot.Header.Cursor.Index} has a voter set that this version of Mosaik cannot read.");
     }

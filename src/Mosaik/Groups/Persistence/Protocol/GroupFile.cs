@@ -53,27 +53,27 @@ internal sealed record GroupFile(string Label, string Safety, string KeyFingerpr
         if (TextFile.Read(disk, FileName, "label", "safety", "family", "condition") is not { } values)
             return null;
         var condition = Array.IndexOf(ConditionNames, values["condition"]);
-        return condition >= 0
-            ? new GroupFile(values["label"], values["safety"], values["family"], (JournalCondition)condition)
-            {
-                Name = values.GetValueOrDefault("name"),
-                Cluster = values.GetValueOrDefault("cluster"),
-                DefinitionFingerprint = values.GetValueOrDefault("definition"),
-                RegistrationFingerprint = values.GetValueOrDefault("identity"),
-                ConvertedFrom = values.GetValueOrDefault("converted-from"),
-                Layout = values.GetValueOrDefault("layout"),
-                History = values.TryGetValue("history", out var history) ? ParseHistory(history) : null,
-            }
-            : throw TextFile.CreateInvalidLineError(FileName, "condition");
+        if (condition < 0)
+            throw TextFile.CreateInvalidLineError(FileName, "condition");
+        return new GroupFile(values["label"], values["safety"], KeyFingerprint: values["family"], (JournalCondition)condition)
+        {
+            Name = values.GetValueOrDefault("name"),
+            Cluster = values.GetValueOrDefault("cluster"),
+            DefinitionFingerprint = values.GetValueOrDefault("definition"),
+            RegistrationFingerprint = values.GetValueOrDefault("identity"),
+            ConvertedFrom = values.GetValueOrDefault("converted-from"),
+            Layout = values.GetValueOrDefault("layout"),
+            History = values.TryGetValue("history", out var history) ? ParseHistory(history) : null,
+        };
     }
 
     public void Write(IDisk disk)
     {
         (string Name, string? Value)[] lines =
         [
-            ("label", Label), ("safety", Safety), ("family", KeyFingerprint), ("condition", ConditionNames[(int)Condition]), ("cluster", Cluster),
-            ("name", Name), ("definition", DefinitionFingerprint), ("identity", RegistrationFingerprint), ("converted-from", ConvertedFrom), ("layout", Layout),
-            ("history", History is null ? null : Convert.ToBase64String(History.Encode())),
+            ("label", Label), ("safety", Safety), ("family", KeyFingerprint), ("condition", ConditionNames[(int)Condition]),
+            ("cluster", Cluster), ("name", Name), ("definition", DefinitionFingerprint), ("identity", RegistrationFingerprint),
+            ("converted-from", ConvertedFrom), ("layout", Layout), ("history", History is null ? null : Convert.ToBase64String(History.Encode())),
         ];
         TextFile.Write(disk, FileName, lines.Where(static line => line.Value is not null).Select(static line => (line.Name, line.Value ?? "")));
     }

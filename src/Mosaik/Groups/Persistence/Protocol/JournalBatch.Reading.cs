@@ -32,6 +32,8 @@ internal sealed partial class JournalBatch
             return TryReadWatermarks(ref reader, target);
         if (kind == Kind.Lineage)
             return TryReadLineage(ref reader, target);
+
+        // The remaining records are Truncate (index), Begin (index and term of a snapshot) and Entries (first index, term, entries).
         if (kind is not (Kind.Entries or Kind.Truncate or Kind.Begin) || !LogIndex.TryRead(ref reader, out var index))
             return false;
         if (kind == Kind.Truncate)

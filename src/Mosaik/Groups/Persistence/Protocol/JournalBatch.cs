@@ -25,9 +25,9 @@ internal sealed partial class JournalBatch
 
     private enum Kind : byte
     {
-        Entries = 1,
-        Truncate = 2,
-        Begin = 3,
+        Entries = 1, // the first index, the term, the count, and each entry's bytes
+        Truncate = 2, // the first index to remove
+        Begin = 3, // the index and term of the snapshot after which the log continues
         Lineage = 4, // the id of the bootstrap that started the log, and whether the group has had a legacy (Rust) peer
         SetKnownPeers = 5, // the peers that this node waits for after a restart in Available mode
         SetWatermarks = 6, // the durable term and commit index that each member has reported
@@ -45,8 +45,9 @@ internal sealed partial class JournalBatch
     public long MaxBodyBytes => EntryBytes + ((long)_entries.Count * MaxEntryOverhead) + ((long)_records.Count * MaxRecordBytes)
         + GetMaxMemberListBytes(_knownPeers?.Count) + GetMaxMemberListBytes(_watermarks?.Count);
 
-    /// <summary>An upper bound for the bytes that <see cref="AddMetadata"/> adds.</summary>
-    public static int GetMaxMetadataBytes(in HardState state) => (3 * MaxRecordBytes) + ((state.KnownPeers.Count + state.Watermarks.Count) * MaxMemberBytes);
+    /// <summary>An upper bound for the bytes of the three records that <see cref="AddMetadata"/> can add.</summary>
+    public static int GetMaxMetadataBytes(in HardState state) =>
+        (3 * MaxRecordBytes) + ((state.KnownPeers.Count + state.Watermarks.Count) * MaxMemberBytes);
 
     /// <summary>Adds the truncation and the entries of a write request. The request must not be one that replaces the whole log.</summary>
     public void Add(WriteRequest request)
@@ -84,18 +85,18 @@ internal sealed partial class JournalBatch
     /// <summary>Adds an entry that follows the last entry of the log.</summary>
     public void Append(LogIndex index, Term term, ReadOnlyMemory<byte> bytes)
     {
-        if (_records.Count > 0 && CollectionsMarshal.AsSpan(_records)[^1] is { Kind: Kind.Entries } last
-            && last.Term == term && last.Index.Value + (ulong)last.Count == index.Value)
-            CollectionsMarshal.AsSpan(_records)[^1] = last with { Count = last.Count + 1 };
+        var records = CollectionsMarshal.AsSpan(_records);
+        if (records is [.., var last] && last.IsContinuedBy(index, term))
+            records[^1] = last with { Count = last.Count + 1 };
         else
-            _records.Add(new Record(Kind.Entries, index, term, 1));
+            _records.Add(new Record(Kind.Entries, index, term, Count: 1));
         _entries.Add(bytes);
         EntryBytes += bytes.Length;
 
         // Earlier releases cannot read the configuration entry of a resized group. Add a marker record that they do not recognize, so that
         // they reject the journal with a "newer format" error.
         if (HasEntryKinds && ConfigEntry.HasTargetSize(bytes.Span))
-            _records.Add(new Record(Kind.Resized, default, default, 0));
+            _records.Add(new Record(Kind.Resized));
         if (HasEntryKinds)
             AddFeatureLevelMarker(ConfigEntry.ReadFeatureLevel(bytes.Span));
     }
@@ -106,18 +107,18 @@ internal sealed partial class JournalBatch
     public void AddFeatureLevelMarker(int level)
     {
         if (level > 1)
-            _records.Add(new Record(Kind.FeatureLevel, default, default, 0));
+            _records.Add(new Record(Kind.FeatureLevel));
     }
 
     /// <inheritdoc cref="IJournalReplayTarget.Truncate"/>
-    public void Truncate(LogIndex fromIndex) => _records.Add(new Record(Kind.Truncate, fromIndex, default, 0));
+    public void Truncate(LogIndex fromIndex) => _records.Add(new Record(Kind.Truncate, fromIndex));
 
     /// <inheritdoc cref="IJournalReplayTarget.StartAfterSnapshot"/>
-    public void StartAfterSnapshot(LogCursor cursor) => _records.Add(new Record(Kind.Begin, cursor.Index, cursor.Term, 0));
+    public void StartAfterSnapshot(LogCursor cursor) => _records.Add(new Record(Kind.Begin, cursor.Index, cursor.Term));
 
     /// <inheritdoc cref="IJournalReplayTarget.SetLineage"/>
     public void Lineage(UniqueId? lineage, bool hasHadLegacyPeer) =>
-        _records.Add(new Record(Kind.Lineage, default, default, hasHadLegacyPeer ? 1 : 0, lineage));
+        _records.Add(new Record(Kind.Lineage, Count: hasHadLegacyPeer ? 1 : 0, Lineage: lineage));
 
     /// <inheritdoc cref="IJournalReplayTarget.SetKnownPeers"/>
     public void SetKnownPeers(IReadOnlyList<PeerId> peers) => _knownPeers = peers;
@@ -129,10 +130,12 @@ internal sealed partial class JournalBatch
     {
         _records.Clear();
         _entries.Clear();
-        (EntryBytes, _knownPeers, _watermarks) = (0, null, null);
+        EntryBytes = 0;
+        _knownPeers = null;
+        _watermarks = null;
     }
 
-    public void Write(ref PostcardWriter writer) => Write(ref writer, int.MaxValue, null);
+    public void Write(ref PostcardWriter writer) => Write(ref writer, chunkBytes: int.MaxValue, output: null);
 
     /// <summary>Serializes the body in chunks. A chunk ends at the first entry boundary after it has reached the given size.</summary>
     public void WriteChunks(int chunkBytes, Action<ReadOnlySpan<byte>> output)
@@ -162,7 +165,7 @@ internal sealed partial class JournalBatch
                 writer.WriteOption(record.Lineage is not null);
                 if (record.Lineage is { } lineage)
                     writer.WriteRaw(lineage.AsSpan());
-                writer.WriteBool(record.Count > 0);
+                writer.WriteBool(record.HasHadLegacyPeer);
                 continue;
             }
 
@@ -185,7 +188,7 @@ internal sealed partial class JournalBatch
         WriteMemberLists(ref writer);
     }
 
-    private static int GetMaxMemberListBytes(int? memberCount) => (memberCount * MaxMemberBytes) + MaxRecordBytes ?? 0;
+    private static int GetMaxMemberListBytes(int? memberCount) => memberCount is { } count ? (count * MaxMemberBytes) + MaxRecordBytes : 0;
 
     private void WriteMemberLists(ref PostcardWriter writer)
     {
@@ -214,5 +217,10 @@ internal sealed partial class JournalBatch
     /// In a Lineage record, Count holds <see cref="HardState.HasHadLegacyPeer"/> as 0 or 1.
     /// </summary>
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Record(Kind Kind, LogIndex Index, Term Term, int Count, UniqueId? Lineage = null);
+    private readonly record struct Record(Kind Kind, LogIndex Index = default, Term Term = default, int Count = 0, UniqueId? Lineage = null)
+    {
+        public bool HasHadLegacyPeer => Count > 0;
+
+        public bool IsContinuedBy(LogIndex index, Term term) => Kind == Kind.Entries && Term == term && Index.Value + (ulong)Count == index.Value;
+    }
 }

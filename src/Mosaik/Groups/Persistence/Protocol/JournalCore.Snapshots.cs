@@ -3,8 +3,10 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Saves snapshots, either to compact the log or because a snapshot received from another member has replaced the log. A checkpoint is the
-// job that publishes a saved snapshot and starts a new segment with the suffix: the log entries that follow the snapshot.
+// Plans the disk jobs that save snapshots next to the write-ahead log. A snapshot is either optional, to compact the log, or required,
+// because a snapshot received from another member has replaced the log (DependsOnUnsavedSnapshot). Saving has two steps:
+// 1. A SnapshotSaver writes the state to a temporary file. Meanwhile it collects the suffix: the log entries that follow the snapshot.
+// 2. A checkpoint job renames the file into place, and starts a new log file (segment) with the suffix.
 internal sealed partial class JournalCore
 {
     private SnapshotSaver? _snapshotSaver;
@@ -19,16 +21,18 @@ internal sealed partial class JournalCore
 
     public bool IsSavingSnapshot => _snapshotSaver is not null;
 
-    // A received snapshot must be saved before the log can be written again. Saving waits while the old log has writes that still await
+    // A required snapshot must be saved before the log can be written again. Saving waits while the old log has writes that still await
     // a merge after a partition, or while the state machine has unloaded its data to free memory.
-    private bool IsRequiredSnapshotDue => _pendingLog.DependsOnUnsavedSnapshot && _snapshotStore?.NeedsOldLog != true && !_appliedPosition.IsUnloaded;
+    private bool IsRequiredSnapshotDue =>
+        _pendingLog.DependsOnUnsavedSnapshot && _snapshotStore is not { NeedsOldLog: true } && !_appliedPosition.IsUnloaded;
 
     /// <summary>The size of the log at which a snapshot is due.</summary>
     /// <remarks>
     /// The log must have grown by the size of the last snapshot, which bounds write amplification. If the state machine does not support
     /// snapshots, compaction only removes the padding between batches, so it waits until at least half of the log is padding.
     /// </remarks>
-    private long CompactionThreshold => Math.Max(Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes), _snapshotStore is null ? 2 * _entryBytes : 0);
+    private long CompactionThreshold =>
+        Math.Max(Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes), _snapshotStore is null ? 2 * _entryBytes : 0);
 
     /// <summary>Returns and clears the error of the last failed snapshot attempt. The snapshot will be retried.</summary>
     public Exception? TakeSnapshotError()
@@ -48,24 +52,31 @@ internal sealed partial class JournalCore
     /// <summary>Compacts early to free disk space. This takes two checkpoints, because each retains the files of the one before.</summary>
     public void RequestCompaction()
     {
-        if (_appliedPosition.Cursor != _requestedCompaction.At && (_usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.MinBytes))
-            _requestedCompaction = (_appliedPosition.Cursor, _snapshotSaver is null ? 2 : 3); // one more if a snapshot is in progress, because it may contain removed data
+        var canFreeSpace = _usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.MinBytes;
+        var checkpoints = IsSavingSnapshot ? 3 : 2; // a snapshot in progress does not count, because it may contain data deleted since
+        if (canFreeSpace && _appliedPosition.Cursor != _requestedCompaction.At)
+            _requestedCompaction = (_appliedPosition.Cursor, checkpoints);
     }
 
     private void PlanSnapshot(TimeSpan now)
     {
         if (_snapshotSaver is { IsAbandonedAndDeleted: true } abandonedSaver)
         {
-            // Failing to save a required snapshot is a disk error, unless the log has since dropped entries that the snapshot covers.
-            if (abandonedSaver.Error is { } error && _pendingLog.DependsOnUnsavedSnapshot && !abandonedSaver.CoversRemovedEntries)
-                ExceptionDispatchInfo.Throw(error);
-            if (abandonedSaver.Error is not null)
-                (_snapshotError, _snapshotRetryAt) = (abandonedSaver.Error, now + _limits.SnapshotRetryDelay);
+            if (abandonedSaver.Error is { } error)
+            {
+                // Failing to save a required snapshot is a disk error, unless the log has since dropped entries that the snapshot covers.
+                if (_pendingLog.DependsOnUnsavedSnapshot && !abandonedSaver.CoversRemovedEntries)
+                    ExceptionDispatchInfo.Throw(error);
+                _snapshotError = error;
+                _snapshotRetryAt = now + _limits.SnapshotRetryDelay;
+            }
+
             _snapshotSaver = null;
         }
 
         // Do not start a snapshot during a write. The write may be a checkpoint, which still needs the temporary snapshot file.
-        if (_snapshotSaver is null && !_isWriting && !_isDeleting && (_pendingLog.DependsOnUnsavedSnapshot ? IsRequiredSnapshotDue : IsCompactionDue(now)))
+        var isBusy = IsSavingSnapshot || _isWriting || _isDeleting;
+        if (!isBusy && IsSnapshotDue(now))
             _snapshotSaver = BeginSnapshot();
         if (_isClosing && !_pendingLog.DependsOnUnsavedSnapshot)
             _snapshotSaver?.Abandon();
@@ -73,9 +84,16 @@ internal sealed partial class JournalCore
             Jobs.Enqueue(job);
     }
 
-    private bool IsCompactionDue(TimeSpan now) => !_isClosing && now >= _snapshotRetryAt
-        && _appliedPosition is { IsConsistent: true, IsUnloaded: false } && !_appliedPosition.Cursor.Index.IsZero
-        && (_requestedCompaction.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshot));
+    private bool IsSnapshotDue(TimeSpan now)
+    {
+        if (_pendingLog.DependsOnUnsavedSnapshot)
+            return IsRequiredSnapshotDue;
+        if (_isClosing || now < _snapshotRetryAt)
+            return false;
+        if (!_appliedPosition.IsConsistent || _appliedPosition.IsUnloaded || _appliedPosition.Cursor.Index.IsZero)
+            return false; // there is no valid state to save
+        return _requestedCompaction.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _appliedPosition.Cursor != _lastSnapshot);
+    }
 
     private SnapshotSaver BeginSnapshot()
     {
@@ -89,13 +107,14 @@ internal sealed partial class JournalCore
         suffix.StartAfterSnapshot(cursor);
         suffix.AddFeatureLevelMarker(_appliedPosition.Configuration?.Entry.Level ?? 1);
         suffix.Append(_log, after: cursor.Index, _log.Last.Index);
-        return _snapshotStore is null
+        return _snapshotStore is null // if the state machine has no snapshots, the log entries themselves are saved as the snapshot
             ? new SnapshotSaver(_appliedPosition with { Configuration = null }, new EntrySnapshot(_log, cursor.Index), suffix)
             : new SnapshotSaver(_appliedPosition, _snapshotStore.Save(), suffix);
     }
 
     private JournalJob.Checkpoint CreateCheckpointJob(SnapshotSaver saver)
     {
+        // The suffix must be replayable without older segments, so it repeats all metadata. Pending changes still go to the old segment.
         saver.Suffix.AddMetadata(_latestHardState, previous: HardState.Empty);
         var changes = _pendingLog.BeginBatch(isCheckpoint: true);
         if (!changes.IsEmpty)

@@ -13,9 +13,12 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <remarks>
 /// <para>Each time Raft has processed its inputs (a step), the owner calls <see cref="Accept"/> and <see cref="Plan"/>, and starts the
 /// <see cref="Jobs"/>. It delays Raft's outputs while <see cref="MustSync"/> is true, and reports each finished job to
-/// <see cref="Complete"/>.</para> <para>One batch is in flight at a time, and the next batch contains all changes that arrived meanwhile
-/// (group commit). A failed batch leaves the file's content unknown, so the owner must reopen the journal and call <see cref="Resume"/>.
-/// Other failed jobs are retried.</para>
+/// <see cref="Complete"/>.</para>
+/// <para>A batch is the changes that one fsync makes durable. It is appended to a preallocated file, the segment. One batch is in flight at a
+/// time, and the next batch contains all changes that arrived meanwhile (group commit). A failed batch leaves the file's content unknown,
+/// so the owner must reopen the journal and call <see cref="Resume"/>. Other failed jobs are retried.</para>
+/// <para>A checkpoint is a batch that also publishes a saved snapshot and starts a new segment with the suffix (the entries after the
+/// snapshot). If a peer's snapshot has replaced the log, that snapshot is required: no entry can be written until it is saved.</para>
 /// </remarks>
 internal sealed partial class JournalCore
 {
@@ -45,7 +48,10 @@ internal sealed partial class JournalCore
     /// <param name="limits">The sizes and intervals.</param>
     public JournalCore(OpenedJournal journal, ILogStore log, ISnapshotStore? snapshotStore, bool isSynchronous, JournalLimits limits)
     {
-        (_log, _snapshotStore, _isSynchronous, _limits) = (log, snapshotStore, isSynchronous, limits);
+        _log = log;
+        _snapshotStore = snapshotStore;
+        _isSynchronous = isSynchronous;
+        _limits = limits;
         _pendingLog = new PendingLog(journal.Log.Last.Index, hasEntryKinds: isSynchronous);
         _latestHardState = journal.HardState;
         Load(journal);
@@ -63,18 +69,19 @@ internal sealed partial class JournalCore
     /// Whether the owner must stop passing input to Raft (backpressure), because too many entries are waiting for the next batch or for a
     /// snapshot to finish. The limit for the latter is up to eight times as high.
     /// </summary>
-    public bool IsBacklogged => _pendingLog.Batch.EntryBytes > _limits.MaxBacklogBytes || _snapshotSaver?.Suffix.EntryBytes > Math.Min(8 * _limits.MaxBacklogBytes, _limits.MaxLogBytesDuringSnapshot);
+    public bool IsBacklogged => _pendingLog.Batch.EntryBytes > _limits.MaxBacklogBytes
+        || (_snapshotSaver is { } saver && saver.Suffix.EntryBytes > Math.Min(8 * _limits.MaxBacklogBytes, _limits.MaxLogBytesDuringSnapshot));
 
     /// <summary>Whether Raft's outputs must be delayed because the current term or vote is not durable yet.</summary>
     public bool MustSync => _isSynchronous && !_latestHardState.HasSameTermAndVote(_durableHardState);
 
     /// <summary>Whether everything is on the disk and no job is running.</summary>
-    public bool IsIdle => !_isWriting && !_isDeleting && !_isPreallocating && _snapshotSaver is null && !IsRequiredSnapshotDue && NextDeadline == TimeSpan.MaxValue;
+    public bool IsIdle => !HasWorkInProgress && !IsRequiredSnapshotDue && NextDeadline == TimeSpan.MaxValue;
 
-    /// <summary>
-    /// When <see cref="Plan"/> will start a batch, unless a job completes first; <see cref="TimeSpan.MaxValue"/> if none is due.
-    /// </summary>
+    /// <summary>When <see cref="Plan"/> will start a batch, unless a job completes first; <see cref="TimeSpan.MaxValue"/> if none is due.</summary>
     public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsNewSegment) ? TimeSpan.MaxValue : BatchDueAt;
+
+    private bool HasWorkInProgress => _isWriting || _isDeleting || _isPreallocating || IsSavingSnapshot;
 
     /// <summary>Whether the next batch might not fit into the current segment, and so must wait for a running preallocation.</summary>
     private bool NeedsNewSegment => !_usage.HasSpaceFor(_pendingLog.Batch.MaxBodyBytes + JournalBatch.GetMaxMetadataBytes(_latestHardState));
@@ -83,8 +90,11 @@ internal sealed partial class JournalCore
     {
         get
         {
+            // Log changes and a new term or vote are due immediately (TimeSpan.Zero) if Raft or the shutdown is waiting for them.
             if (!_pendingLog.Batch.IsEmpty || !_latestHardState.HasSameTermAndVote(_startedHardState))
                 return _isSynchronous || _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.BackgroundFlushInterval;
+
+            // The closing empty batch and other hard state, such as the commit index, can wait. Nothing is due once both are written.
             if (_isLastBatchEmpty && (_pendingLog.DependsOnUnsavedSnapshot || _latestHardState == _startedHardState))
                 return TimeSpan.MaxValue;
             return _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.IdleBatchDelay;
@@ -95,7 +105,10 @@ internal sealed partial class JournalCore
     public void Accept(WriteRequest request)
     {
         Invariant.Always(request.HardState.Term >= _latestHardState.Term, "the term never decreases");
-        Invariant.Holds(!_isSynchronous || _latestHardState.Vote is null || request.HardState.Term > _latestHardState.Term || request.HardState.HasSameTermAndVote(_latestHardState));
+
+        // In Majority mode, a vote never changes within a term.
+        Invariant.Holds(!_isSynchronous || _latestHardState.Vote is null
+            || request.HardState.Term > _latestHardState.Term || request.HardState.HasSameTermAndVote(_latestHardState));
         _pendingLog.Add(request);
         _snapshotSaver?.Add(request);
         _latestHardState = request.HardState;
@@ -104,7 +117,7 @@ internal sealed partial class JournalCore
             _entryBytes += request.Entries[i].Bytes.Length;
     }
 
-    /// <summary>Adds the due jobs to <see cref="Jobs"/>. A checkpoint job is a batch that also publishes a saved snapshot.</summary>
+    /// <summary>Adds the due jobs to <see cref="Jobs"/>.</summary>
     /// <exception cref="IOException">A snapshot that the log depends on could not be saved.</exception>
     public void Plan(TimeSpan now)
     {
@@ -129,11 +142,16 @@ internal sealed partial class JournalCore
     public LogIndex? Complete(JournalJob job, Exception? error, JournalUsage usage)
     {
         // Ignore preallocation errors. The batch that needs the segment tries to create it again, and reports any error.
-        _isPreallocating &= job is not JournalJob.Preallocate;
+        if (job is JournalJob.Preallocate)
+            _isPreallocating = false;
         if (job is JournalJob.Snapshot)
             _snapshotSaver?.OnCompleted(error);
         if (job is JournalJob.DeleteObsolete)
-            (_isDeleting, _snapshotError) = (false, error); // reported like a snapshot error, and retried after the next checkpoint
+        {
+            _isDeleting = false;
+            _snapshotError = error; // reported like a snapshot error, and retried after the next checkpoint
+        }
+
         if (job is not JournalJob.Batch batch)
             return null;
         if (error is not null)
@@ -152,9 +170,7 @@ internal sealed partial class JournalCore
         return _pendingLog.DurableIndex;
     }
 
-    /// <summary>
-    /// Prepares for shutdown. Pending changes are written without delay, and a snapshot is saved only if the log depends on it.
-    /// </summary>
+    /// <summary>Prepares for shutdown. Pending changes are written without delay, and only a required snapshot is still saved.</summary>
     public void BeginShutdown() => _isClosing = true;
 
     /// <summary>
@@ -185,7 +201,9 @@ internal sealed partial class JournalCore
     {
         // While a required snapshot is unsaved, the disk still holds the old log. Update only the term and vote then, because the other
         // hard state fields describe the new log.
-        var state = _pendingLog.DependsOnUnsavedSnapshot ? _startedHardState with { Term = _latestHardState.Term, Vote = _latestHardState.Vote } : _latestHardState;
+        var state = _pendingLog.DependsOnUnsavedSnapshot
+            ? _startedHardState with { Term = _latestHardState.Term, Vote = _latestHardState.Vote }
+            : _latestHardState;
         var batch = _pendingLog.BeginBatch(isCheckpoint: false);
         batch.AddMetadata(state, previous: _startedHardState);
         _isLastBatchEmpty = batch.IsEmpty && state.HasSameTermAndVote(_startedHardState);
@@ -202,10 +220,13 @@ internal sealed partial class JournalCore
 
     private void PlanPreallocation()
     {
-        if (_isPreallocating || _isClosing || _usage.NextSegmentBytes is not { } bytes || _segmentAtLastPreallocation == _usage.SegmentNumber)
+        var hasAlreadyStarted = _isPreallocating || _segmentAtLastPreallocation == _usage.SegmentNumber;
+        if (hasAlreadyStarted || _isClosing || _usage.NextSegmentBytes is not { } bytes)
             return;
         _segmentAtLastPreallocation = _usage.SegmentNumber;
         _isPreallocating = true;
+
+        // A checkpoint wastes the unused part of the current segment, so segments shrink as the log nears the next compaction.
         var distanceToCompactionThreshold = Math.Abs(CompactionThreshold - _usage.LogBytes - _usage.FreeBytes);
         Jobs.Enqueue(new JournalJob.Preallocate(_limits.Segments.LimitNearCheckpoint(bytes, distanceToCompactionThreshold)));
     }

@@ -6,7 +6,9 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 // Replays the journal at startup (docs/protocol/storage.md#starting). The journal consists of snapshots and numbered log files (segments).
-// A segment holds consecutively numbered batches, which are the units of writing.
+// A segment holds consecutively numbered batches, which are the units of writing. A snapshot is named after the batch that follows it.
+// Opening reads the segment headers, picks the newest usable snapshot, replays the segments after it, and deletes leftover files.
+// An unreadable last batch is a torn write and is ignored. An unreadable batch that is followed by a valid batch is corruption.
 internal sealed partial class JournalFiles
 {
     // Holds one segment at a time while the journal is being opened.
@@ -85,7 +87,7 @@ internal sealed partial class JournalFiles
         if (segments.Count > 0 && segments[0].Header.FirstBatch != 1)
             throw new JournalDamagedException(
                 $"the snapshot that precedes {segments[0].Name} is missing or unreadable");
-        return Replay(CollectionsMarshal.AsSpan(segments), new RestoredLog(log, null));
+        return Replay(CollectionsMarshal.AsSpan(segments), new RestoredLog(log, snapshot: null));
     }
 
     /// <summary>Returns the numbered files that have the given extension, highest number first.</summary>
@@ -96,12 +98,8 @@ internal sealed partial class JournalFiles
         orderby number descending
         select (name, number.Value);
 
-    /// <summary>
-    /// Reads segment headers backward from the newest segment until the numbering has a gap. Returns the segments oldest first.
-    /// </summary>
-    /// <remarks>
-    /// Segments before a gap are obsolete. They had been deleted, but a power failure can undo some deletions and keep others.
-    /// </remarks>
+    /// <summary>Reads segment headers backward from the newest segment until the numbering has a gap. Returns the oldest first.</summary>
+    /// <remarks>Segments before a gap are obsolete. They had been deleted, but a power failure can undo some deletions and keep others.</remarks>
     private List<Segment> ReadHeaders()
     {
         List<Segment> segments = [];
@@ -195,8 +193,8 @@ internal sealed partial class JournalFiles
 
         // Treat a segment from an earlier release, whose header has no length, as full. The next batch then starts a new segment, whose
         // first batch number lets replay detect a truncation of the old segment.
-        (_segment, _position, _segmentLength, NextSegmentBytes) = (segment.Header, endOffset, segment.Header.Length > 0 ? bytes.Count : endOffset, null);
-        if (lastBatchOffset == 0)
+        SetCurrentSegment(segment.Header, endOffset, length: segment.Header.Length > 0 ? bytes.Count : endOffset);
+        if (lastBatchOffset == 0) // the segment has no batch
             return;
         _file.Write(lastBatchOffset, bytes.AsSpan((int)lastBatchOffset, (int)(endOffset - lastBatchOffset)));
         _file.Flush();

@@ -3,8 +3,9 @@ using Mosaik.FileSystem;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Creates segment files. While batches are small, a new segment is filled with zeros in advance. While batches are large, its space is
-// reserved without being written (docs/protocol/storage.md#writing).
+// Creates segments, the files to which the write-ahead log appends its batches (docs/protocol/storage.md#writing). A segment is allocated
+// under a temporary name, gets its header, and is then renamed into place. While batches are small, the file is filled with zeros in
+// advance, which makes each fsync cheaper. While batches are large, its space is only reserved, to avoid writing every byte twice.
 internal sealed partial class JournalFiles
 {
     /// <summary>The name of the next segment while it is being preallocated.</summary>
@@ -56,8 +57,12 @@ internal sealed partial class JournalFiles
         file.Flush();
     }
 
-    /// <summary>Caps each sample, so that a single huge batch cannot make <see cref="HasLargeBatches"/> true.</summary>
-    private void UpdateAverageBatchSize(long batchBytes) => _averageBatchBytes += (Math.Min(batchBytes, _sizes.LargeBatchBytes * AveragingWindow / 2) - _averageBatchBytes) / AveragingWindow;
+    private void UpdateAverageBatchSize(long batchBytes)
+    {
+        // Cap the sample, so that a single huge batch cannot make HasLargeBatches true.
+        var sample = Math.Min(batchBytes, _sizes.LargeBatchBytes * AveragingWindow / 2);
+        _averageBatchBytes += (sample - _averageBatchBytes) / AveragingWindow;
+    }
 
     private void BeginSegment(long batchBytes)
     {
@@ -66,7 +71,8 @@ internal sealed partial class JournalFiles
             AllocateSegmentOnDemand(Math.Max(_sizes.MinBytes, minLength));
         _file?.Dispose();
         _file = null;
-        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatchNumber, CreateSalt(), checked((int)GetFileLength(PreallocatedName)));
+        var segment = new SegmentHeader(
+            _group, Incarnation, _segment.Number + 1, _nextBatchNumber, CreateSalt(), checked((int)GetFileLength(PreallocatedName)));
         var block = new byte[JournalBlock.Size];
         segment.Write(block);
         using (var file = _disk.OpenFile(PreallocatedName))
@@ -79,7 +85,15 @@ internal sealed partial class JournalFiles
         _disk.Rename(PreallocatedName, name);
         _disk.FlushDirectory();
         _file = _disk.OpenFile(name);
-        (_segment, _position, _segmentLength, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
+        SetCurrentSegment(segment, position: JournalBlock.Size, _file.Length);
+    }
+
+    private void SetCurrentSegment(SegmentHeader segment, long position, long length)
+    {
+        _segment = segment;
+        _position = position;
+        _segmentLength = length;
+        NextSegmentBytes = null;
     }
 
     /// <summary>Creates the next segment when no preallocated segment is large enough for the batch being written.</summary>

@@ -37,7 +37,11 @@ internal sealed partial class JournalFiles : IDisposable
 
     private JournalFiles(IDisk disk, GroupId group, Incarnation incarnation, RandomSource random, SegmentSizes sizes)
     {
-        (_disk, _group, Incarnation, _random, _sizes) = (disk, group, incarnation, random, sizes);
+        _disk = disk;
+        _group = group;
+        _random = random;
+        _sizes = sizes;
+        Incarnation = incarnation;
         NextSegmentBytes = sizes.MinBytes;
     }
 
@@ -49,9 +53,7 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>The number of the current segment, or 0 before the first batch.</summary>
     public ulong SegmentNumber => _segment.Number;
 
-    /// <summary>
-    /// The maximum size of the next segment to preallocate. Stays null until the current segment is half full and batches are small.
-    /// </summary>
+    /// <summary>The maximum size of the next segment to preallocate. Null until the current segment is half full and batches are small.</summary>
     public long? NextSegmentBytes { get; private set; }
 
     public long LogBytesToReplay { get; private set; }
@@ -72,7 +74,7 @@ internal sealed partial class JournalFiles : IDisposable
     public static void Quarantine(IDisk disk, string suffix = ".damaged")
     {
         var names = disk.ListFiles();
-        foreach (var name in names.Where(static n => (ParseFileNumber(n, SegmentExtension) ?? ParseFileNumber(n, SnapshotExtension)) is not null))
+        foreach (var name in names.Where(static n => IsSegment(n) || IsSnapshot(n)))
         {
             var newName = name + suffix;
             for (var attempt = 2; names.Contains(newName, StringComparer.Ordinal); attempt++)
@@ -80,7 +82,7 @@ internal sealed partial class JournalFiles : IDisposable
             disk.Rename(name, newName);
         }
 
-        DeleteNewestSegmentMarkers(disk);
+        DeleteNewestSegmentMarkers(disk); // these files name the newest segment, which would now be reported as lost
         disk.FlushDirectory();
     }
 
@@ -114,10 +116,7 @@ internal sealed partial class JournalFiles : IDisposable
     /// <param name="vote">The candidate that the member voted for in that term.</param>
     /// <param name="commitIndex">An index that is known to be committed.</param>
     /// <param name="containsLogEntries">Whether the snapshot consists of log entries.</param>
-    /// <returns>
-    /// The obsolete files, which are older than the previous snapshot, in deletion order. They can be deleted concurrently with later
-    /// writes.
-    /// </returns>
+    /// <returns>The files older than the previous snapshot, in deletion order. They can be deleted concurrently with later writes.</returns>
     public List<string> WriteCheckpoint(
         SnapshotWriter snapshot, LogCursor cursor, LogIndex configIndex, JournalBatch suffix, Term term, GroupMember? vote, LogIndex commitIndex,
         bool containsLogEntries = false)
@@ -125,14 +124,14 @@ internal sealed partial class JournalFiles : IDisposable
         // Replay treats a directory with a snapshot but no segment as corrupted. Create a segment first, in case the process crashes after
         // the rename.
         if (_file is null)
-            BeginSegment(0);
+            BeginSegment(batchBytes: 0);
         snapshot.WriteHeader(new SnapshotHeader(_group, cursor, _nextBatchNumber, configIndex, containsLogEntries));
         snapshot.Dispose();
         _disk.Rename(SnapshotWriter.TempFileName, FormatFileName(_nextBatchNumber, SnapshotExtension));
         _disk.FlushDirectory();
 
-        // A segment length of 0 makes Write start a new segment.
-        (_segmentLength, LogBytesToReplay) = (0, 0);
+        _segmentLength = 0; // makes Write start a new segment
+        LogBytesToReplay = 0;
         try
         {
             Write(suffix, term, vote, commitIndex);
@@ -151,7 +150,9 @@ internal sealed partial class JournalFiles : IDisposable
 
     private void Advance(long size)
     {
-        (_position, LogBytesToReplay, _nextBatchNumber) = (_position + size, LogBytesToReplay + size, _nextBatchNumber + 1);
+        _position += size;
+        LogBytesToReplay += size;
+        _nextBatchNumber++;
         if (_position > _segmentLength / 2 && !HasLargeBatches)
             NextSegmentBytes ??= _sizes.GetNextLength(_segmentLength);
     }

@@ -73,13 +73,15 @@ internal sealed class JournalWriter(OpenedJournal journal) : IDisposable
 
     private void Write(JournalJob.Batch batch) => _files.Write(batch.Changes, batch.HardState.Term, batch.HardState.Vote, batch.HardState.CommitIndex);
 
+    /// <summary>Writes pending changes, publishes the saved snapshot, and starts a new segment with the later entries (the suffix).</summary>
     private void WriteCheckpoint(JournalJob.Checkpoint job)
     {
         using var snapshot = _snapshotWriter ?? throw new UnreachableException("A checkpoint follows a finished snapshot.");
         _snapshotWriter = null;
         if (!job.Changes.IsEmpty)
             Write(job);
-        var (state, configIndex) = (job.HardState, job.Point.Configuration?.Index ?? LogIndex.Zero);
+        var state = job.HardState;
+        var configIndex = job.Point.Configuration?.Index ?? LogIndex.Zero;
         _obsoleteFiles = _files.WriteCheckpoint(snapshot, job.Point.Cursor, configIndex, job.Suffix, state.Term, state.Vote, state.CommitIndex, job.ContainsLogEntries);
         EndBatch(snapshot.Length);
     }

@@ -17,8 +17,15 @@ internal sealed class RestoredLog : IJournalReplayTarget
         _log = log;
         Snapshot = snapshot;
         log.ResetTo(snapshot is { Header.ContainsLogEntries: false } ? snapshot.Header.Cursor : LogCursor.Zero);
-        if (snapshot is { Header.ContainsLogEntries: true } && !snapshot.Chunks.Zip(snapshot.ChunkRanges).All(chunk => TryReplay(chunk.First.Span, chunk.Second.FileName, chunk.Second.Offset)))
-            throw new JournalFormatException($"the snapshot at entry {snapshot.Header.Cursor.Index}");
+        if (snapshot is not { Header.ContainsLogEntries: true })
+            return;
+
+        // The state machine does not support snapshots, so the snapshot file holds the log entries themselves.
+        foreach (var (chunk, range) in snapshot.Chunks.Zip(snapshot.ChunkRanges))
+        {
+            if (!TryReplay(chunk.Span, range.FileName, range.Offset))
+                throw new JournalFormatException($"the snapshot at entry {snapshot.Header.Cursor.Index}");
+        }
     }
 
     /// <summary>The snapshot that replay started from, or null if the journal was replayed from its first batch.</summary>

@@ -39,7 +39,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     /// <summary>Adds a write request to the suffix, or abandons the snapshot if the request removes entries that the snapshot covers.</summary>
     public void Add(WriteRequest request)
     {
-        CoversRemovedEntries |= request.TruncateFrom <= point.Cursor.Index || request.ReplacesLog;
+        CoversRemovedEntries |= request.ReplacesLog || (request.TruncateFrom is { } firstRemoved && firstRemoved <= point.Cursor.Index);
         if (CoversRemovedEntries)
             Abandon();
         if (!_isAbandoned)
@@ -59,7 +59,8 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
     {
         if (_isJobRunning || IsComplete || IsAbandonedAndDeleted)
             return null;
-        _lastJob = (_isAbandoned ? null : CreateWriteJob()) ?? (JournalJob.Snapshot)new JournalJob.Discard();
+        _lastJob = _isAbandoned ? null : CreateWriteJob();
+        _lastJob ??= new JournalJob.Discard(); // the snapshot was abandoned, either earlier or by a failure in CreateWriteJob
         _isJobRunning = true;
         return _lastJob;
     }
@@ -76,8 +77,10 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader reader,
 
     private JournalJob.WriteChunks? CreateWriteJob()
     {
+        // The file's first chunk is the Raft configuration entry, if the group has one.
         List<ArraySegment<byte>> chunks = _lastJob is null && point.Configuration is { } voterSet ? [voterSet.Entry.Encode().ToArray()] : [];
-        for (var bytes = 0; _reader is not null && bytes < BytesPerJob && chunks.Count < MaxChunksPerJob;)
+        var bytes = 0;
+        while (_reader is not null && bytes < BytesPerJob && chunks.Count < MaxChunksPerJob)
         {
             var result = _reader.ReadNext(out var chunk);
             if (result == SnapshotReadResult.Failed)

@@ -12,10 +12,10 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
 {
     private const int TargetRunBytes = 64 * 1024, ReadAheadBytes = 1 << 20;
 
-    private static readonly Comparer<Run> FirstIndexComparer = Comparer<Run>.Create(static (left, right) => left.FirstIndex.CompareTo(right.FirstIndex));
+    private static readonly Comparer<Run> FirstIndexComparer = Comparer<Run>.Create(static (a, b) => a.FirstIndex.CompareTo(b.FirstIndex));
 
     private List<Run> _runs = [];
-    private LogCursor _start;
+    private LogCursor _start; // the position before the first entry
     private byte[] _buffer = [];
     private FileRange _bufferedRange;
     private (Run Run, List<byte[]> Entries) _cachedRun;
@@ -31,13 +31,22 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
 
         // Entries are adjacent in the file only if they belong to the same journal record. All entries of a run therefore have the same
         // term, and no truncation lies between them.
-        if (_runs is not [.., { Range: { Length: < TargetRunBytes } lastRange }] || lastRange.End != offset || lastRange.FileName != file)
-            _runs.Add(new Run(Last.Index.Value, term, lastRange = new FileRange(file, offset, 0, 0)));
-        _runs[^1] = _runs[^1] with { Range = lastRange with { Length = lastRange.Length + encoded.Length, Checksum = UpdateChecksum(lastRange.Checksum, encoded) } };
+        bool CanExtend(FileRange last) => last.Length < TargetRunBytes && last.End == offset && last.FileName == file;
+        if (_runs.Count == 0 || !CanExtend(_runs[^1].Range))
+            _runs.Add(new Run(Last.Index.Value, term, new FileRange(file, offset, Length: 0, Checksum: 0)));
+        var range = _runs[^1].Range;
+        var extendedRange = range with { Length = range.Length + encoded.Length, Checksum = UpdateChecksum(range.Checksum, encoded) };
+        _runs[^1] = _runs[^1] with { Range = extendedRange };
     }
 
-    public Term? TermAt(LogIndex index) =>
-        index == _start.Index ? _start.Term : index.IsZero ? Term.Zero : Contains(index) ? FindRun(index).Term : null;
+    public Term? TermAt(LogIndex index)
+    {
+        if (index == _start.Index)
+            return _start.Term;
+        if (index.IsZero)
+            return Term.Zero;
+        return Contains(index) ? FindRun(index).Term : null;
+    }
 
     /// <exception cref="IOException">The file has changed, or cannot be read.</exception>
     public bool TryGet(LogIndex index, out LogEntry entry)
@@ -62,7 +71,14 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
             _runs.RemoveAt(_runs.Count - 1);
     }
 
-    public void ResetTo(LogCursor cursor) => (_start, Last, _runs, _buffer, _bufferedRange, _cachedRun) = (cursor, cursor, [], [], default, default);
+    public void ResetTo(LogCursor cursor)
+    {
+        _start = Last = cursor;
+        _runs = [];
+        _buffer = [];
+        _bufferedRange = default;
+        _cachedRun = default;
+    }
 
     LogIndex ILogStore.Append(Term term, ReadOnlyMemory<byte> entry) => throw new NotSupportedException();
 
@@ -74,7 +90,11 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
 
     private bool Contains(LogIndex index) => index > _start.Index && index <= Last.Index;
 
-    private Run FindRun(LogIndex index) => _runs[_runs.BinarySearch(new Run { FirstIndex = index.Value }, FirstIndexComparer) is var at && at >= 0 ? at : ~at - 1];
+    private Run FindRun(LogIndex index)
+    {
+        var match = _runs.BinarySearch(new Run { FirstIndex = index.Value }, FirstIndexComparer);
+        return _runs[match >= 0 ? match : ~match - 1]; // the last run that starts at or before the index
+    }
 
     private List<byte[]> ReadEntries(FileRange range)
     {
@@ -87,12 +107,13 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
             if (_buffer.Length < length)
                 _buffer = GC.AllocateUninitializedArray<byte>(length);
             file.Read(start, _buffer.AsSpan(0, length));
-            _bufferedRange = new FileRange(range.FileName, start, length, 0);
+            _bufferedRange = new FileRange(range.FileName, start, length, Checksum: 0);
         }
 
         var bytes = _buffer.AsSpan((int)(range.Offset - _bufferedRange.Offset), range.Length);
         var reader = new PostcardReader(bytes);
-        var (entries, checksum) = (new List<byte[]>(), 0UL);
+        var entries = new List<byte[]>();
+        var checksum = 0UL;
         for (var at = 0; !reader.IsAtEnd && reader.TryReadBytes(out var entry); at = reader.Position)
         {
             checksum = UpdateChecksum(checksum, bytes[at..reader.Position]);

@@ -5,6 +5,7 @@ using Mosaik.FileSystem;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>A snapshot file whose checksums were verified. Its content stays on the disk.</summary>
+/// <remarks>The file consists of a header block, chunks that are each prefixed with their length and checksum, and an end marker.</remarks>
 internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader header)
 {
     private readonly List<FileRange> _chunkRanges = [];
@@ -42,16 +43,21 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
         using var file = disk.OpenFile(name);
         var block = new byte[JournalBlock.Size];
         file.Read(0, block);
-        return SnapshotHeader.TryRead(block, out var header) && new StoredSnapshot(disk, name, header) is var snapshot && snapshot.TryIndexChunks(file) ? snapshot : null;
+        if (!SnapshotHeader.TryRead(block, out var header))
+            return null;
+        var snapshot = new StoredSnapshot(disk, name, header);
+        return snapshot.TryIndexChunks(file) ? snapshot : null;
     }
 
     private bool TryIndexChunks(IDiskFile file)
     {
         // Hash through a fixed-size buffer, so that a corrupted length field cannot cause a huge allocation.
-        var (fileLength, hash) = (file.Length, new XxHash3());
+        var fileLength = file.Length;
+        var hash = new XxHash3();
         Span<byte> buffer = new byte[Math.Min(fileLength, 64 * 1024)];
         Span<byte> prefix = stackalloc byte[SnapshotWriter.ChunkPrefixBytes];
-        for (long offset = JournalBlock.Size; ;)
+        long offset = JournalBlock.Size;
+        while (true)
         {
             file.Read(offset, prefix);
             offset += prefix.Length;
@@ -62,7 +68,8 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
             if (length > Math.Min(fileLength - offset, int.MaxValue))
                 return false;
             _chunkRanges.Add(new FileRange(name, offset, (int)length, checksum));
-            for (hash.Reset(); offset < _chunkRanges[^1].End;)
+            hash.Reset();
+            while (offset < _chunkRanges[^1].End)
             {
                 var slice = buffer[..(int)Math.Min(buffer.Length, _chunkRanges[^1].End - offset)];
                 file.Read(offset, slice);

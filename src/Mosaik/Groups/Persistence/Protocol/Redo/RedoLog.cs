@@ -40,7 +40,8 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
             _file = dataDirectory.OpenFile(FileName);
         }
 
-        (_header, _position) = (new BatchHeader { Salt = salt, Number = 1, BatchCount = 1 }, JournalBlock.Size);
+        _header = new BatchHeader { Salt = salt, Number = 1, BatchCount = 1 };
+        _position = JournalBlock.Size; // the first block holds the segment header
         new SegmentHeader { FirstBatch = 1, Salt = salt, Length = _content.Length }.Write(_content);
         _file.Write(0, _content.AsSpan(0, JournalBlock.Size));
         _file.Flush();
@@ -65,7 +66,8 @@ internal sealed class RedoLog(IDisk dataDirectory, int fileLength) : IDisposable
         _header.Write(bytes);
         log.Write(_position, bytes);
         log.Flush();
-        (_header, _position) = (_header with { Number = _header.NextNumber, BodyLength = 0 }, _position + bytes.Length);
+        _header = _header with { Number = _header.NextNumber, BodyLength = 0 };
+        _position += bytes.Length;
     }
 
     /// <summary>Removes the fence. All <see cref="Records"/> must be durable in their segments.</summary>

@@ -15,7 +15,8 @@ internal static class RedoReplay
         // The fence is a flag on disk that means that the journals may be incomplete without the redo log.
         if (RedoFence.IsSet(dataDirectory))
         {
-            using var file = dataDirectory.ListFiles().Contains(RedoLog.FileName, StringComparer.Ordinal) ? dataDirectory.OpenFile(RedoLog.FileName) : null;
+            var hasRedoLog = dataDirectory.ListFiles().Contains(RedoLog.FileName, StringComparer.Ordinal);
+            using var file = hasRedoLog ? dataDirectory.OpenFile(RedoLog.FileName) : null;
             foreach (var (directory, records) in GroupByDirectory(groupsDirectory, Read(file)))
                 Apply(directory, records);
         }
@@ -44,6 +45,7 @@ internal static class RedoReplay
                 throw new JournalFormatException($"batch {batch.Number} of {RedoLog.FileName}");
         }
 
+        // An unreadable last batch is only a torn write, but a valid batch after it proves corruption.
         return reader.IsTruncated() || reader.HasLaterBatch() ? throw CreateDamageError() : records;
     }
 
