@@ -51,7 +51,7 @@ public abstract record Safety
     /// </summary>
     /// <param name="size">The number of voters; at least 1.</param>
     /// <returns>The safety mode.</returns>
-    public static Safety Majority(int size) => new MajorityProfile(size, null);
+    public static Safety Majority(int size) => new MajorityProfile(size, members: null);
 
     /// <summary>
     /// Creates a <see cref="Majority(int)"/> mode for deployments that start with many more members than voters. The group is bootstrapped
@@ -86,9 +86,9 @@ public abstract record Safety
     internal static Safety? TryParse(string text) => text.Split(':') switch
     {
         ["Available"] => Available,
-        ["Majority", var size] when int.TryParse(size, provider: null, out var voters) => FromCounts(voters, 0),
-        ["Majority", var size, var maxMembers] when int.TryParse(size, provider: null, out var voters) && int.TryParse(maxMembers, provider: null, out var members) =>
-            FromCounts(voters, members),
+        ["Majority", var size] when int.TryParse(size, provider: null, out var voters) => FromCounts(voters, members: 0),
+        ["Majority", var size, var maxMembers] when int.TryParse(size, provider: null, out var voters)
+            && int.TryParse(maxMembers, provider: null, out var members) => FromCounts(voters, members),
         _ => null,
     };
 
@@ -134,7 +134,7 @@ public abstract record Safety
         internal MajorityProfile(int size, int? members)
         {
             (Size, Members) = (size, members);
-            var digest = ComputeDigest(1, size, 0, []);
+            var digest = ComputeDigest(modeTag: 1, size, preVote: 0, voters: []);
             Digest = members is null ? digest : digest.Derive(FormattableString.Invariant($"members/{members}"));
         }
 
@@ -167,7 +167,7 @@ public abstract record Safety
         internal StrictProfile(IEnumerable<PeerId> voters)
         {
             Voters = [.. voters.Distinct().Order()];
-            Digest = ComputeDigest(2, Voters.Length, 1, Voters);
+            Digest = ComputeDigest(modeTag: 2, Voters.Length, preVote: 1, Voters);
         }
 
         /// <summary>Gets the ids of the voters in ascending order.</summary>

@@ -5,7 +5,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// Submits jobs and administrative operations. A call returns the state machine's result (see JobReply); negative results become exceptions.
+// Submits jobs and administrative operations to a work queue. Each becomes a Call, which waits in _session until the driver's loop sends
+// the waiting calls as one Raft command. A call returns the state machine's result (see JobReply); negative results become exceptions.
 // The property Group is the queue's Raft group, whereas the groups in JobReply are consumer groups.
 internal sealed partial class JobDriver
 {
@@ -16,7 +17,9 @@ internal sealed partial class JobDriver
 
     public ValueTask<int> EnqueueAsync(NewJob job, JobDetails details, CancellationToken cancellationToken)
     {
-        var origin = CurrentHandlerQueue.Value is not { } queue ? JobOrigin.Publisher : queue == this ? JobOrigin.OwnHandler : JobOrigin.HandlerOfOtherQueue;
+        var origin = JobOrigin.Publisher;
+        if (CurrentHandlerQueue.Value is { } queue)
+            origin = queue == this ? JobOrigin.OwnHandler : JobOrigin.HandlerOfOtherQueue;
         return SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Job = job, Details = details, Origin = origin }, cancellationToken);
     }
 
@@ -28,6 +31,8 @@ internal sealed partial class JobDriver
     private async ValueTask<int> SubmitAsync(Call call, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
+
+        // Fail immediately if the group cannot start until more replicas are deployed, unless the application chose a long timeout.
         var isWaitForLeaderPointless = Options.WriteTimeout <= RetrySettings.DefaultTimeout && Group.IsAwaitingReplicas;
         bool shouldWake;
         lock (SyncRoot)
@@ -35,7 +40,7 @@ internal sealed partial class JobDriver
             ThrowIfClosed();
             if (isWaitForLeaderPointless)
                 throw CreateOfflineException(OfflineOutcome.NotSubmitted);
-            if (!TryDeferUntilFeatureLevel(call))
+            if (!TryDeferUntilFeatureLevel(call)) // some calls must wait until the group has activated the newer command format
                 _session.Submit(call, Context.Now);
             _lastCall = call.Done;
 
@@ -68,7 +73,8 @@ internal sealed partial class JobDriver
             throw CreateClosedException();
     }
 
-    private Exception CreateClosedException() => Failure ?? new ObjectDisposedException($"Work queue \"{Name}\"", "The work queue was disposed, or its node has stopped.");
+    private Exception CreateClosedException() =>
+        Failure ?? new ObjectDisposedException($"Work queue \"{Name}\"", "The work queue was disposed, or its node has stopped.");
 
     private InvalidOperationException CreateTooManyGroupsException() => new(
         $"The work queue \"{Name}\" has reached the limit of {JobLimits.MaxGroups} consumer groups. Remove unused ones with 'mosaik jobs remove-group'.");

@@ -5,13 +5,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// Inspects and manages jobs without knowing their payload type. A null group selects all consumer groups, and the number 0 selects all jobs.
+// Inspects and manages the jobs of a work queue without knowing their payload type. Reads use the local replica. Changes go through Raft,
+// either as a QueueOperation (feature level 1, the original command format) or as a JobControl (level 2, activated on first use).
+// A parameter named group is a consumer group, and null selects all of them. The job number 0 selects all jobs.
 internal sealed partial class JobDriver
 {
     // All callers that wait for one id share an entry, so the number of ids in the queue bounds this dictionary.
     private readonly SortedDictionary<string, Completion<JobStatus?>> _waiters = new(StringComparer.Ordinal);
 
-    /// <summary>Executes an administrative request, after activating feature level 2 (the newer command format) if necessary.</summary>
     public ValueTask<int> ExecuteControlAsync(JobControl control, CancellationToken cancellationToken) => control.IsValid()
         ? SubmitAsync(new Call(Context.Scheduler, cancellationToken) { Control = control }, cancellationToken)
         : throw new InvalidDataException($"The request {control.Verb} for the work queue \"{Name}\" is malformed or exceeds a limit, and was not sent.");
@@ -57,7 +58,8 @@ internal sealed partial class JobDriver
         return await waiter.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    public ValueTask<int> CancelAsync(string id, CancellationToken cancellationToken) => ExecuteControlAsync(new(ControlVerb.Cancel) { Id = ValidateId(id) }, cancellationToken);
+    public ValueTask<int> CancelAsync(string id, CancellationToken cancellationToken) =>
+        ExecuteControlAsync(new(ControlVerb.Cancel) { Id = ValidateId(id) }, cancellationToken);
 
     public ValueTask<int> RequeueAsync(JobState state, string? group, long jobNumber, CancellationToken cancellationToken) => state switch
     {
@@ -92,10 +94,13 @@ internal sealed partial class JobDriver
     /// </summary>
     public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool outboxUsesNodeQuota, CancellationToken cancellationToken)
     {
-        // An outbox that has filled the node's quota can free space only by forwarding, so skip the quota check while no job is waiting.
-        var bytes = Read(replica => outboxUsesNodeQuota && replica.Groups.All(static group => group.WaitingCount == 0) ? 0 : Math.Max(1L, replica.Groups.Count))
-            * batch.Jobs.Sum(static job => JobLimits.OverheadBytes + job.Job.Length);
-        await Group.Quota.AdmitAsync(bytes, new JobControl(ControlVerb.Forward) { Batch = batch }, control => ExecuteControlAsync(control, cancellationToken)).ConfigureAwait(false);
+        // The quota is charged once per consumer group. An outbox that has filled the node's quota can free space only by forwarding, so
+        // nothing is charged while no job is waiting.
+        var chargedCopies = Read(replica =>
+            outboxUsesNodeQuota && replica.Groups.All(static group => group.WaitingCount == 0) ? 0 : Math.Max(1L, replica.Groups.Count));
+        var bytes = chargedCopies * batch.Jobs.Sum(static job => JobLimits.OverheadBytes + job.Job.Length);
+        var request = new JobControl(ControlVerb.Forward) { Batch = batch };
+        await Group.Quota.AdmitAsync(bytes, request, control => ExecuteControlAsync(control, cancellationToken)).ConfigureAwait(false);
         return Read(replica => replica.Receipts.Find(batch.OutboxId));
     }
 
@@ -127,7 +132,11 @@ internal sealed partial class JobDriver
             return;
         foreach (var id in ids)
         {
-            if (_waiters.ContainsKey(id) && FindStatus(id) is var status and (null or { State: >= JobState.DeadLetter }) && _waiters.Remove(id, out var waiter))
+            if (!_waiters.ContainsKey(id))
+                continue;
+            var status = FindStatus(id);
+            var isFinished = status is null or { State: >= JobState.DeadLetter };
+            if (isFinished && _waiters.Remove(id, out var waiter))
                 waiter.TrySetResult(status);
         }
     }

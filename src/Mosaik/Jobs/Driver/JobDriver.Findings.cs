@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Jobs.Driver;
 
-// Reports the problems of the local workers and schedules.
+// Reports the problems of a work queue's local workers and schedules as findings. A finding is an entry in the node's health report, and
+// consists of a code, a severity, a summary, the cause, the impact and the fix. A worker's Offer names the consumer group that it serves.
 internal sealed partial class JobDriver
 {
     private const int MaxApplicationLength = 24;
@@ -18,7 +19,8 @@ internal sealed partial class JobDriver
     public void AnnounceApplication(string application)
     {
         // The names of related services usually differ at their end.
-        var suffix = $" ({Context.LocalId:S}) [{JobText.Truncate(application[Math.Max(0, application.Length - MaxApplicationLength)..], MaxApplicationLength)}]";
+        var nameEnd = application[Math.Max(0, application.Length - MaxApplicationLength)..];
+        var suffix = $" ({Context.LocalId:S}) [{JobText.Truncate(nameEnd, MaxApplicationLength)}]";
         lock (SyncRoot)
             _session.NodeName = JobText.Truncate(Context.LocalName, JobLimits.MaxNameLength - suffix.Length) + suffix;
     }
@@ -30,22 +32,29 @@ internal sealed partial class JobDriver
     private static string[] GetDefaultGroupApplications(QueueReplicaCore replica) =>
     [
         .. replica.Processes.Where(static process => process.FindOffer(WorkerOptions.DefaultGroup) is not null)
-            .Select(static process => process.Heartbeat.Node.Split(") [") is [_, .., [.. var application, ']']] ? SettingText.Visible(application) : null)
+            .Select(static process => ParseApplication(process.Heartbeat.Node))
             .OfType<string>().Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal),
     ];
+
+    // Returns "shop" for "node (id) [shop]", or null if the process has announced no application.
+    private static string? ParseApplication(string processName) =>
+        processName.Split(") [") is [_, .., var lastPart] && lastPart.EndsWith(']') ? SettingText.Visible(lastPart[..^1]) : null;
 
     private IEnumerable<Finding> GetFindings()
     {
         var queue = $"the work queue {(Options.Secret is null ? Name : $"{Group.Id:S}")}";
         var (overdueCount, overriddenCount) = Schedules.ProblemCounts;
-        if (Read(_ => _session.Workers.Cast<JobWorker>().Sum(static worker => worker.AbandonedAttempts.Count)) is > 0 and var hungCount)
+        var hungCount = Read(_ => _session.Workers.Cast<JobWorker>().Sum(static worker => worker.AbandonedAttempts.Count));
+        if (hungCount > 0)
         {
             yield return new(
-                "handler-hung", FindingLevel.Degraded, $"A handler of {queue} ignores its timeout.", $"Handlers that are still running after their cancellation: {hungCount}.",
-                "Each such handler occupies a slot, and may overlap with the job's next attempt.", "Pass the cancellation token to every call, and restart the node.");
+                "handler-hung", FindingLevel.Degraded, $"A handler of {queue} ignores its timeout.",
+                $"Handlers that are still running after their cancellation: {hungCount}.",
+                "Each such handler occupies a slot, and may overlap with the job's next attempt.",
+                "Pass the cancellation token to every call, and restart the node.");
         }
 
-        if (Read(GetDefaultGroupApplications) is [_, _, ..] applications)
+        if (Read(GetDefaultGroupApplications) is { Length: > 1 } applications)
         {
             yield return new(
                 "shared-default-group", FindingLevel.Degraded, $"Several applications share the consumer group default of {queue}.",
@@ -64,7 +73,8 @@ internal sealed partial class JobDriver
         if (overriddenCount > 0)
         {
             yield return new(
-                "schedule-conflict", FindingLevel.Notice, $"Replicas define a schedule of {queue} differently.", $"Schedules that this node omits or declares differently: {overriddenCount}.",
+                "schedule-conflict", FindingLevel.Notice, $"Replicas define a schedule of {queue} differently.",
+                $"Schedules that this node omits or declares differently: {overriddenCount}.",
                 "Only the stored definition runs.", "Finish the rollout, or give all replicas the same schedules, expressions, time zones and policies.");
         }
     }

@@ -5,8 +5,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// Activates feature level 2 (the newer command format) when the application first needs it. Calls that need the level are held back from
-// the session, which batches this node's calls into commands, so that a failed activation does not fail other calls.
+// A work queue starts at feature level 1, the original command format. Level 2 (JobLimits.MaxFeatureLevel) prevents a downgrade of the
+// library, so it is activated only when a call first needs it. Such calls are deferred until the activation ends, and only then passed to
+// _session, which batches this node's calls into Raft commands. A failed activation therefore does not fail other calls.
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan LevelRequestInterval = TimeSpan.FromSeconds(5);
@@ -15,7 +16,8 @@ internal sealed partial class JobDriver
     private TimeSpan _nextLevelRequestAt;
 
     /// <summary>Activates feature level 2, and waits until the local replica has every change that completed before this call.</summary>
-    public async ValueTask ActivateFeatureLevelAndCatchUpAsync(CancellationToken cancellationToken) => await ExecuteControlAsync(JobControl.Barrier, cancellationToken).ConfigureAwait(false);
+    public async ValueTask ActivateFeatureLevelAndCatchUpAsync(CancellationToken cancellationToken) =>
+        await ExecuteControlAsync(JobControl.Barrier, cancellationToken).ConfigureAwait(false); // a barrier is a no-op of level 2
 
     /// <summary>Defers a call that must wait for the activation of level 2, and returns whether it did. Runs under the lock.</summary>
     private bool TryDeferUntilFeatureLevel(Call call)
@@ -29,7 +31,9 @@ internal sealed partial class JobDriver
         }
 
         // A job that does not need the level must still not overtake a deferred job with the same id or ordering key.
-        string?[] idAndKey = call.IsJob ? [JobBody.ToStringOrNull(new JobBody(call.Job.Body).Id), JobBody.ToStringOrNull(new JobBody(call.Job.Body).Key)] : [];
+        string?[] idAndKey = call.IsJob
+            ? [JobBody.ToStringOrNull(new JobBody(call.Job.Body).Id), JobBody.ToStringOrNull(new JobBody(call.Job.Body).Key)]
+            : [];
         if (!call.RequiresLevelTwo && !_activation.DeferredIdsAndKeys.Overlaps(idAndKey.OfType<string>()))
             return false;
         _activation.DeferredIdsAndKeys.UnionWith(idAndKey.OfType<string>());
@@ -55,8 +59,10 @@ internal sealed partial class JobDriver
             _activation = null;
             foreach (var call in activation.DeferredCalls)
             {
-                if ((IsClosed ? CreateClosedException() : call.RequiresLevelTwo ? activationError : null) is { } failure)
-                    call.Done.TrySetException(failure);
+                if (IsClosed)
+                    call.Done.TrySetException(CreateClosedException());
+                else if (call.RequiresLevelTwo && activationError is not null)
+                    call.Done.TrySetException(activationError);
                 else
                     _session.Submit(call, Context.Now);
             }
@@ -78,9 +84,9 @@ internal sealed partial class JobDriver
             {
                 await ActivateFeatureLevelAndCatchUpAsync(CancellationToken.None).ConfigureAwait(false);
             }
-            catch (Exception error) when (error is MosaikException || _isDisposing || IsClosed || Group.Completion.IsCompleted)
+            catch (Exception error) when (error is MosaikException || IsClosing || Group.Completion.IsCompleted)
             {
-                if (isFirstAttempt && !_isDisposing && !IsClosed)
+                if (isFirstAttempt && !IsClosing)
                     JobsLog.SubscriptionPending(Logger, Name, error.Message);
             }
         });

@@ -4,10 +4,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// Starts, suspends and stops the local workers, and receives their results. Group is the Raft group; Offer.Group is a consumer group.
+// Starts and stops the local workers of a work queue, and receives their results. A worker runs the application's handler for the jobs of
+// one consumer group (Offer.Group, whereas the property Group is the Raft group). An attempt is one run of a job, and to settle an attempt
+// is to report its result. A stopping worker drains: it takes no new jobs, and its running handlers get a limited time to finish.
 internal sealed partial class JobDriver
 {
-    private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2), ReadinessInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ReadinessInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(1);
 
     public bool IsClosing => _isDisposing || IsClosed;
@@ -129,7 +132,8 @@ internal sealed partial class JobDriver
         lock (SyncRoot)
         {
             if (!worker.IsStopping || deadline < worker.DrainDeadline)
-                (worker.IsStopping, worker.DrainDeadline) = (true, deadline);
+                worker.DrainDeadline = deadline;
+            worker.IsStopping = true;
         }
 
         Wake();

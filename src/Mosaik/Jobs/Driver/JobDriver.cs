@@ -12,6 +12,12 @@ using Mosaik.Services.Driver.Sessions;
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>Runs one work queue on this node. Owns this process's client session and the local replica of the queue's state.</summary>
+/// <remarks>
+/// The queue is a Raft state machine (<see cref="WorkQueue"/>). The <i>session</i> is this process's protocol logic, without I/O: it batches
+/// new jobs, job results (<i>settlements</i>) and lease renewals into commands. The base class runs a loop that calls <see cref="Advance"/>
+/// for timers and <see cref="SendAsync"/> for the next command. Applying a command can assign jobs to local workers, and
+/// <see cref="RunEffects"/> then starts their handlers. If a process stops renewing its lease, its jobs are delivered again.
+/// </remarks>
 internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyncDisposable
 {
     // The interval at which the loop checks new calls for timeouts and updates the metrics.
@@ -98,17 +104,20 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
                 Telemetry.Record(GetStatistics());
         }
 
-        var (wakeAt, isReady) = (TimeMath.Min(_nextCheckAt, Schedules.Advance()), CheckWorkerReadiness());
+        var wakeAt = TimeMath.Min(_nextCheckAt, Schedules.Advance());
+        var isReady = CheckWorkerReadiness(); // null if this node has no workers
         lock (SyncRoot)
         {
             _session.SetSoleMember(IsSoleMember);
             if (Context.Policy.ApplicationTime is not null)
                 _session.ObserveTime(QuorumUnixTimeMs); // ApplicationTime is a test clock, whose jumps can make delayed jobs due
-            _session.IsSuspended = isReady != true; // isReady is null if this node has no workers
+            _session.IsSuspended = isReady is null or false;
             var nextDeadline = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
             RunEffects();
             RequestFeatureLevelForWorkers();
-            return TimeMath.Min(nextDeadline, isReady == false ? TimeMath.Min(wakeAt, Context.Now + ReadinessInterval) : wakeAt);
+            if (isReady is false)
+                wakeAt = TimeMath.Min(wakeAt, Context.Now + ReadinessInterval);
+            return TimeMath.Min(nextDeadline, wakeAt);
         }
     }
 
@@ -157,9 +166,15 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     private void LogExpiration(ulong session)
     {
-        var (node, jobs) = Read(replica => (replica.FindProcess(session)?.Heartbeat.Node, replica.FindProcess(session)?.RunningJobs.Values.ToArray() ?? []));
-        if (node is not null && jobs.Length > 0 && !IsSoleMember) // a single development node is routinely killed by the debugger
-            JobsLog.LeaseExpired(Logger, Name, SettingText.Visible(node), jobs.Length, jobs.Count(static assignment => assignment.Job.History?.CrashCount + 1 >= assignment.MaxCrashes));
+        var (node, jobs) = Read(replica =>
+        {
+            var process = replica.FindProcess(session);
+            return (process?.Heartbeat.Node, process?.RunningJobs.Values.ToArray() ?? []);
+        });
+        if (node is null || jobs.Length == 0 || IsSoleMember) // a single development node is routinely killed by the debugger
+            return;
+        var atCrashLimit = jobs.Count(static assignment => assignment.Job.History is { } history && history.CrashCount + 1 >= assignment.MaxCrashes);
+        JobsLog.LeaseExpired(Logger, Name, SettingText.Visible(node), jobs.Length, atCrashLimit);
     }
 
     private void InstallReplica(QueueReplicaCore replica)
@@ -180,7 +195,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     /// <summary>The queue's state machine. Its class name appears in status reports.</summary>
     [WireName(QueueType.MachineName)]
     private sealed class WorkQueue(JobDriver driver)
-        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IKeepAliveClassifier<JobCommand>, ILargeState, ISkippableCounters, IFeatureLevels<JobCommand>
+        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IKeepAliveClassifier<JobCommand>, ILargeState,
+            ISkippableCounters, IFeatureLevels<JobCommand>
     {
         public UniqueId Signature => driver.Identity.Signature;
 
@@ -218,15 +234,19 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         // A command without jobs or administrative changes is housekeeping: workers renew their leases and register their schedules even if
         // the queue is unused.
         public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is []
-            && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control is { Verb: ControlVerb.Barrier } or { Batch.Jobs: [] }
-                or { Schedule: { RunAt: 0, Value: { Job: null, IsPaused: false, PendingTriggerCount: 0 } } });
+            && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control
+                is { Verb: ControlVerb.Barrier } // a no-op
+                or { Batch.Jobs: [] } // an empty batch from an outbox
+                or { Schedule: { RunAt: 0, Value: { Job: null, IsPaused: false, PendingTriggerCount: 0 } } }); // only registers a schedule
 
+        // After a restore, skips the numbers that the discarded log entries may have used.
         public void SkipNumbers(NumberSkip skip) => driver._session.Replica.SkipNumbers(skip);
 
         public Unit Query(Unit query) => query;
 
         // A keep-alive can occur while the application is idle, and does not by itself trigger a backup upload.
-        public bool IsKeepAlive(JobCommand command) => command is { Settlements: [], Jobs: [], Operations: [], Extension: null or { Subscriptions: null } }
+        public bool IsKeepAlive(JobCommand command) =>
+            command is { Settlements: [], Jobs: [], Operations: [], Extension: null or { Subscriptions: null } }
             && Array.TrueForAll(command.Extension?.Controls ?? [], static control => control.Verb == ControlVerb.Barrier);
 
         // No lock is needed: this method runs on the group's loop, which is the only writer of the replica.

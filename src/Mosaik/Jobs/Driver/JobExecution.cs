@@ -10,6 +10,10 @@ namespace Mosaik.Jobs.Driver;
 /// Runs the handler for one attempt of a job, and settles the attempt by reporting the outcome to the queue. The outcome <c>Returned</c>
 /// gives the job back to the queue without counting a failure.
 /// </summary>
+/// <remarks>
+/// The outcome has one of three sources: the handler calls <see cref="SettleAsync"/>, the handler returns or throws, or the handler ignores
+/// its timeout for <see cref="AbandonDelay"/>. In the last case it is <i>abandoned</i>: the attempt fails while the handler still runs.
+/// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer, and may be canceled after the handler has returned")]
 internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWorker worker)
 {
@@ -20,8 +24,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     private static readonly TimeSpan AbandonDelay = TimeSpan.FromSeconds(5), BackpressureDelay = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _cancellation = new();
-    private (string? Type, string Message)? _failure;
-    private WorkerOptions? _handlerOptions;
+    private (string? Type, string Message)? _failure; // for telemetry only
+    private WorkerOptions? _handlerOptions; // null until the payload has been deserialized
     private volatile bool _hasTimedOut;
     private int _hasResult;
 
@@ -65,9 +69,13 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         CancelHandler(isLeaseLost);
     }
 
-    private static bool IsBackpressure(Exception? error) => error is AggregateException { InnerExceptions: [_, ..] causes }
-        ? causes.All(IsBackpressure)
-        : error is WorkQueueFullException or QuotaExceededException || (error is not null && IsBackpressure(error.InnerException));
+    private static bool IsBackpressure(Exception? error) => error switch
+    {
+        null => false,
+        AggregateException { InnerExceptions: [_, ..] causes } => causes.All(IsBackpressure),
+        WorkQueueFullException or QuotaExceededException => true,
+        _ => IsBackpressure(error.InnerException),
+    };
 
     private void CancelHandler(bool isLeaseLost) => driver.Context.Scheduler.Post(async () =>
     {
@@ -87,7 +95,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     [SuppressMessage("Design", "CA1031", Justification = "any exception of the application fails the attempt")]
     private async Task RunAsync()
     {
-        var (result, startedAt) = ((Outcome: Outcome.Returned, Delay: TimeSpan.Zero, Error: ""), driver.Context.Now);
+        var result = (Outcome: Outcome.Returned, Delay: TimeSpan.Zero, Error: "");
+        var startedAt = driver.Context.Now;
         JobDriver.CurrentHandlerQueue.Value = driver;
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         try
@@ -97,7 +106,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             await OutboxOrigin.CatchUpAsync(worker.Services, Job.Body, _cancellation.Token).ConfigureAwait(false);
             _cancellation.Token.ThrowIfCancellationRequested();
             (_handlerOptions, var handler) = worker.Prepare(this);
-            using (_handlerOptions.Timeout is { } timeout ? driver.Context.TimeProvider.CreateTimer(_ => OnTimeout(), null, timeout, AbandonDelay) : null)
+            using (StartTimeoutTimer(_handlerOptions))
                 await handler(_cancellation.Token).ConfigureAwait(false);
 
             // A handler that polls the token may return normally with its work unfinished, which must not complete the job.
@@ -112,9 +121,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             var (error, hasFailed) = _hasTimedOut ? (CreateTimeoutError(exception), true) : (exception, !attempt.IsHandlerCanceled);
             if (hasFailed || attempt.IsLeaseLost)
                 _failure ??= (error.GetType().FullName, error.Message);
-            // Without handler options, the job failed before its handler started, for example during deserialization.
             if (hasFailed && TryClaimResult())
-                result = _handlerOptions is null ? Decline(error) : IsBackpressure(exception) ? Postpone(exception) : Fail(error);
+                result = ChooseFailureResult(exception, error);
             else if (exception is not OperationCanceledException)
                 JobsLog.HandlerFailedLate(driver.Logger, exception, driver.Name, Job.Number);
         }
@@ -124,6 +132,17 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             driver.OnHandlerReturned(attempt, result.Outcome, result.Delay, result.Error);
         }
     }
+
+    private (Outcome, TimeSpan, string) ChooseFailureResult(Exception thrownError, Exception reportedError)
+    {
+        if (_handlerOptions is null)
+            return Decline(reportedError); // the handler has not started
+        return IsBackpressure(thrownError) ? Postpone(thrownError) : Fail(reportedError);
+    }
+
+    private ITimer? StartTimeoutTimer(WorkerOptions options) => options.Timeout is { } timeout
+        ? driver.Context.TimeProvider.CreateTimer(_ => OnTimeout(), state: null, dueTime: timeout, period: AbandonDelay)
+        : null;
 
     /// <summary>Cancels the handler on the timer's first tick, and abandons the handler on the second tick.</summary>
     private void OnTimeout()
@@ -135,18 +154,19 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
         else if (TryClaimResult())
         {
-            var (outcome, delay, error) = Fail(CreateTimeoutError(null));
+            var (outcome, delay, error) = Fail(CreateTimeoutError(cause: null));
             driver.Abandon(attempt, outcome, delay, error);
         }
     }
 
+    // The timer and a throwing handler can race to report a failure. Only the first may, and only if the handler has not settled the job.
     private bool TryClaimResult() => SettlementCompletion is null && Interlocked.Exchange(ref _hasResult, 1) == 0;
 
     private TimeoutException CreateTimeoutError(Exception? cause) => new($"The handler did not finish within its Timeout of {_handlerOptions?.Timeout}.", cause);
 
     private (Outcome, TimeSpan, string) Postpone(Exception error)
     {
-        var delay = ComputeBackoff(BackpressureDelay, BackpressureDelay, 0);
+        var delay = ComputeBackoff(BackpressureDelay, BackpressureDelay, doublings: 0);
         JobsLog.Backpressure(driver.Logger, error, driver.Name, Job.Number, delay);
         return (Outcome.Returned, delay, "");
     }
@@ -159,7 +179,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private (Outcome, TimeSpan, string) Fail(Exception error)
     {
-        var (attemptNumber, options) = (Job.CountFailedAttempts() + 1, _handlerOptions ?? worker.Options);
+        var attemptNumber = Job.CountFailedAttempts() + 1;
+        var options = _handlerOptions ?? worker.Options;
         if (attemptNumber >= options.MaxAttempts)
             return options.DiscardsFailedJobs ? Discard(error) : MoveToDeadLetters(error);
         var delay = ComputeBackoff(options.RetryDelay, options.MaxRetryDelay, attemptNumber - 1);
@@ -172,7 +193,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var declineCount = Job.History?.DeclineCount ?? 0;
         if (declineCount >= MaxDeclines)
             return MoveToDeadLetters(error);
-        if (int.IsPow2(declineCount + 1))
+        if (int.IsPow2(declineCount + 1)) // log less and less often
             JobsLog.Unreadable(driver.Logger, error, driver.Name, Job.Number);
         return (Outcome.Declined, ComputeBackoff(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1), declineCount), "");
     }
@@ -185,7 +206,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private TimeSpan ComputeBackoff(TimeSpan initialDelay, TimeSpan maxDelay, int doublings)
     {
-        var jitter = 1 - (driver.Context.Random.NextUInt64() % 200 / 1000.0);
-        return TimeSpan.FromMilliseconds((long)(Math.Min(Math.ScaleB(initialDelay.TotalMilliseconds, doublings), maxDelay.TotalMilliseconds) * jitter));
+        var jitter = 1 - (driver.Context.Random.NextUInt64() % 200 / 1000.0); // between 0.8 and 1
+        var delayMs = Math.Min(Math.ScaleB(initialDelay.TotalMilliseconds, doublings), maxDelay.TotalMilliseconds);
+        return TimeSpan.FromMilliseconds((long)(delayMs * jitter));
     }
 }

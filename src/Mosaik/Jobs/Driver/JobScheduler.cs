@@ -7,16 +7,21 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>
-/// Drives the <see cref="ScheduleCore"/> of one queue, and performs the calls that change schedules. A declared schedule comes from the
-/// application's <c>AddRecurringJob</c> registrations. Thread-safe.
+/// Runs the recurring (cron) jobs of one work queue. <see cref="ScheduleCore"/> plans the changes that are due, such as enqueuing a run, and
+/// this class proposes them to the queue. Each change is a compare-and-swap, so only one node's proposal succeeds. Thread-safe.
 /// </summary>
+/// <remarks>
+/// A <i>stored</i> schedule is the replicated record. It is either created with a fixed payload by <see cref="SetAsync"/>, or <i>declared</i>
+/// in code by <c>AddRecurringJob</c>, with a factory for the payloads. Feature levels 1 and 2 are the queue's old and new command formats.
+/// </remarks>
 internal sealed class JobScheduler(JobDriver driver)
 {
     // Planning visits every schedule, so it runs at these intervals instead of after every command.
     private const long MinIntervalMs = 20, MaxIntervalMs = 1000;
 
     private readonly Lock _lock = new();
-    private readonly ScheduleCore _core = new(Hash(driver.Context.LocalId), driver.Context.Policy.ApplicationTime?.GetUtcNow().ToUnixTimeMilliseconds());
+    private readonly ScheduleCore _core =
+        new(Hash(driver.Context.LocalId), driver.Context.Policy.ApplicationTime?.GetUtcNow().ToUnixTimeMilliseconds());
     private TimeSpan _nextPlanAt;
 
     /// <summary>The numbers of overdue schedules, and of stored schedules that this node declares differently or omits.</summary>
@@ -33,7 +38,11 @@ internal sealed class JobScheduler(JobDriver driver)
     public void Declare(string? application, IEnumerable<ScheduleDeclaration> declarations)
     {
         lock (_lock)
-            _core.Declare(application, declarations, _nextPlanAt = driver.Context.Now);
+        {
+            _nextPlanAt = driver.Context.Now;
+            _core.Declare(application, declarations, now: _nextPlanAt);
+        }
+
         driver.Wake();
     }
 
@@ -58,30 +67,34 @@ internal sealed class JobScheduler(JobDriver driver)
                 _ = driver.Context.Scheduler.StartApplicationCode(() => ProposeAsync(change, declaration, schedules)); // reports its result to the core
             }
 
-            return _nextPlanAt = TimeMath.Min(_nextPlanAt, now + TimeSpan.FromMilliseconds(Math.Max(1, _core.NextDueAt - input.WallTime)));
+            var timeUntilDue = TimeSpan.FromMilliseconds(Math.Max(1, _core.NextDueAt - input.WallTime));
+            _nextPlanAt = TimeMath.Min(_nextPlanAt, now + timeUntilDue);
+            return _nextPlanAt;
         }
     }
 
     /// <summary>Reads the schedules from the local replica, ordered by name.</summary>
-    public List<JobSchedule> List() => [.. ReadSchedules().ByName.Values.Where(static storedSchedule => storedSchedule.IsVisibleToApplication()).Select(static storedSchedule => new JobSchedule(storedSchedule))];
+    public List<JobSchedule> List() =>
+        [.. ReadSchedules().ByName.Values.Where(static stored => stored.IsVisibleToApplication()).Select(static stored => new JobSchedule(stored))];
 
     public async ValueTask SetAsync(ScheduleDeclaration schedule, PreparedJob job, CancellationToken cancellationToken)
     {
         ThrowIfDeclared(schedule.Name, isDeclaredByPeer: false);
         await UpdateAsync(schedule.Name, Set, cancellationToken).ConfigureAwait(false);
 
-        ScheduleChange Set(StoredSchedule? storedSchedule)
+        ScheduleChange Set(StoredSchedule? stored)
         {
-            var value = storedSchedule?.Redefine(schedule.Rule, schedule.Cron, driver.QuorumUnixTimeMs) ?? new StoredSchedule(schedule.Name, schedule.Rule).WithProcessedUntil(driver.QuorumUnixTimeMs, schedule.Cron);
-            return new(value.Name, value.Version, value with { Job = job, ApplicationHash = 0, DeclarerHash = 0 });
+            var value = stored?.Redefine(schedule.Rule, schedule.Cron, driver.QuorumUnixTimeMs)
+                ?? new StoredSchedule(schedule.Name, schedule.Rule).WithProcessedUntil(driver.QuorumUnixTimeMs, schedule.Cron);
+            return new(value.Name, value.Version, value with { Job = job, ApplicationHash = 0, DeclarerHash = 0 }); // 0: not declared in code
         }
     }
 
     public ValueTask<bool> TriggerAsync(string name, CancellationToken cancellationToken) =>
-        ModifyAsync(name, static storedSchedule => storedSchedule with { PendingTriggerCount = storedSchedule.PendingTriggerCount + 1 }, cancellationToken);
+        ModifyAsync(name, static stored => stored with { PendingTriggerCount = stored.PendingTriggerCount + 1 }, cancellationToken);
 
     public ValueTask<bool> PauseAsync(string name, CancellationToken cancellationToken) =>
-        ModifyAsync(name, static storedSchedule => storedSchedule with { IsPaused = true }, cancellationToken);
+        ModifyAsync(name, static stored => stored with { IsPaused = true }, cancellationToken);
 
     public ValueTask<bool> ResumeAsync(string name, CancellationToken cancellationToken) => ModifyAsync(name, Resume, cancellationToken);
 
@@ -90,28 +103,39 @@ internal sealed class JobScheduler(JobDriver driver)
     {
         return ModifyAsync(name, Remove, cancellationToken);
 
-        StoredSchedule? Remove(StoredSchedule storedSchedule)
+        StoredSchedule? Remove(StoredSchedule stored)
         {
-            ThrowIfDeclared(name, isDeclaredByPeer: GetPeerHashes().Contains(storedSchedule.DeclarerHash));
-            return null;
+            ThrowIfDeclared(name, isDeclaredByPeer: GetPeerHashes().Contains(stored.DeclarerHash));
+            return null; // deletes the schedule
         }
     }
 
+    // A stored schedule identifies the node that declared it by this hash.
     private static ulong Hash(PeerId peer) => LevelOneSchedules.Hash(peer.ToString(null, null));
 
     private HashSet<ulong> GetPeerHashes() => [.. driver.Group.Bonds.Select(static bond => Hash(bond.PeerId))];
 
     private ScheduleSet ReadSchedules() => driver.Read(static replica => replica.GetSchedules());
 
-    private StoredSchedule Resume(StoredSchedule storedSchedule)
+    private StoredSchedule Resume(StoredSchedule stored)
     {
-        if (!storedSchedule.IsPaused)
-            return storedSchedule;
-        CronSchedule? cron;
+        if (!stored.IsPaused)
+            return stored;
+        var cron = FindCron(stored) ?? throw new InvalidOperationException(
+            $"The schedule \"{stored.Name}\" was not resumed, because this host does not have the time zone \"{stored.Rule.TimeZoneId}\". "
+            + "Install the time zone data (tzdata).");
+
+        // Skip the runs that were due during the pause.
+        return stored.WithProcessedUntil(Math.Max(stored.ProcessedUntil, driver.QuorumUnixTimeMs), cron) with { IsPaused = false };
+    }
+
+    private CronSchedule? FindCron(StoredSchedule stored)
+    {
         lock (_lock)
-            cron = _core.FindDeclaration(storedSchedule.Name) is { } declaration && declaration.Matches(storedSchedule) ? declaration.Cron : CronSchedule.FromRule(storedSchedule.Rule);
-        return cron is not null ? storedSchedule.WithProcessedUntil(Math.Max(storedSchedule.ProcessedUntil, driver.QuorumUnixTimeMs), cron) with { IsPaused = false } : throw new InvalidOperationException(
-            $"The schedule \"{storedSchedule.Name}\" was not resumed, because this host does not have the time zone \"{storedSchedule.Rule.TimeZoneId}\". Install the time zone data (tzdata).");
+        {
+            var declaration = _core.FindDeclaration(stored.Name);
+            return declaration is not null && declaration.Matches(stored) ? declaration.Cron : CronSchedule.FromRule(stored.Rule);
+        }
     }
 
     private void ThrowIfDeclared(string name, bool isDeclaredByPeer)
@@ -127,13 +151,16 @@ internal sealed class JobScheduler(JobDriver driver)
     private ValueTask<bool> ModifyAsync(string name, Func<StoredSchedule, StoredSchedule?> modify, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(name);
-        return UpdateAsync(name, storedSchedule => storedSchedule?.IsVisibleToApplication() == true ? new(name, storedSchedule.Version, modify(storedSchedule)) : null, cancellationToken);
+        return UpdateAsync(name, Plan, cancellationToken);
+
+        ScheduleChange? Plan(StoredSchedule? stored) =>
+            stored is not null && stored.IsVisibleToApplication() ? new(name, stored.Version, modify(stored)) : null;
     }
 
     /// <summary>Repeats a compare-and-swap until it succeeds. Returns false if <paramref name="plan"/> returns no change.</summary>
     private async ValueTask<bool> UpdateAsync(string name, Func<StoredSchedule?, ScheduleChange?> plan, CancellationToken cancellationToken)
     {
-        // The no-op brings the local replica up to date without activating feature level 2 (newer commands) for a mistyped name.
+        // Bring the local replica up to date. The no-op has level 1, so that a call with a mistyped name does not activate level 2.
         await driver.ExecuteOperationAsync(RequestQueue.NoOpOperation, cancellationToken).ConfigureAwait(false);
         while (plan(ReadSchedules().ByName.GetValueOrDefault(name)) is { } change)
         {
@@ -147,16 +174,16 @@ internal sealed class JobScheduler(JobDriver driver)
         return false;
     }
 
-    private ValueTask<int> WriteAsync(ScheduleChange change, CancellationToken cancellationToken) =>
-        driver.ExecuteControlAsync(new JobControl(ControlVerb.ChangeSchedule) { Schedule = change.WithToken(driver.Context.Random.NextUInt64()) }, cancellationToken);
+    private ValueTask<int> WriteAsync(ScheduleChange change, CancellationToken cancellationToken) => driver.ExecuteControlAsync(
+        new JobControl(ControlVerb.ChangeSchedule) { Schedule = change.WithToken(driver.Context.Random.NextUInt64()) }, cancellationToken);
 
     [SuppressMessage("Design", "CA1031", Justification = "The application's payload factory may throw any exception, and the change is retried.")]
     private async Task ProposeAsync(ScheduleChange change, ScheduleDeclaration? declaration, ScheduleSet schedules)
     {
-        bool? isAccepted = null;
+        bool? isAccepted = null; // stays null if the proposal fails with an error
         try
         {
-            if (change is { RunAt: > 0, Value.Job: null })
+            if (change is { RunAt: > 0, Value.Job: null }) // a run of a declared schedule, which needs a payload
                 change = change with { Job = declaration?.CreateJob?.Invoke(declaration.Cron.ToLocalTime(change.RunAt)) };
             if (schedules.ExceedsLevelOneCapacity(change) && driver.Context.LogLimiter.ShouldLog(nameof(JobsLog.ScheduleRecordsExhausted), out _))
                 JobsLog.ScheduleRecordsExhausted(driver.Logger, driver.Name);
@@ -168,8 +195,8 @@ internal sealed class JobScheduler(JobDriver driver)
                 _ => WriteAsync(change, CancellationToken.None),
             };
             isAccepted = await reply.ConfigureAwait(false) == JobReply.Accepted;
-            if (isAccepted == true && change.Value is { } value && schedules.ByName.GetValueOrDefault(value.Name) is var previousSchedule && (previousSchedule?.Rule, previousSchedule?.RetiredAt) != (value.Rule, value.RetiredAt))
-                JobsLog.ScheduleChanged(driver.Logger, driver.Name, SettingText.Visible(value.Name), value.RetiredAt == 0 ? $"set to {value.Rule.Cron}" : "removed");
+            if (isAccepted is true && change.Value is { } value)
+                LogIfRedefined(schedules.ByName.GetValueOrDefault(value.Name), value);
         }
         catch (Exception error)
         {
@@ -180,6 +207,14 @@ internal sealed class JobScheduler(JobDriver driver)
         lock (_lock)
             _core.OnProposalFinished(change.Name, isAccepted, driver.Context.Now);
         PlanSoon();
+    }
+
+    private void LogIfRedefined(StoredSchedule? previous, StoredSchedule current)
+    {
+        if (previous is not null && previous.Rule == current.Rule && previous.RetiredAt == current.RetiredAt)
+            return;
+        var description = current.RetiredAt == 0 ? $"set to {current.Rule.Cron}" : "removed";
+        JobsLog.ScheduleChanged(driver.Logger, driver.Name, SettingText.Visible(current.Name), description);
     }
 
     private void PlanSoon()

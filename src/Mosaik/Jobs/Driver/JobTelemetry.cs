@@ -12,10 +12,14 @@ internal sealed class JobTelemetry(GroupsContext context, string queue)
     private const string GroupTag = "messaging.consumer.group.name";
 
     private readonly string _network = context.NetworkId.ToString("S", null);
-    private readonly GuardedCounter _sentCounter = context.Meter.CreateCounter<long>("messaging.client.sent.messages", "{message}", "Jobs that this node has tried to enqueue.");
-    private readonly GuardedCounter _consumedCounter = context.Meter.CreateCounter<long>("messaging.client.consumed.messages", "{message}", "Jobs that were delivered to a worker of this node.");
-    private readonly GuardedHistogram _sendDuration = context.Meter.CreateHistogram("messaging.client.operation.duration", "s", "Time to enqueue a job.", tags: null, GuardedHistogram.SecondsBuckets);
-    private readonly GuardedHistogram _processDuration = context.Meter.CreateHistogram("messaging.process.duration", "s", "Time that a handler has run.", tags: null, GuardedHistogram.SecondsBuckets);
+    private readonly GuardedCounter _sentCounter = context.Meter.CreateCounter<long>(
+        "messaging.client.sent.messages", "{message}", "Jobs that this node has tried to enqueue.");
+    private readonly GuardedCounter _consumedCounter = context.Meter.CreateCounter<long>(
+        "messaging.client.consumed.messages", "{message}", "Jobs that were delivered to a worker of this node.");
+    private readonly GuardedHistogram _sendDuration = context.Meter.CreateHistogram(
+        "messaging.client.operation.duration", "s", "Time to enqueue a job.", tags: null, GuardedHistogram.SecondsBuckets);
+    private readonly GuardedHistogram _processDuration = context.Meter.CreateHistogram(
+        "messaging.process.duration", "s", "Time that a handler has run.", tags: null, GuardedHistogram.SecondsBuckets);
     private readonly GuardedGauge _backlogGauge = context.Meter.CreateGauge<long>("mosaik.jobs.backlog", null, "Jobs of a consumer group, by state.");
     private readonly GuardedGauge _ageGauge = context.Meter.CreateGauge<long>("mosaik.jobs.oldest.age", "s", "How long the oldest waiting job of a consumer group has been due.");
     private readonly GuardedGauge _workersGauge = context.Meter.CreateGauge<long>("mosaik.jobs.workers", null, "Processes that have a worker in a consumer group.");
@@ -63,11 +67,11 @@ internal sealed class JobTelemetry(GroupsContext context, string queue)
     /// <summary>Records the gauges. The gauges of removed consumer groups are set to zero.</summary>
     public void Record(WorkQueueStatistics statistics)
     {
-        _sizeGauge.Record(statistics.Bytes, CreateTags(null));
+        _sizeGauge.Record(statistics.Bytes, CreateTags(operation: null));
         var zeroedGroups = _lastRecordedGroups.Select(static group => new ConsumerGroupStatistics { Name = group.Name });
         foreach (var group in statistics.ConsumerGroups.UnionBy(zeroedGroups, static group => group.Name, StringComparer.Ordinal))
         {
-            var tags = CreateTags(null, group.Name);
+            var tags = CreateTags(operation: null, group.Name);
             _ageGauge.Record((long)group.OldestAge.TotalSeconds, tags);
             _workersGauge.Record(group.Workers, tags);
             foreach (var (state, count) in new[] { ("waiting", group.Waiting), ("delayed", group.Delayed), ("running", group.Running), ("dead", group.DeadLetters) })

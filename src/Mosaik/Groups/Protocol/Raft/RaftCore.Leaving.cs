@@ -3,8 +3,11 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Graceful departure: the node hands over its place in the voter set first, then leadership (docs/protocol/groups.md#leaving). A departure
-// is final once the node may stop. Pending calls survive a leadership transfer (handover). Quiescence suspends an idle group's heartbeats.
+// Graceful shutdown (docs/protocol/groups.md#leaving). The driver (the event loop that owns this core) runs three steps:
+// 1. BeginLeaving announces the departure, so that the leader can replace this node in the voter set.
+// 2. FinishLeaving makes the departure final, which means that the node may stop at any moment.
+// 3. On a leader, TransferLeadership hands over to a successor. Pending calls wait for the successor instead of failing.
+// An idle group suspends its heartbeats (quiescence), so steps 1 and 3 first wake the group.
 internal sealed partial class RaftCore
 {
     public DeparturePhase Departure => _departure.Phase;
@@ -16,8 +19,9 @@ internal sealed partial class RaftCore
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
     /// <summary>The voter count, zone, name and feature levels that this node announces in a handshake.</summary>
-    public MemberProfile Profile =>
-        _settings.IsMajorityMode ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Levels = (_settings.MaxLevel, _log.ActiveLevel) } : default;
+    public MemberProfile Profile => _settings.IsMajorityMode
+        ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Levels = (_settings.MaxLevel, _log.ActiveLevel) }
+        : default;
 
     /// <summary>
     /// Whether the voter set has shrunk below a majority of its target size. Writes are then rejected, and the application sees no leader.
@@ -71,7 +75,7 @@ internal sealed partial class RaftCore
         _leadership?.Quiescence.End();
         var hasSuccessor = _leadership?.BeginTransfer() ?? false;
         if (hasSuccessor)
-            _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, null, null);
+            _callsAcrossLeaderTransfer.OnHandoverAnnounced(_term, leaderBond: null, lastIndex: null);
         EndInput();
         return hasSuccessor;
     }
@@ -86,6 +90,7 @@ internal sealed partial class RaftCore
         _departure.Evaluate(_leadership is not null ? _settings.Member : LeaderBond?.Member, AwaitsSuccessor);
     }
 
+    // Records which entries of the old leader's term are in the successor's log. This must happen before the log is compacted.
     private void RecordEntriesSurvivingTransfer()
     {
         if (_callsAcrossLeaderTransfer.Term is { } term)

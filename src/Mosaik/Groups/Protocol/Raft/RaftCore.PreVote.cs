@@ -5,9 +5,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Pre-vote and crash detection (docs/protocol/groups.md#pre-vote). A member increments its term only after a quorum confirms that it has
-// lost contact with the leader. A member that was paused, isolated or restarted therefore does not depose a healthy leader. A successful
-// pre-vote is followed by an ordinary election. A request that is ignored because the leader seems alive is saved, and is handled if the
-// leader turns out to have crashed. Quiescence is the state in which an idle group suspends its heartbeats.
+// lost contact with the leader. A member that was paused, isolated or restarted therefore does not depose a healthy leader.
+// 1. After an election timeout, a member starts a round by broadcasting a PreVote request over its bonds (connections to members).
+// 2. A receiver that considers the leader alive does not answer. It saves the request, in case the leader turns out to have crashed.
+// 3. Other voters grant the request, unless they are running a round themselves and have priority.
+// 4. With a quorum of grants, the member starts an ordinary election.
+// Majority mode has a fixed voter set; in Available mode, only connected members count. Quiescence suspends an idle group's heartbeats.
 internal sealed partial class RaftCore
 {
     // The current pre-vote round. Votes is null once this node has withdrawn in favor of another member.
@@ -15,16 +18,27 @@ internal sealed partial class RaftCore
 
     private bool CanPreVote => _settings.UsesPreVote && _bonds.AllSupportPreVote;
 
-    // In Available mode, a member that cannot reach the leader must not stay offline. It therefore skips the pre-vote at its second
-    // timeout.
-    private bool NeedsPreVote => CanPreVote && (_settings.IsMajorityMode ? !_log.Last.Index.IsZero : _acceptedLeader is not null && _preVote is null);
+    private bool NeedsPreVote
+    {
+        get
+        {
+            if (!CanPreVote)
+                return false;
+            if (_settings.IsMajorityMode)
+                return !_log.Last.Index.IsZero;
+
+            // In Available mode, a member that cannot reach the leader must not stay offline, so it tries only one round.
+            return _acceptedLeader is not null && _preVote is null;
+        }
+    }
 
     // How long this node delays its own election after granting a pre-vote, to avoid a split vote.
     private TimeSpan DelayAfterGrant => _settings.HeartbeatInterval / 2;
 
     // Whether this node considers the leader alive, and therefore ignores pre-vote requests. Available mode requires contact within two
     // heartbeats, so that a member with a long election timeout does not delay a failover.
-    private bool ConsidersLeaderAlive => HasLeaderContact && (_settings.IsMajorityMode || _step.Now < LastLeaderContactAt + (2 * _settings.HeartbeatInterval));
+    private bool ConsidersLeaderAlive =>
+        HasLeaderContact && (_settings.IsMajorityMode || _step.Now < LastLeaderContactAt + (2 * _settings.HeartbeatInterval));
 
     /// <summary>
     /// Reports an ICMP "port unreachable" error for a peer, which suggests that it has crashed. Any later message from the peer clears the
@@ -33,16 +47,19 @@ internal sealed partial class RaftCore
     public void OnPortClosed(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
-        if (State == RaftState.Running && CanPreVote && _acceptedLeader is { } leader && leader.Member.PeerId == peer
-            && _bonds.Find(leader.Member) is { IsFailedLeader: false } bond)
-            OnLeaderCrashed(leader, bond);
+        var detectsCrashes = State == RaftState.Running && CanPreVote;
+        if (detectsCrashes && _acceptedLeader is { } leader && leader.Member.PeerId == peer)
+            OnLeaderCrashed(leader);
         EndInput();
     }
 
-    private void OnLeaderCrashed(AcceptedLeader leader, BondView leaderBond)
+    private void OnLeaderCrashed(AcceptedLeader leader)
     {
+        if (_bonds.Find(leader.Member) is not { IsFailedLeader: false } leaderBond)
+            return;
         EndQuiescence();
-        (leaderBond.IsFailedLeader, leader.LastContactAt) = (true, TimeSpan.MinValue);
+        leaderBond.IsFailedLeader = true;
+        leader.LastContactAt = TimeSpan.MinValue; // makes ConsidersLeaderAlive false
         if (MayCampaign)
             _electionTimer.OnLeaderCrashed();
         foreach (var bond in _bonds)
@@ -76,7 +93,7 @@ internal sealed partial class RaftCore
             return false;
         if (kind == RaftMessageKind.PreVote)
             OnPreVote(bond, request);
-        else if (request == new PreVote(_term, _log.Last))
+        else if (request == new PreVote(_term, _log.Last)) // a grant echoes the request, which must still be current
             CountPreVote(bond.Member);
         return true;
     }
@@ -96,9 +113,12 @@ internal sealed partial class RaftCore
         var isCandidateInLaterTerm = _election is not null && _preVote is null && request.Term < _term;
         if (_leadership is not null || isCandidateInLaterTerm || !_quorum.IsVoter)
             return;
-        if (request.Last < _log.Last && _acceptedLeader is not null && _preVote is null && NeedsPreVote && MayCampaign && _electionTimer.AllowsCandidacy)
+
+        // If the requester's log is behind, this node is the better candidate, so it starts its own round now.
+        var isBetterFollower = request.Last < _log.Last && _acceptedLeader is not null && _preVote is null;
+        if (isBetterFollower && NeedsPreVote && MayCampaign && _electionTimer.AllowsCandidacy)
             StartPreVote();
-        if (_leadership is null)
+        if (_leadership is null) // StartPreVote wins immediately if this node alone is a quorum
             CampaignOrGrant(bond, request);
     }
 
@@ -107,7 +127,7 @@ internal sealed partial class RaftCore
     private void CampaignOrGrant(BondView bond, in PreVote request)
     {
         var hasPriority = request.Last == _log.Last ? _settings.LocalId.CompareTo(bond.Peer) < 0 : request.Last < _log.Last;
-        if (hasPriority && _step.Now < _preVote?.StartedAt + DelayAfterGrant)
+        if (hasPriority && _preVote is { } ownRound && _step.Now < ownRound.StartedAt + DelayAfterGrant)
         {
             CountPreVote(bond.Member);
             return;
@@ -126,6 +146,8 @@ internal sealed partial class RaftCore
         election.RecordVote(member, Vote.Granted);
         if (!_quorum.IsElected(election) || !MayCampaign || !_quorum.MayRequestVotes(_log.Last))
             return;
+
+        // A quorum has lost contact with the old leader, so that leader counts as failed unless it has granted the pre-vote itself.
         LeaderBond?.IsFailedLeader = !election.HasGranted(LeaderBond.Member);
         BecomeCandidate();
     }

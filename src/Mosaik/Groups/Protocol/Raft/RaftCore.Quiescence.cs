@@ -4,9 +4,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Quiescence: an idle group sends no Raft messages, and relies on the connection-level heartbeat that all groups share
-// (docs/protocol/groups.md#idle-groups). A follower that becomes active notifies the leader, and the leader notifies all followers. No node
-// is therefore left waiting for a quiescent peer, or stays quiescent after its leader has stepped down. On a follower, QuiescentAsVoter is
-// null while active; otherwise it records whether the follower counted toward the quorum when it became quiescent.
+// (docs/protocol/groups.md#idle-groups). The leader proposes quiescence with a flag in AppendEntries. A follower that is busy, or becomes
+// busy later, sends Wake to the leader, which then wakes all followers. A follower also wakes when the shared heartbeats stop.
+// The leader's state is in Leadership.Quiescence. A follower's state is AcceptedLeader.QuiescentAsVoter: null while awake, and otherwise
+// whether the follower counted toward the quorum when it became quiescent. The follower wakes if that changes.
 internal sealed partial class RaftCore
 {
     /// <summary>
@@ -19,7 +20,9 @@ internal sealed partial class RaftCore
     /// When <see cref="Advance"/> ends quiescence unless further shared heartbeats arrive. <see cref="NextDeadline"/> does not include this
     /// time.
     /// </summary>
-    public TimeSpan QuiescenceDeadline => !IsQuiescent ? TimeSpan.MaxValue : _leadership?.Quiescence.Deadline ?? LastLeaderContactAt + _settings.ElectionTimeout;
+    public TimeSpan QuiescenceDeadline => IsQuiescent
+        ? _leadership?.Quiescence.Deadline ?? (LastLeaderContactAt + _settings.ElectionTimeout)
+        : TimeSpan.MaxValue;
 
     /// <summary>
     /// Reports when a peer's last shared heartbeat arrived, and when one last confirmed that the peer receives from this node.
@@ -52,7 +55,9 @@ internal sealed partial class RaftCore
 
     private void EndQuiescenceIfDue()
     {
-        if (_acceptedLeader?.QuiescentAsVoter is { } countedTowardQuorum && (_step.Now >= QuiescenceDeadline || countedTowardQuorum != _quorum.CountsTowardQuorum))
+        if (_acceptedLeader?.QuiescentAsVoter is not { } countedTowardQuorum)
+            return;
+        if (_step.Now >= QuiescenceDeadline || countedTowardQuorum != _quorum.CountsTowardQuorum)
             EndQuiescence();
     }
 

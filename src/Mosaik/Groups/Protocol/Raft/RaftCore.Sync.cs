@@ -7,11 +7,13 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// The operations that state sync (log replay or snapshot transfer) needs from the core. ISyncHost and ICatchUpHost document them. A lineage
-// is the id of the bootstrap that started a log. An unloaded state machine has freed its data to receive a snapshot.
+// Connects the core to state sync, which repairs a lagging member by log replay or snapshot transfer. The lagging member runs a CatchUp
+// and buffers the leader's new messages meanwhile; the SyncProvider of another member serves it. Both call back into the core through
+// ICatchUpHost and ISyncHost, which are implemented here. A bond is the connection to a member. A lineage is the id of the bootstrap that
+// started a log. A legacy peer lacks the .NET protocol extensions.
 internal sealed partial class RaftCore : ICatchUpHost
 {
-    /// <inheritdoc cref="RaftLog.IsUnloaded"/>
+    /// <summary>Whether the state machine has discarded its data to free memory for an incoming snapshot.</summary>
     public bool IsUnloaded => _log.IsUnloaded;
 
     RaftSettings ISyncHost.Settings => _settings;
@@ -74,27 +76,31 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     bool ISyncHost.TryPropose(ReadOnlyMemory<byte> command)
     {
-        _leadership?.Submit(null, null, null, [command], SubmitMode.WaitForAppend);
+        _leadership?.Submit(token: null, from: null, requestId: null, [command], SubmitMode.WaitForAppend);
         return _leadership is not null;
     }
 
     void ISyncHost.ProposeBeforeCurrentCall(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
         if (_leadership is { } leadership)
-            leadership.Submit(null, null, null, commands, SubmitMode.WaitForAppend);
-        else if (_acceptedLeader is { } leader && _bonds.Find(leader.Member) is { } bond && RaftFrames.GetEncodedSize(commands) <= _settings.MaxForwardBytes)
-            _step.Send(bond, RaftFrames.EncodeForwardCommand(commands, null, bond.SupportsExtensions ? _term : null));
+            leadership.Submit(token: null, from: null, requestId: null, commands, SubmitMode.WaitForAppend);
+        else if (LeaderBond is { } bond && RaftFrames.GetEncodedSize(commands) <= _settings.MaxForwardBytes)
+            _step.Send(bond, RaftFrames.EncodeForwardCommand(commands, requestId: null, bond.SupportsExtensions ? _term : null));
     }
 
+    // A new leader learns from a member that an entry of an earlier term is already committed.
     void ISyncHost.AdoptCommit(LogCursor committed)
     {
-        if (_settings.IsMajorityMode && _leadership is { } leadership && committed.Term < _term && _log.Store.TermAt(committed.Index) == committed.Term)
+        if (!_settings.IsMajorityMode || _leadership is not { } leadership)
+            return;
+        if (committed.Term < _term && _log.Store.TermAt(committed.Index) == committed.Term)
             _log.CommitUpTo(committed.Index.Value, leadership.ProgressTracker);
     }
 
     void ISyncHost.Resend(BondView to, LogCursor cursor) => _leadership?.Resend(to, cursor);
 
-    LogCursor? ISyncHost.FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry) => _log.FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry);
+    LogCursor? ISyncHost.FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry) =>
+        _log.FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry);
 
     void ICatchUpHost.InstallSnapshot(
         BondView leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters, LogCursor? lastCommonEntry)
@@ -104,11 +110,16 @@ internal sealed partial class RaftCore : ICatchUpHost
         _bootstrapHistory.OnSnapshotInstalled(leader, lineage);
     }
 
+    // Ends a catch-up once the log matches the leader's log up to verifiedIndex. Returns false only if a buffered entry is invalid.
     bool ICatchUpHost.TryComplete(BondView leader, LogIndex verifiedIndex, IEnumerable<AppendEntries> bufferedMessages, LogIndex leaderCommit)
     {
         if (_acceptedLeader is not { } acceptedLeader)
             throw new InvalidOperationException("A catch-up completed although this node follows no leader.");
-        (acceptedLeader.CatchUp, acceptedLeader.LeaderLacksCommittedEntries) = (null, false);
+        acceptedLeader.CatchUp = null;
+        acceptedLeader.LeaderLacksCommittedEntries = false;
+
+        // OnLogVerified marks this node as lagging if it is below the given commit index, and another catch-up follows. Buffered messages
+        // are about to fill that gap, so the commit index is capped if there are any.
         OnLogVerified(acceptedLeader, leader, verifiedIndex.Value, bufferedMessages.Any() && verifiedIndex < leaderCommit ? verifiedIndex : leaderCommit);
         if (acceptedLeader.IsFollowerLagging)
             return true;
@@ -137,8 +148,9 @@ internal sealed partial class RaftCore : ICatchUpHost
         if (_leadership is not { } leadership)
             return;
         leadership.OnResponse(bond, response);
-        if (_syncProvider.RetainedEntries?.OnResponse(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) == true)
-            OnCommitted();
+        var canReleaseEntries = _syncProvider.RetainedEntries?.OnResponse(bond.Peer, response.LastIndex, response.Tail.SnapshotBytes) ?? false;
+        if (canReleaseEntries)
+            OnCommitted(); // prunes the log
     }
 
     private bool OnStateSync(BondView bond, ReadOnlyMemory<byte> message)

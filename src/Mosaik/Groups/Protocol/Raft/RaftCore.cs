@@ -26,6 +26,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// stickiness, ReadIndex reads, and single-server membership changes that replace lost voters. Both modes use pre-vote.</para>
 /// <para>The state of a role exists only while the role lasts: <see cref="Leadership"/>, <see cref="Election"/> or <see cref="AcceptedLeader"/>.
 /// <see cref="RaftLog"/> holds the entries and the state machine. The core dispatches messages and switches roles.</para>
+/// <para>An idle group is <i>quiescent</i>: it suspends its Raft heartbeats. A <i>sealed</i> group is read-only for a migration. The
+/// <i>level</i> is the version of the state machine's behavior. Other parts of this class implement these features.</para>
 /// <para>The driver, which owns the core, must do the following in each step (event loop iteration). Safety depends on this order:</para>
 /// <list type="number">
 /// <item><b>Step.</b> After one initial <see cref="Start(TimeSpan, RaftEffects)"/>, pass inputs one at a time, with times that never
@@ -165,7 +167,7 @@ internal sealed partial class RaftCore
         HasPeerWithLog = _log.Last.Index.IsZero && _bonds.AnyHasLog,
         VotingMemberCount = VotingMemberCount,
         ActiveLevel = _log.ActiveLevel,
-        IsSealed = IsSealed && _log.Configs.FindLastCommitted(Committed.Index.Value)?.Entry.IsSealed == true,
+        IsSealed = IsSealed && _log.Configs.FindLastCommitted(Committed.Index.Value) is { Entry.IsSealed: true },
         Committed = Committed,
         LastLogEntry = _log.Last,
         DivergedAt = DivergedAt,
@@ -374,7 +376,7 @@ internal sealed partial class RaftCore
             RaftMessageKind.ActivateLevel => OnActivateLevel(message.Span),
             RaftMessageKind.Seal => OnSealRequest(bond, message.Span),
             RaftMessageKind.DurableWatermark => _staleCopyDetector.TryReceive(bond, message.Span, _term),
-            RaftMessageKind.Wake => bond.HasSharedHeartbeat,
+            RaftMessageKind.Wake => bond.HasSharedHeartbeat, // EndLeaderQuiescence has handled it; valid only if the peer can quiesce
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
             RaftMessageKind.PreVote or RaftMessageKind.PreVoteGranted => TryHandlePreVote(bond, kind, message.Span),
             _ => false,

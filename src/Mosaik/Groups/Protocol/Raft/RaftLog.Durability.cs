@@ -2,7 +2,8 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// The durable index, write requests, and recovery from the disk.
+// Keeps the in-memory log in step with the disk. At startup, Restore reads the log back. Afterwards, changes collect in PendingWrite, and
+// each completed write advances the durable index. Configs tracks the entries that change the voter set (Majority mode only).
 internal sealed partial class RaftLog
 {
     private LogIndex _durableIndex;
@@ -25,10 +26,11 @@ internal sealed partial class RaftLog
     /// <param name="snapshotConfig">In Majority mode, the configuration entry of the restored snapshot, and its index.</param>
     public void Restore(ILogStore source, LogIndex commitIndex, (LogIndex Index, ConfigEntry Entry)? snapshotConfig)
     {
-        const int SliceBytes = 1 << 20;
         PendingWrite = new WriteRequest();
-        var (start, end) = (source.Available.Start, source.Last);
-        (Committed, _durableIndex) = (new LogCursor(source.TermAt(start).GetValueOrDefault(), start), end.Index);
+        var start = source.Available.Start; // the last compacted index, or 0
+        var end = source.Last;
+        Committed = new LogCursor(source.TermAt(start).GetValueOrDefault(), start);
+        _durableIndex = end.Index;
         _store.ResetTo(Committed);
         Configs.Reset(snapshotConfig?.Index.Value ?? 0, snapshotConfig?.Entry);
 
@@ -37,20 +39,13 @@ internal sealed partial class RaftLog
         _onCommitted();
         while (Last.Index < end.Index)
         {
-            for (var (count, bytes) = (0, 0); count < _settings.ReplayBatchSize && bytes < SliceBytes && source.TryGet(Last.Index.Next, out var entry); count++)
-            {
-                var index = _store.Append(entry.Term, entry.Bytes);
-                if (_settings.IsMajorityMode && !TryTrackConfig(index.Value, entry.Bytes.Span))
-                    throw new InvalidDataException($"Entry {index} on disk is a membership change that does not match the preceding voter set.");
-                bytes += entry.Bytes.Length;
-            }
-
+            AppendNextSlice(source);
             ApplyUpTo(Math.Min(commitIndex.Value, Last.Index.Value), isReplay: true, logEnd: end);
             Configs.Commit(Committed.Index.Value);
             _onCommitted();
         }
 
-        source.ResetTo(end);
+        source.ResetTo(end); // releases the source's entries
     }
 
     /// <summary>Commits and applies the whole log without raising events, because the entries come from a backup.</summary>
@@ -76,6 +71,21 @@ internal sealed partial class RaftLog
     {
         Terminate(evidence);
         _step.Effects.IsStaleRestore = true;
+    }
+
+    private void AppendNextSlice(ILogStore source)
+    {
+        const int SliceBytes = 1 << 20;
+        var bytes = 0;
+        for (var count = 0; count < _settings.ReplayBatchSize && bytes < SliceBytes; count++)
+        {
+            if (!source.TryGet(Last.Index.Next, out var entry))
+                return;
+            var index = _store.Append(entry.Term, entry.Bytes);
+            if (_settings.IsMajorityMode && !TryTrackConfig(index.Value, entry.Bytes.Span))
+                throw new InvalidDataException($"Entry {index} on disk is a membership change that does not match the preceding voter set.");
+            bytes += entry.Bytes.Length;
+        }
     }
 
     private void LowerDurableIndex(LogIndex limit)

@@ -6,6 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Applies committed entries to the state machine as soon as they commit, and runs queries against the current state.
+// In Available mode, every entry is a command. In Majority mode, an entry's first byte marks it as a command, a no-op or a configuration
+// entry, and only commands reach the state machine. A configuration entry changes the voter set, activates a feature level (a version of
+// the state machine's behavior), or seals the group (makes it read-only).
 internal sealed partial class RaftLog
 {
     private const int MaxApplyBatchSize = 4096;
@@ -20,12 +23,14 @@ internal sealed partial class RaftLog
     /// <summary>Receives the first and last index of newly committed entries, before the entries are applied and possibly compacted.</summary>
     public Action<ulong, ulong>? CommitObserver { get; set; }
 
-    /// <inheritdoc cref="Sync.ICatchUpHost.FreeMemoryForSnapshot"/>
+    /// <summary>Unloads the state machine if the heap cannot hold both its data and the snapshot bytes received so far.</summary>
     public void FreeMemoryForSnapshot(LogIndex snapshotIndex, long bytes)
     {
         // Unloading is safe only if the snapshot extends beyond the local log. This member then lacks a committed entry and cannot be
         // elected, so its state is not needed.
-        if (IsUnloaded || !_settings.IsMajorityMode || snapshotIndex <= Last.Index || _settings.Heap.IsTooFullForSnapshot?.Invoke(bytes) != true)
+        if (IsUnloaded || !_settings.IsMajorityMode || snapshotIndex <= Last.Index)
+            return;
+        if (_settings.Heap.IsTooFullForSnapshot is not { } isTooFull || !isTooFull(bytes))
             return;
         IsUnloaded = _machine.LargeState?.TryUnload() == true;
         if (IsUnloaded)
@@ -49,7 +54,9 @@ internal sealed partial class RaftLog
 
     public bool AreSupportedByFeatureLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int featureLevel)
     {
-        foreach (var command in featureLevel < _settings.MaxLevel ? commands : [])
+        if (featureLevel >= _settings.MaxLevel)
+            return true;
+        foreach (var command in commands)
         {
             if (_machine.GetRequiredLevel(command.Span) > featureLevel)
                 return false;

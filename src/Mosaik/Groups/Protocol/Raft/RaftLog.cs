@@ -9,6 +9,11 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// (docs/protocol/groups.md#rolling-back-entries). No other type changes the log store. On a member with a disk, <see cref="PendingWrite"/>
 /// collects the changes for the next disk write.
 /// </summary>
+/// <remarks>
+/// Unlike in standard Raft, both sides of a partition can commit in Available mode. The losing side later rolls back committed entries,
+/// and reports them to the application as a <see cref="RaftDivergence"/>. In Majority mode, such a conflict is fatal for a voter. Two sides
+/// can even bootstrap separately, both in term 1, so each log has a <i>lineage</i>: the id of the bootstrap that started it.
+/// </remarks>
 internal sealed partial class RaftLog
 {
     private readonly RaftSettings _settings;
@@ -160,16 +165,18 @@ internal sealed partial class RaftLog
 
         // If the snapshot's configuration entry is at or below the local commit index, it must match the local committed voter set. A
         // mismatch means that the snapshot comes from an unrelated log.
-        var isForeign = config is var (index, entry) && index <= Committed.Index && Configs.Committed?.HasSameMembers(entry.VoterSet) == false;
+        var isForeign = config is var (index, entry) && index <= Committed.Index
+            && Configs.Committed is { } localVoters && !localVoters.HasSameMembers(entry.VoterSet);
         if ((isForeign ? LogCursor.Zero : FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry)) is { } lastKeptEntry)
         {
-            // A voter must not lose committed entries. Fail before changing the journal: only the in-memory state has been overwritten so
-            // far.
+            // The committed entries after lastKeptEntry are lost, which must not happen to a voter. Fail before changing the journal:
+            // only the in-memory state has been overwritten so far.
             if (_settings is { IsMajorityMode: true, IsVoter: true })
                 throw new InvalidOperationException($"The snapshot of leader {leader} lacks committed entries of this node: the group has two histories.");
             var oldCommit = Committed;
             var lost = _store.GetRange(new LogRange(lastKeptEntry.Index.Next, oldCommit.Index));
-            _step.Effects.Divergences.Add(new RaftDivergence(oldCommit, lastKeptEntry, leader, [.. lost.TakeLast(MaxReportedLostEntries)], IsRebuilt: true, _bootstrapHistory.Lineage));
+            _step.Effects.Divergences.Add(new RaftDivergence(
+                oldCommit, lastKeptEntry, leader, [.. lost.TakeLast(MaxReportedLostEntries)], IsRebuilt: true, _bootstrapHistory.Lineage));
         }
 
         _pendingCalls.OnSnapshotInstalled(snapshotCursor.Index, _step.Effects);
@@ -202,8 +209,15 @@ internal sealed partial class RaftLog
         _onCommitted();
     }
 
-    private bool TryTrackConfig(ulong index, ReadOnlySpan<byte> entry) => !ConfigEntry.IsConfigEntry(entry)
-        || (ConfigEntry.TryRead(entry, _settings.InitialVoterCount, out var config) && config?.Level <= _settings.MaxLevel && Configs.TryAppend(index, config));
+    // Records the entry in Configs if it is a configuration entry. Returns false if it is malformed, unsupported or an invalid transition.
+    private bool TryTrackConfig(ulong index, ReadOnlySpan<byte> entry)
+    {
+        if (!ConfigEntry.IsConfigEntry(entry))
+            return true;
+        if (!ConfigEntry.TryRead(entry, _settings.InitialVoterCount, out var config) || config is null)
+            return false;
+        return config.Level <= _settings.MaxLevel && Configs.TryAppend(index, config);
+    }
 
     /// <summary>The last committed entry that survives the installation of a snapshot; null if no entry is known to be lost.</summary>
     public LogCursor? FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry)
@@ -218,15 +232,18 @@ internal sealed partial class RaftLog
         // bound as an estimate, and treat all retained entries as lost.
         if (lastCommonEntry is { } bound)
         {
-            var previousIndex = _store.Available.Start.Previous;
-            var last = LogDivergence.FindLastCommonEntry(_store, bound) ?? new LogCursor(bound.Term, bound.Index < previousIndex ? bound.Index : previousIndex);
+            var compactedIndex = _store.Available.Start.Previous;
+            var estimate = new LogCursor(bound.Term, bound.Index < compactedIndex ? bound.Index : compactedIndex);
+            var last = LogDivergence.FindLastCommonEntry(_store, bound) ?? estimate;
             if (last.Index < oldCommit.Index)
                 return last;
         }
 
-        return snapshotCursor.Index < oldCommit.Index || (snapshotCursor.Index == oldCommit.Index && snapshotCursor.Term != oldCommit.Term) ? snapshotCursor : null;
+        var replacesLastCommit = snapshotCursor.Index == oldCommit.Index && snapshotCursor.Term != oldCommit.Term;
+        return snapshotCursor.Index < oldCommit.Index || replacesLastCommit ? snapshotCursor : null;
     }
 
+    // Undoes the committed entries from index onward, by resetting the state machine and replaying the earlier entries.
     private bool TryRollBack(ulong index, PeerId leader)
     {
         var oldCommit = Committed;

@@ -8,9 +8,11 @@ namespace Mosaik.Groups.Protocol.Readiness;
 
 /// <summary>Decides how a group affects its node's readiness check (docs/guides/hosting.md#health).</summary>
 /// <remarks>
-/// A rolling update replaces the next replica as soon as this replica is ready. For an existing group, the node therefore stays unready
-/// until it has caught up and, if needed, has become a voter. A new group that can bootstrap only after more replicas are updated must not
-/// block readiness. The rule requires evidence that the group is new, because an isolated node also sees too few voters.
+/// <para>A rolling update replaces the next replica as soon as this replica is ready. The node therefore normally stays unready until it
+/// has <i>settled</i>: it has caught up and, if it must replace a missing voter, has become a voter.</para>
+/// <para>That rule would block the update forever if the group needs replicas whose release does not open it: the group is either new, or
+/// <i>closed</i> on its other voters. Such a group reports AwaitingReplicas, and then Bootstrapping during its election. Both states count
+/// as ready. They require evidence, because an isolated node also sees too few voters.</para>
 /// </remarks>
 internal static class ReadinessRule
 {
@@ -47,7 +49,7 @@ internal static class ReadinessRule
             return EvaluateRollingUpdate(group, node) ?? offlineResult with { AffectsAllReplicas = IsLeaderlessEverywhere(group) };
         }
 
-        if (!group.HasSettled) // settled: this node is a voter, or is not needed to replace a missing voter
+        if (!group.HasSettled)
             return ComponentReadiness.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(status.VoterRecords)}");
         return group.RequiresQuorum || group.WasReady ? ComponentReadiness.Ready : node.EvaluateJoining(group.Age, group.HasUnreachedMembers);
     }
@@ -65,7 +67,7 @@ internal static class ReadinessRule
     /// </summary>
     private static ComponentReadiness? EvaluateRollingUpdate(GroupReadinessInputs group, ReadinessContext node)
     {
-        var (status, quorum) = (group.Status, group.Status.QuorumStatus);
+        var quorum = group.Status.QuorumStatus;
 
         // Only a member that has settled rules out a rolling update as the cause. Having been online briefly does not, because a node can
         // follow a leader whose other voters have already closed the group.
@@ -74,12 +76,8 @@ internal static class ReadinessRule
 
         var wasAwaitingGroupStart = group.PreviousResult?.State is ComponentState.AwaitingReplicas or ComponentState.Bootstrapping;
         var wasClosed = group.PreviousResult == ClosedOnOtherVoters || group.PreviousResult == Reopening;
-        var lacksVoters = status.Leader is null && quorum.LacksQuorum;
-
-        // A killed member stays in the discovery catalog for minutes. This node stops waiting for such a member only if it is connected to
-        // a quorum.
-        var joinDuration = node.GetTimeSpentJoining(group.Age);
-        var hasWaitedForMembers = wasAwaitingGroupStart || (group.HasUnreachedMembers ? node.HasMultiVoterQuorum && joinDuration >= StallTimeout : joinDuration >= GracePeriod);
+        var lacksVoters = group.Status.Leader is null && quorum.LacksQuorum;
+        var hasWaitedForMembers = wasAwaitingGroupStart || HasWaitedForMembers(group, node);
 
         // Detect a group that the other voters have closed. This happens when the application is rolled back to a version that uses a group
         // which the newer version no longer opens. The voters can be temporarily absent while the rollout restarts them. An election can
@@ -91,10 +89,26 @@ internal static class ReadinessRule
         // Replicas that were ready while waiting for the group stay ready during its election. Otherwise all replicas would become unready
         // together.
         if (!lacksVoters)
-            return !wasAwaitingGroupStart || group.BootstrapDuration >= StallTimeout ? null : wasClosed ? Reopening : Bootstrapping;
+        {
+            if (!wasAwaitingGroupStart || group.BootstrapDuration >= StallTimeout)
+                return null;
+            return wasClosed ? Reopening : Bootstrapping;
+        }
+
+        // Detect a new group that too few replicas have opened so far.
         return group.IsNew && hasWaitedForMembers && (wasAwaitingGroupStart || node.HasFoundAllReplicas(group.Age))
-            ? new(ComponentState.AwaitingReplicas, $"has not been bootstrapped: {quorum.PresentCount} of the {quorum.QuorumSize} replicas that it needs have opened it. {Consequence}")
+            ? new(
+                ComponentState.AwaitingReplicas,
+                $"has not been bootstrapped: {quorum.PresentCount} of the {quorum.QuorumSize} replicas that it needs have opened it. {Consequence}")
             : null;
+    }
+
+    // A member that was discovered but not reached may have been killed, and then stays listed for minutes. This node stops waiting for
+    // such a member only if another group's quorum (HasMultiVoterQuorum) proves that this node is not isolated.
+    private static bool HasWaitedForMembers(GroupReadinessInputs group, ReadinessContext node)
+    {
+        var joinDuration = node.GetTimeSpentJoining(group.Age);
+        return group.HasUnreachedMembers ? node.HasMultiVoterQuorum && joinDuration >= StallTimeout : joinDuration >= GracePeriod;
     }
 
     /// <summary>
@@ -104,17 +118,19 @@ internal static class ReadinessRule
     private static ComponentReadiness EvaluateTerminated(Exception? failure) => failure switch
     {
         null => ComponentReadiness.NotReady("is closed, because the node is stopping"),
-        StorageException { Problem: StorageProblem.Full } => CreateStoppedResult(ComponentState.NeedsRestart, "its disk is full"),
-        StorageException { Problem: StorageProblem.Failed } => CreateStoppedResult(ComponentState.NeedsRestart, "its disk has failed"),
-        StorageException { Problem: StorageProblem.Damaged } => CreateStoppedResult(ComponentState.NotReady, "its directory is corrupted. Restore a backup"),
-        StorageException { Problem: StorageProblem.OldCopy } => CreateStoppedResult(ComponentState.NotReady, "its directory is a stale copy. Delete that directory and restart"),
-        StorageException => CreateStoppedResult(ComponentState.NotReady, "a newer version of Mosaik has written its directory. Run that version"),
-        BackupException => CreateStoppedResult(ComponentState.NotReady, $"it cannot be restored, because {failure.Message}"),
-        GroupDivergedException => CreateStoppedResult(ComponentState.NeedsRestart, "its history was replaced, and its state machine cannot be reset without a restart"),
-        OutOfMemoryException => CreateStoppedResult(ComponentState.NeedsRestart, "the process ran out of memory"),
-        MosaikDecodeException => CreateStoppedResult(ComponentState.NotReady, "it cannot decode its data, probably because a type has changed. See log event 4003"),
-        _ => CreateStoppedResult(ComponentState.NotReady, $"it failed with {failure.GetType().Name}. See log event 4003"),
+        StorageException { Problem: StorageProblem.Full } => StoppedUntilRestart("its disk is full"),
+        StorageException { Problem: StorageProblem.Failed } => StoppedUntilRestart("its disk has failed"),
+        StorageException { Problem: StorageProblem.Damaged } => Stopped("its directory is corrupted. Restore a backup"),
+        StorageException { Problem: StorageProblem.OldCopy } => Stopped("its directory is a stale copy. Delete that directory and restart"),
+        StorageException => Stopped("a newer version of Mosaik has written its directory. Run that version"),
+        BackupException => Stopped($"it cannot be restored, because {failure.Message}"),
+        GroupDivergedException => StoppedUntilRestart("its history was replaced, and its state machine cannot be reset without a restart"),
+        OutOfMemoryException => StoppedUntilRestart("the process ran out of memory"),
+        MosaikDecodeException => Stopped("it cannot decode its data, probably because a type has changed. See log event 4003"),
+        _ => Stopped($"it failed with {failure.GetType().Name}. See log event 4003"),
     };
 
-    private static ComponentReadiness CreateStoppedResult(ComponentState state, string cause) => new(state, $"has stopped on this node: {cause}");
+    private static ComponentReadiness Stopped(string cause) => new(ComponentState.NotReady, $"has stopped on this node: {cause}");
+
+    private static ComponentReadiness StoppedUntilRestart(string cause) => new(ComponentState.NeedsRestart, $"has stopped on this node: {cause}");
 }

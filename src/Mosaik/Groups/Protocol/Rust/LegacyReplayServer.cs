@@ -31,15 +31,16 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
         {
             var next = TimeSpan.MaxValue;
             foreach (var state in _peers.Values)
-                next = state.NextAttemptAt < next ? state.NextAttemptAt : next;
+                next = TimeMath.Min(state.NextAttemptAt, next);
             return next;
         }
     }
 
     // If the leader is a .NET node, followers offer nothing (index 0). The leader then sees all requests, and knows which range the peer
     // needs next.
-    private ulong LastOfferableIndex => host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { SupportsExtensions: false })
-        ? getServableRange().End.Value : 0;
+    private ulong LastOfferableIndex => host.IsLeader || HasLegacyLeader ? getServableRange().End.Value : 0;
+
+    private bool HasLegacyLeader => host.Leader is { } leader && host.Bonds.Find(leader) is { SupportsExtensions: false };
 
     /// <summary>Handles a peer's request for the range of available entries.</summary>
     public void Offer(BondView peer)
@@ -92,7 +93,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> getServa
 
     private void TryServe(PeerId peer, PeerState state)
     {
-        var availableRange = getServableRange();
+        var availableRange = getServableRange(); // its start is exclusive
         if (state.PendingRange is not { } requestedRange || requestedRange.Start <= availableRange.Start || requestedRange.End > availableRange.End)
             return;
         var entries = new List<LogEntry>();

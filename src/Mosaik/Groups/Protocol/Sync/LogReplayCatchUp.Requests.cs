@@ -2,9 +2,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-// Chooses sources and sends requests for the missing index ranges [start, end), which _ranges tracks. While _probeIndex is above 0, only
-// that entry is requested, to find the prefix that the local log shares with the leader's log. A legacy peer lacks the .NET protocol
-// extensions (a Rust node). The start of a follower's offer (the range that it can serve) is exclusive.
+// Sends the requests with which a lagging follower fetches log entries. There are two phases:
+// 1. While _probeIndex is above 0, only that entry is requested, to find the prefix that the local log shares with the leader's log.
+// 2. The missing ranges [start, end) are then requested in parallel, preferably from followers that have offered them.
+// A request normally starts one entry early: to get entries 10 to 19, it asks for 9 to 19. Entry 9, the overlap, must match the local log.
 internal sealed partial class LogReplayCatchUp
 {
     private void SendRequests()
@@ -20,7 +21,8 @@ internal sealed partial class LogReplayCatchUp
 
         while (_ranges.Count < MaxRanges && _ranges.TryFindGap(out var start, out var end))
         {
-            end = Math.Min(end, start + (ulong)Host.Settings.ReplayBatchSize - (start - GetRequestStart(start)));
+            var overlapCount = start - GetRequestStart(start);
+            end = Math.Min(end, start + (ulong)Host.Settings.ReplayBatchSize - overlapCount);
             if (ChooseSource(start, ref end) is not { } source)
                 return;
             if (IsLegacy(source))
@@ -29,18 +31,20 @@ internal sealed partial class LogReplayCatchUp
         }
     }
 
-    /// <summary>
-    /// Returns the first index to request for a range. A request normally starts one entry early, so that the overlap can be checked
-    /// against the local log. The overlap is omitted if that entry does not exist, was already compared, or does not fit into the batch.
-    /// </summary>
-    private ulong GetRequestStart(ulong start) =>
-        _probeIndex == 0 && start > 1 && start != _startWithVerifiedOverlap && Host.Settings.ReplayBatchSize > 1 ? start - 1 : start;
+    /// <summary>Returns the first index to request for a range: the overlap, if one is needed and possible.</summary>
+    private ulong GetRequestStart(ulong start)
+    {
+        var needsOverlap = _probeIndex == 0 && start != _startWithVerifiedOverlap;
+        var hasRoomForOverlap = start > 1 && Host.Settings.ReplayBatchSize > 1;
+        return needsOverlap && hasRoomForOverlap ? start - 1 : start;
+    }
 
     private bool CanRequestFromLeader => Host.Now >= _leaderBackoffUntil && _ranges.CountInFlight(Leader.Peer) < MaxLeaderRequests;
 
     /// <summary>
     /// Chooses the member to fetch a range from, preferring an idle follower. The leader is used if the range will be compared with
     /// existing local entries, if the request has no overlap to check, or if no follower has the range.
+    /// Lowers <paramref name="end"/> to what the follower has. Returns null if the request must wait for a busy source.
     /// </summary>
     private PeerId? ChooseSource(ulong start, ref ulong end)
     {
@@ -49,6 +53,7 @@ internal sealed partial class LogReplayCatchUp
         {
             foreach (var (peer, offer) in _availableRangesByPeer)
             {
+                // The offer, whose start is exclusive, must contain both the overlap and the first missing entry.
                 var canServe = !_conflictingPeers.Contains(peer) && offer.Start.Value + 1 < start && offer.End.Value >= start;
                 if (!canServe || Host.Now < _ranges.GetOrAddSource(peer).BackoffUntil || !Host.Bonds.Contains(peer))
                     continue;
@@ -66,6 +71,7 @@ internal sealed partial class LogReplayCatchUp
         return !isAnyBusy && CanRequestFromLeader ? Leader.Peer : null;
     }
 
+    // A legacy peer, such as a Rust node, lacks the .NET protocol extensions. An oversized response from it closes the connection.
     private bool IsLegacy(PeerId peer) => Host.Bonds.Find(peer) is { SupportsExtensions: false };
 
     private void SendRequest(PeerId source, ulong start, ulong end)

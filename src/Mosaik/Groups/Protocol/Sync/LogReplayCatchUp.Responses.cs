@@ -4,9 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-// Handles the responses to fetch requests; handlers return false on a protocol violation. Each request normally starts one entry early, and
-// this overlap is checked against the local log. A probe fetches one entry to find the common prefix, and a _probeIndex of 0 means that
-// probing is over.
+// Validates the log entries that a lagging follower has fetched. Handlers return false only on a protocol violation; after a merely
+// unusable response, they drop the request, so that its range is requested again. There are two kinds of request:
+// - While _probeIndex is above 0, a probe fetches that one entry, to find the prefix that the local log shares with the leader's log.
+// - Afterwards, ranges are fetched. A request normally starts one entry early, and this overlap must match the local log.
 internal sealed partial class LogReplayCatchUp
 {
     private bool OnFetchResponse(BondView sender, ReplayMessage.FetchResponse response)
@@ -121,7 +122,10 @@ internal sealed partial class LogReplayCatchUp
             }
         }
 
-        _probeIndex = _probeIndex / 2 <= 1 ? 0 : _probeIndex / 2;
+        // No match: probe at half the index. Near the start of the log, stop probing and fetch everything.
+        _probeIndex /= 2;
+        if (_probeIndex == 1)
+            _probeIndex = 0;
         return true;
     }
 }

@@ -7,13 +7,15 @@ namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>Catches up by log replay: finds the common prefix, truncates the conflicting suffix, and fetches the missing entries.</summary>
 /// <remarks>
-/// <para>To find the common prefix, the follower fetches single entries from the leader. It starts at its commit index, and halves the
-/// index until an entry matches. It then fetches the following ranges, and truncates its log at the first entry that differs. If the two
-/// logs may come from different bootstraps, it starts at index 1 and also compares the payloads.</para> <para>Existing entries are compared
-/// only with the leader's log, but missing entries may come from any member that has committed them. Two checks guard against a wrong
-/// source: each request overlaps the previous range by one entry, and the last fetched entry (the target) must have the term that the
-/// leader announced. After a mismatch with the leader, the catch-up restarts with the leader as its only source.</para> <para>At most one
-/// request per follower and two requests to the leader are in flight, and at most <see cref="MaxRanges"/> ranges are pending.</para>
+/// <para>The leader's new messages are buffered during the catch-up. The <i>target</i> is the entry just before those messages.</para>
+/// <list type="number">
+/// <item>Probe: fetch single entries from the leader, starting at the local commit index and halving it, until an entry matches.</item>
+/// <item>Fetch the ranges from there to the target, and truncate the local log at the first entry that differs. Entries to compare come
+/// from the leader, but missing entries may come from any member. To detect a wrong source, each range overlaps the previous by one entry.</item>
+/// <item>Check that the target has the term that the leader announced, and append the buffered messages.</item>
+/// </list>
+/// <para>After a mismatch with the leader, the catch-up restarts with the leader as its only source. A log's <i>lineage</i> is the id of
+/// the bootstrap that started it. If the lineages may differ, the follower skips probing and compares the payloads from index 1.</para>
 /// </remarks>
 internal sealed partial class LogReplayCatchUp : CatchUp
 {
@@ -32,7 +34,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     // The index that is being probed, or 0 once the common prefix is known.
     private ulong _probeIndex;
-    private ulong _lastIndexToCompare;
+    private ulong _lastIndexToCompare; // fetched entries up to this index are compared with local entries; later ones are appended
     private ulong _startWithVerifiedOverlap; // the start of a range whose preceding entry is known to match, or 0
     private bool _comparesBytes;
     private bool _usesOnlyLeader;
@@ -42,7 +44,8 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     public LogReplayCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first)
         : base(host, leader, first, host.Settings.MaxBufferedBytes)
     {
-        _ranges = new RangeFetcher<EntryBlock>(new FetchLimits(host.Settings.ReplayFetchTimeout, MaxBackoff, 1, host.Settings.ReplayBatchSize));
+        var limits = new FetchLimits(host.Settings.ReplayFetchTimeout, MaxBackoff, MaxWindow: 1, MaxBatch: host.Settings.ReplayBatchSize);
+        _ranges = new RangeFetcher<EntryBlock>(limits);
         _nextAvailabilityRequestAt = host.Now;
         _usesOnlyLeader = host.HasHadLegacyPeer;
         host.LegacyBatchLimit.Reset();
@@ -51,7 +54,6 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     public override TimeSpan NextDeadline => TimeMath.Min(_ranges.GetNextDeadline(Host.Now), _nextAvailabilityRequestAt);
 
-    // MessageBuffer holds the AppendEntries messages that arrive during the catch-up. The target is the entry that precedes them.
     private ulong TargetIndex => MessageBuffer.Target.Index.Value;
 
     public override void BufferMessage(in AppendEntries message)
@@ -117,10 +119,10 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         _ranges.Restart(1, TargetIndex + 1);
     }
 
-    // Equal index and term do not imply equal entries in term 1, which every bootstrap uses, or in a group with legacy (Rust) members. The
-    // lineage identifies the bootstrap that a log comes from.
-    private bool NeedsByteComparison => !Host.Settings.IsMajorityMode && !Host.Log.Last.Index.IsZero
-        && (Host.HasHadLegacyPeer || Host.Log.TermAt(LogIndex.One) == Term.One) && !Host.AgreesOnBootstrap(Leader, LeaderLineage);
+    // Equal index and term do not imply equal entries in term 1, which every bootstrap uses, or in a group with legacy (Rust) members.
+    private bool HasAmbiguousTerms => !Host.Log.Last.Index.IsZero && (Host.HasHadLegacyPeer || Host.Log.TermAt(LogIndex.One) == Term.One);
+
+    private bool NeedsByteComparison => !Host.Settings.IsMajorityMode && HasAmbiguousTerms && !Host.AgreesOnBootstrap(Leader, LeaderLineage);
 
     private bool MatchesLocal(ulong index, LogEntry entry)
     {
@@ -149,7 +151,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         var index = range.End - (ulong)range.Content.Count;
         foreach (var entry in range.Content)
         {
-            if (index < range.Start)
+            if (index < range.Start) // the overlap with the previous range
             {
                 if (!MatchesLocal(index++, entry))
                     return HandleMismatch(range.Source);
@@ -166,7 +168,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
                     Host.AdoptLineage(Leader, LeaderLineage);
                 if (!Host.TryAppend(entry))
                 {
-                    isValid = range.Source != Leader.Peer;
+                    isValid = range.Source != Leader.Peer; // only the leader's invalid entry is a protocol violation
                     return HandleMismatch(range.Source);
                 }
             }
@@ -230,6 +232,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
             return true;
         }
 
+        // Local entries after the target may come from another bootstrap. Remove those that the buffered messages do not confirm.
         var lastMatchingIndex = _comparesBytes ? FindLastMatchingIndex() : 0;
         if (_comparesBytes && Host.Log.Last.Index.Value > lastMatchingIndex && !TruncateFrom(lastMatchingIndex + 1))
             return true;

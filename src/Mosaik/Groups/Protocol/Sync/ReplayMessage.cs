@@ -56,11 +56,12 @@ internal abstract record ReplayMessage
         };
     }
 
-    public static SharedFrame EncodeAvailabilityRequest() => Encode(Kind.AvailabilityRequest, null, null);
+    public static SharedFrame EncodeAvailabilityRequest() => Encode(Kind.AvailabilityRequest, range: null, tail: null);
 
-    public static SharedFrame EncodeAvailabilityResponse(LogRange range, UniqueId? lineage) => Encode(Kind.AvailabilityResponse, range, new MessageTail(lineage, null));
+    public static SharedFrame EncodeAvailabilityResponse(LogRange range, UniqueId? lineage) =>
+        Encode(Kind.AvailabilityResponse, range, new MessageTail(lineage, Round: null));
 
-    public static SharedFrame EncodeFetchRequest(LogRange range) => Encode(Kind.FetchRequest, range, null);
+    public static SharedFrame EncodeFetchRequest(LogRange range) => Encode(Kind.FetchRequest, range, tail: null);
 
     public static SharedFrame EncodeFetchResponse(LogRange range, IReadOnlyList<LogEntry> entries, UniqueId? lineage)
     {
@@ -77,7 +78,7 @@ internal abstract record ReplayMessage
             entry.Term.Write(ref writer);
         }
 
-        new MessageTail(lineage, null).Write(ref writer);
+        new MessageTail(lineage, Round: null).Write(ref writer);
         return RaftFrames.EndMessage(frame, ref writer);
     }
 

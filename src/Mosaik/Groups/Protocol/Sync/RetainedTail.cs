@@ -4,7 +4,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
 /// Decides which committed entries log compaction must keep (docs/protocol/groups.md#retention-during-a-catch-up). Every member keeps a
-/// fixed-size tail for peers that were briefly disconnected. The leader also holds older entries for members that are catching up.
+/// fixed-size tail for peers that were briefly disconnected. The leader also keeps a <i>hold</i> for each member that is catching up: older
+/// entries that the member still lacks are retained, as long as their size stays within the member's allowance.
 /// </summary>
 /// <param name="host">The group.</param>
 /// <param name="maxEntries">The maximum number of entries in the fixed tail.</param>
@@ -51,15 +52,19 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
         if (_firstHeld <= lastPrunedIndex || commitIndex.Value < _tailEnd)
         {
             // A snapshot was installed, and the log now starts after it.
-            (_firstHeld, _tailStart, _tailEnd, _heldBytes, _tailBytes) = (lastPrunedIndex + 1, lastPrunedIndex + 1, lastPrunedIndex, 0, 0);
+            _firstHeld = _tailStart = lastPrunedIndex + 1;
+            _tailEnd = lastPrunedIndex;
+            _heldBytes = _tailBytes = 0;
         }
 
+        // Extend the tail to the commit index, and move what no longer fits into the held range.
         while (_tailEnd < commitIndex.Value)
             _tailBytes += GetEntrySize(++_tailEnd);
         while (_tailStart <= _tailEnd && (_tailEnd - _tailStart >= (ulong)maxEntries || _tailBytes > Math.Min(maxBytes, MemoryLimitBytes)))
         {
             var size = GetEntrySize(_tailStart++);
-            (_tailBytes, _heldBytes) = (_tailBytes - size, _heldBytes + size);
+            _tailBytes -= size;
+            _heldBytes += size;
         }
 
         ExpireHolds();
@@ -84,7 +89,11 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
 
         // Cap the index, because a member from the other side of a partition may report an index beyond the end of the local log.
         if (lastIndex != hold.ReportedIndex)
-            (hold.ReportedIndex, hold.RetainAfterIndex) = (lastIndex, Math.Min(lastIndex.Value, _tailEnd));
+        {
+            hold.ReportedIndex = lastIndex;
+            hold.RetainAfterIndex = Math.Min(lastIndex.Value, _tailEnd);
+        }
+
         hold.SnapshotBytes = Math.Max(hold.SnapshotBytes, (long)Math.Min(snapshotBytes ?? 0, MaxSnapshotBytes));
 
         // Keep the hold for a while after the catch-up, because the member may fall behind again while it saves the snapshot.
@@ -102,6 +111,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
         }
     }
 
+    // Whether the oldest held entry can be released, because memory is short or no member within its allowance needs the entry.
     private bool CanRelease()
     {
         if (_firstHeld == _tailStart)

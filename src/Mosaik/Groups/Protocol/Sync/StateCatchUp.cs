@@ -9,11 +9,15 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// Entries are compared by term, index and <i>lineage</i>, the id of the bootstrap that started their log.
 /// </summary>
 /// <remarks>
-/// <para>If the leader still has this node's last committed entry, the following entries are fetched from the leader. Matching local
-/// entries are kept, because the leader may already count them toward a quorum.</para> <para>Otherwise this node requests a snapshot,
-/// preferably from a follower, and asks the leader to confirm the snapshot's last entry. It then fetches the snapshot in chunks, followed
-/// by the remaining entries. For an <see cref="IFetchingStore"/>, the chunks only describe the snapshot, and the state machine downloads
-/// the data itself. After a timeout, the catch-up restarts with another source if possible.</para>
+/// <list type="number">
+/// <item>Ask whether the leader's log still contains this node's last committed entry. If so, go to step 4.</item>
+/// <item>Request a snapshot, preferably from a follower (the <i>source</i>). Ask the leader to confirm the snapshot's last entry.</item>
+/// <item>Receive the snapshot in chunks, and load it. For an <see cref="IFetchingStore"/>, the chunks only describe the snapshot, and the
+/// state machine downloads the data itself (a <i>custom fetch</i>).</item>
+/// <item>Fetch the remaining entries from the leader. Keep matching local entries, which may already count toward a quorum.</item>
+/// <item>Append the leader's messages that were buffered in the meantime.</item>
+/// </list>
+/// After a timeout, the catch-up restarts at step 1, with another source if possible.
 /// </remarks>
 internal sealed class StateCatchUp : CatchUp
 {
@@ -48,7 +52,8 @@ internal sealed class StateCatchUp : CatchUp
     public StateCatchUp(ICatchUpHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries firstMessage)
         : base(host, leader, firstMessage, host.Settings.MaxBufferedBytes)
     {
-        (_store, _terms) = (store, terms);
+        _store = store;
+        _terms = terms;
         _deadline = host.Now;
         SnapshotBytes = 0;
     }
@@ -66,9 +71,11 @@ internal sealed class StateCatchUp : CatchUp
 
     public override TimeSpan NextDeadline => IsDone ? TimeSpan.MaxValue : _deadline;
 
+    private bool IsTransferActive => _phase is Phase.RequestingSnapshot or Phase.ConfirmingSnapshot or Phase.ReceivingSnapshot;
+
     public override void OnBondDown(BondView bond)
     {
-        if (bond.Peer == _source && _phase is Phase.RequestingSnapshot or Phase.ConfirmingSnapshot or Phase.ReceivingSnapshot)
+        if (bond.Peer == _source && IsTransferActive)
             StartComparison();
     }
 
@@ -86,7 +93,11 @@ internal sealed class StateCatchUp : CatchUp
     public override bool Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
         if (!StateMessage.IsSnapshotMessage(message.Span))
-            return ReplayMessage.Read(message, sender.SupportsExtensions) is ReplayMessage.FetchResponse fetchResponse && OnFetchResponse(sender, fetchResponse) && !_hasInvalidEntry;
+        {
+            return ReplayMessage.Read(message, sender.SupportsExtensions) is ReplayMessage.FetchResponse fetchResponse
+                && OnFetchResponse(sender, fetchResponse) && !_hasInvalidEntry;
+        }
+
         switch (StateMessage.Read(message, Host.Settings.InitialVoterCount))
         {
             case StateMessage.CompareResponse comparison when sender.Peer == Leader.Peer:
@@ -118,8 +129,7 @@ internal sealed class StateCatchUp : CatchUp
         return !_hasInvalidEntry;
     }
 
-    private bool BelongsToTransfer(BondView sender, ulong id) =>
-        _phase is Phase.RequestingSnapshot or Phase.ConfirmingSnapshot or Phase.ReceivingSnapshot && sender.Peer == _source && id == _transferId;
+    private bool BelongsToTransfer(BondView sender, ulong id) => IsTransferActive && sender.Peer == _source && id == _transferId;
 
     private void StartComparison()
     {
@@ -139,7 +149,7 @@ internal sealed class StateCatchUp : CatchUp
         }
         else if (_phase == Phase.Comparing && response.IsSame)
         {
-            _lastCommonEntry = response.Cursor;
+            _lastCommonEntry = response.Cursor; // the extra response that precedes the actual one
         }
         else if (_phase == Phase.ConfirmingSnapshot && response.Cursor == _offer?.Cursor)
         {
@@ -150,7 +160,9 @@ internal sealed class StateCatchUp : CatchUp
                 return;
             }
 
-            (_inFlightCount, _maxChunkBytes, SnapshotBytes) = (0, 0, 0);
+            _inFlightCount = 0;
+            _maxChunkBytes = 0;
+            SnapshotBytes = 0;
             RequestChunks();
         }
     }
@@ -169,7 +181,7 @@ internal sealed class StateCatchUp : CatchUp
         {
             // All members have refused, so all are asked again after a backoff.
             _failedSources.Clear();
-            (_phase, _deadline) = (Phase.BackingOff, Host.Now + Backoff);
+            EnterPhase(Phase.BackingOff, Backoff);
             return;
         }
 
@@ -191,10 +203,14 @@ internal sealed class StateCatchUp : CatchUp
             return;
         }
 
-        if (_store is IFetchingStore fetchingStore)
-            (_fetch, _phase, _deadline) = (fetchingStore.StartFetch(_source, [.. _chunks]), Phase.AwaitingCustomFetch, Host.Now + PollInterval);
-        else
+        if (_store is not IFetchingStore fetchingStore)
+        {
             LoadSnapshot(_chunks);
+            return;
+        }
+
+        _fetch = fetchingStore.StartFetch(_source, [.. _chunks]);
+        EnterPhase(Phase.AwaitingCustomFetch, PollInterval);
     }
 
     /// <summary>Polls the state machine's own transfer. Returns false if it has failed.</summary>
@@ -217,19 +233,20 @@ internal sealed class StateCatchUp : CatchUp
         _store.Consume(chunks);
         _chunks.Clear();
 
-        // Prefer the term histories, which give the exact divergence point. The leader's value (_lastCommonEntry) is only an upper bound,
-        // and is missing if the leader has compacted that part of its log.
-        var lastCommonEntry = (_terms.Last == Host.Committed ? offer.Terms?.FindLastCommonEntry(_terms) : null) ?? offer.Terms?.FindLastEntry(Host.Committed.Term) ?? _lastCommonEntry;
+        // Find where the local log diverges from the snapshot, so that lost entries can be reported. Comparing the term histories (the
+        // last index of each term) gives the exact point. The two fallbacks are only upper bounds.
+        var exactEntry = _terms.Last == Host.Committed ? offer.Terms?.FindLastCommonEntry(_terms) : null;
+        var lastCommonEntry = exactEntry ?? offer.Terms?.FindLastEntry(Host.Committed.Term) ?? _lastCommonEntry;
         _terms.ResetTo(offer.Terms ?? TermHistory.Create(offer.Cursor));
         Host.InstallSnapshot(Leader, offer.Cursor, offer.Lineage, offer.Configuration, lastCommonEntry);
         _lastCommonEntry = null;
         FetchEntries(offer.Cursor.Index.Value + 1);
     }
 
-    /// <summary>Pipelines chunk requests in a growing window, so that small chunks do not cost one round trip each.</summary>
+    /// <summary>Sends up to two requests per received chunk until the window is full, so that chunks do not cost a round trip each.</summary>
     private void RequestChunks()
     {
-        (_phase, _deadline) = (Phase.ReceivingSnapshot, Host.Now + ResponseTimeout);
+        EnterPhase(Phase.ReceivingSnapshot, ResponseTimeout);
         var window = Math.Clamp(MaxBytesInFlight / Math.Max(_maxChunkBytes, 1), MinChunksInFlight, MaxChunksInFlight);
         for (var i = 0; i < MinChunksInFlight && _inFlightCount < window; i++, _inFlightCount++)
             Host.Send(_source, new StateMessage.ChunkRequest(_transferId).ToFrame());
@@ -246,7 +263,7 @@ internal sealed class StateCatchUp : CatchUp
         }
 
         var end = Math.Min(target, _nextIndex + (ulong)Host.Settings.ReplayBatchSize - 1);
-        (_phase, _deadline) = (Phase.FetchingEntries, Host.Now + ResponseTimeout);
+        EnterPhase(Phase.FetchingEntries, ResponseTimeout);
         Host.Send(Leader.Peer, ReplayMessage.EncodeFetchRequest(LogRange.FromBounds(_nextIndex, end)));
     }
 
@@ -260,7 +277,7 @@ internal sealed class StateCatchUp : CatchUp
         if (response.Entries.Count == 0 || response.Range.Start.Value != _nextIndex || response.Range.Count != (ulong)response.Entries.Count)
         {
             // The entries were compacted in the meantime, or the leader has stepped down.
-            (_phase, _deadline) = (Phase.BackingOff, Host.Now + Backoff);
+            EnterPhase(Phase.BackingOff, Backoff);
             return true;
         }
 
@@ -290,7 +307,7 @@ internal sealed class StateCatchUp : CatchUp
         var isCommitted = target.Index <= Host.Committed.Index;
         if (!isCommitted && Host.Log.TermAt(target.Index) != target.Term)
         {
-            (_phase, _deadline) = (Phase.BackingOff, Host.Now + Backoff);
+            EnterPhase(Phase.BackingOff, Backoff);
             return;
         }
 
@@ -298,9 +315,15 @@ internal sealed class StateCatchUp : CatchUp
         _hasInvalidEntry = !TryComplete(verifiedIndex, MessageBuffer.Messages);
     }
 
+    private void EnterPhase(Phase phase, TimeSpan timeout)
+    {
+        _phase = phase;
+        _deadline = Host.Now + timeout;
+    }
+
     private void SendRequest(Phase phase, PeerId peer, StateMessage request)
     {
-        (_phase, _deadline) = (phase, Host.Now + ResponseTimeout);
+        EnterPhase(phase, ResponseTimeout);
         Host.Send(peer, request.ToFrame());
     }
 }

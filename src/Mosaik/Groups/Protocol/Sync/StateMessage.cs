@@ -47,7 +47,7 @@ internal abstract record StateMessage
             return null;
         StateMessage? value = (Kind)kind switch
         {
-            Kind.CompareRequest => new CompareRequest(reader.ReadCursor(), null),
+            Kind.CompareRequest => new CompareRequest(reader.ReadCursor(), Lineage: null),
             Kind.CompareResponse => new CompareResponse(reader.ReadCursor(), reader.ReadBool()),
             Kind.Request => new Request(reader.ReadUInt64()),
             Kind.Offer => ReadOffer(ref reader, voterCount),
@@ -56,6 +56,8 @@ internal abstract record StateMessage
             Kind.Unavailable => new Unavailable(reader.ReadUInt64()),
             _ => null,
         };
+
+        // Add the optional trailing fields: an offer's term history, and the lineage. FindField reads from a copy of the reader.
         if (value is Offer bareOffer && TermHistory.FindField(reader) is { IsEmpty: false } termBytes)
         {
             var field = new PostcardReader(termBytes);
@@ -75,7 +77,7 @@ internal abstract record StateMessage
     public SharedFrame ToFrame()
     {
         var config = this is Offer { Configuration: { } entry } ? entry.Entry.Encode().ToArray() : null;
-        var variableBytes = this is Chunk { Bytes.Length: var length } ? length : this is Offer ? TermHistory.MaxLength : 0;
+        var variableBytes = this switch { Chunk { Bytes.Length: var length } => length, Offer => TermHistory.MaxLength, _ => 0 };
         var frame = SharedFrame.Rent(checked(MaxFixedFieldBytes + (config?.Length ?? 0) + variableBytes));
         var writer = RaftFrames.BeginMessage(frame, RaftMessageKind.StateSync);
         switch (this)
@@ -83,7 +85,7 @@ internal abstract record StateMessage
             case CompareRequest compare:
                 writer.WriteVariant((uint)Kind.CompareRequest);
                 compare.Cursor.Write(ref writer);
-                new MessageTail(compare.Lineage, null).Write(ref writer);
+                new MessageTail(compare.Lineage, Round: null).Write(ref writer);
                 break;
             case CompareResponse response:
                 writer.WriteVariant((uint)Kind.CompareResponse);
@@ -103,7 +105,7 @@ internal abstract record StateMessage
                     writer.WriteBytes(config);
                 }
 
-                new MessageTail(offer.Lineage, null).Write(ref writer);
+                new MessageTail(offer.Lineage, Round: null).Write(ref writer);
                 if (offer.Terms is { } terms)
                     WriteTerms(ref writer, terms);
                 break;
@@ -139,8 +141,9 @@ internal abstract record StateMessage
 
     private static Offer? ReadOffer(scoped ref PostcardReader reader, int voterCount)
     {
-        var offer = new Offer(reader.ReadUInt64(), reader.ReadCursor(), null, null);
-        if (offer.Cursor.Index.IsZero || reader.ReadBool() != (voterCount > 0))
+        var offer = new Offer(reader.ReadUInt64(), reader.ReadCursor(), Configuration: null, Lineage: null);
+        var expectsConfiguration = voterCount > 0;
+        if (offer.Cursor.Index.IsZero || reader.ReadBool() != expectsConfiguration)
             return null;
         if (voterCount == 0)
             return offer;

@@ -28,7 +28,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             if (_transfers.Count == 0)
                 return next;
             foreach (var transfer in _transfers.Values)
-                next = transfer.ExpiresAt < next ? transfer.ExpiresAt : next;
+                next = TimeMath.Min(transfer.ExpiresAt, next);
             return next;
         }
     }

@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
 /// Records the last index of each term in a log. Comparing two term histories gives the exact point at which the logs diverge, even after
-/// compaction.
+/// compaction. For example, a log whose entries have the terms 1, 1, 4, 4, 4 has the (term, index) cursors (0, 0), (1, 2) and (4, 5).
 /// </summary>
 /// <remarks>In a group with Rust members, two leaders can share a term, so the logs may actually diverge before the computed point.</remarks>
 internal sealed class TermHistory
@@ -38,8 +38,9 @@ internal sealed class TermHistory
         var termEnds = new List<LogCursor>(count);
         for (; count > 0; count--)
         {
-            if (!LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsInRange(end)
-                || (termEnds.Count > 0 && (end.Term <= termEnds[^1].Term || end.Index <= termEnds[^1].Index)))
+            if (!LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsInRange(end))
+                return null;
+            if (termEnds is [.., var previous] && (end.Term <= previous.Term || end.Index <= previous.Index))
                 return null;
             termEnds.Add(end);
         }
@@ -84,6 +85,8 @@ internal sealed class TermHistory
         var start = log.Available.Start;
         if (Last.Index < start || Last.Index > last.Index)
             ResetTo(Create(GetCursor(start)));
+
+        // Each iteration finds where the last recorded term ends in the log, and then records the first entry of the next term.
         while (Last.Term < last.Term && LogDivergence.FindLastCommonEntry(log, new LogCursor(Last.Term, last.Index)) is { } end)
         {
             Advance(end);
@@ -123,7 +126,8 @@ internal sealed class TermHistory
         for (var i = _termEnds.Count - 1; i >= 0; i--)
         {
             var localEnd = _termEnds[i];
-            if (other._termEnds.FindLastIndex(e => e.Term == localEnd.Term) is >= 0 and var index)
+            var index = other._termEnds.FindLastIndex(e => e.Term == localEnd.Term);
+            if (index >= 0)
                 return localEnd.Index < other._termEnds[index].Index ? localEnd : other._termEnds[index];
         }
 

@@ -12,18 +12,22 @@ namespace Mosaik.Groups.Quotas.Driver;
 
 /// <summary>
 /// Measures heap and disk usage whenever the node's data changes, and reports quota usage to peers, metrics and the log. An idle node does
-/// not poll unless it is close to a quota.
+/// not poll unless it is close to a quota. The measurements come from a <i>probe</i> (<see cref="IResourceProbe"/>), and are stored in the
+/// <see cref="NodeBudget"/>, against which writes are checked. A group whose data does not fit on this node is <i>suspended</i>.
 /// </summary>
 internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 {
     private const int RecoveredPercent = 75, ForceGcPercent = 95;
 
-    private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(200), PollInterval = TimeSpan.FromSeconds(5), ForceGcInterval = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ForceGcInterval = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(30);
 
     private readonly Signal _signal = new(context.Scheduler, context.TimeProvider);
     private readonly HeapEstimator _heapEstimator = new();
-    private readonly HeapGuard? _earlyGcTrigger = context.Budget is { Probe: SystemProbe probe, MemoryQuota: < Usage.Unlimited } ? new(probe.HeapLimit) : null;
+    private readonly HeapGuard? _earlyGcTrigger =
+        context.Budget is { Probe: SystemProbe probe, MemoryQuota: < Usage.Unlimited } ? new(probe.HeapLimit) : null;
     private readonly HashSet<string> _warnedResources = [];
     private readonly GuardedGauge _usedGauge = context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
     private readonly GuardedGauge _limitGauge = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
@@ -34,13 +38,14 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private NodeBudget Budget => context.Budget;
 
-    /// <summary>
-    /// Returns the node's current usage report, or null if monitoring is off. <see cref="Start"/> enables monitoring, by setting the
-    /// budget's <c>RequestCheck</c> callback, only if the node has a configured quota or a resource probe.
-    /// </summary>
-    public static UsageReport? CreateReport(NetworkGroups groups, int maxGroups) => groups.Context.Budget is { RequestCheck: not null } budget
-        ? budget.CreateReport([.. groups.Drivers.Select(static group => group.Quota.Size).OrderByDescending(static size => (size.Memory, size.Key)).Take(maxGroups)])
-        : null;
+    /// <summary>Returns the node's current usage report with its largest groups, or null if monitoring is off.</summary>
+    public static UsageReport? CreateReport(NetworkGroups groups, int maxGroups)
+    {
+        if (groups.Context.Budget is not { RequestCheck: not null } budget) // Start sets this callback if there is anything to monitor
+            return null;
+        var sizes = groups.Drivers.Select(static group => group.Quota.Size).OrderByDescending(static size => (size.Memory, size.Key));
+        return budget.CreateReport([.. sizes.Take(maxGroups)]);
+    }
 
     public Task Start(CancellationToken stopToken)
     {
@@ -106,6 +111,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     /// <summary>Limits the log tails that are retained for lagging members, and the cache of deserialized values.</summary>
     private void LimitDiscardableData()
     {
+        // Each may use 1/16 of the heap. Of the quota that the replicated data leaves spare, the tails get half and the cache a quarter.
         var maxBytes = (Budget.Probe?.HeapLimit ?? Budget.MemoryQuota) / 16;
         context.Memory.TailLimit = Math.Min(maxBytes, Budget.SpareBytes / 2);
         var decodedBytes = Budget.LimitDecodedValues?.Invoke(Math.Min(maxBytes, Budget.SpareBytes / 4)) ?? 0;
@@ -120,7 +126,9 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
         // Force a garbage collection if the application's own allocations have reduced the quota. A node that rejects writes allocates
         // little, so no collection would run to reveal that the application has released memory.
-        if (Budget.Memory is not { Percent: >= ForceGcPercent } memory || memory.Limit == Budget.MemoryQuota || context.Now < _nextGcAt)
+        var memory = Budget.Memory;
+        var isQuotaReduced = memory.Limit != Budget.MemoryQuota;
+        if (memory.Percent < ForceGcPercent || !isQuotaReduced || context.Now < _nextGcAt)
             return;
         _nextGcAt = context.Now + ForceGcInterval;
         probe.CollectGarbage();
@@ -130,7 +138,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     {
         if (context.DataDirectory is not { } data || !Budget.MeasuresDisk || _isMeasuringDisk || context.Now < _nextDiskMeasurementAt)
             return;
-        (_isMeasuringDisk, _nextDiskMeasurementAt) = (true, context.Now + PollInterval);
+        _isMeasuringDisk = true;
+        _nextDiskMeasurementAt = context.Now + PollInterval;
         (long Free, long Files) space = default;
         data.Workers.Start(new DiskJob(() => space = probe.ReadDisk(data.GroupsDirectory.Path)), job =>
         {
@@ -138,7 +147,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
                 Budget.OnDiskMeasured(space.Free, space.Files);
             else if (!_hasDiskMeasurementFailed && !context.Termination.IsCancellationRequested)
                 QuotasLog.DiskNotMeasured(context.Logger, job.Error, data.GroupsDirectory.Path);
-            (_hasDiskMeasurementFailed, _isMeasuringDisk) = (job.Error is not null, false);
+            _hasDiskMeasurementFailed = job.Error is not null;
+            _isMeasuringDisk = false;
             _signal.Set();
         });
     }
@@ -172,7 +182,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     private void Announce(UsageReport report)
     {
         // Always announce an explicitly configured quota at least once, because it may be so small that the very first writes exceed it.
-        if (!report.DiffersSignificantlyFrom(_lastAnnouncedReport) && (_lastAnnouncedReport is not null || !Budget.HasExplicitQuota))
+        var needsFirstAnnouncement = _lastAnnouncedReport is null && Budget.HasExplicitQuota;
+        if (!report.DiffersSignificantlyFrom(_lastAnnouncedReport) && !needsFirstAnnouncement)
             return;
         try
         {

@@ -4,7 +4,8 @@ using Mosaik.Groups.Quotas.Protocol;
 namespace Mosaik.Groups.Quotas.Driver;
 
 // Admission control: checks the quotas on the caller's thread before a write is submitted. Quotas are never checked when a command is
-// applied, because replicas could then reach different results and diverge.
+// applied, because replicas could then reach different results and diverge. Every member stores the write, so it must fit the tightest
+// memory or disk quota among this node (Budget) and the other voters, which gossip reports of their usage (_members).
 internal sealed partial class GroupQuota
 {
     // Other members may write concurrently, so this node's in-flight writes may use only 1/n of the free capacity, where n is the number of
@@ -41,8 +42,15 @@ internal sealed partial class GroupQuota
     /// to pass to <see cref="Release"/> afterwards.
     /// </summary>
     /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
-    public long Reserve<TState>(long bytes, TState state, Func<TState, long>? getGrowth) =>
-        TryReserve(bytes) || (getGrowth is not null && TryReserve(bytes = Math.Max(0, getGrowth(state)))) ? bytes : throw ReportQuotaExceeded(bytes);
+    public long Reserve<TState>(long bytes, TState state, Func<TState, long>? getGrowth)
+    {
+        if (TryReserve(bytes))
+            return bytes;
+        if (getGrowth is null)
+            throw ReportQuotaExceeded(bytes);
+        var exactBytes = Math.Max(0, getGrowth(state));
+        return TryReserve(exactBytes) ? exactBytes : throw ReportQuotaExceeded(exactBytes);
+    }
 
     /// <summary>
     /// Verifies that the group's state can grow to <paramref name="stateBytes"/> in total. Used before a bulk copy that must not fail
@@ -53,31 +61,40 @@ internal sealed partial class GroupQuota
 
     private bool TryReserve(long bytes)
     {
-        var inFlightBytes = Budget.AddInFlight(bytes);
-        if (bytes == 0 || bytes + (inFlightBytes * Math.Min(_members.Length + 1, MaxShares)) <= FindTightestQuota().FreeBytes)
+        var otherInFlightBytes = Budget.AddInFlight(bytes);
+        var writerCount = Math.Min(_members.Length + 1, MaxShares);
+        if (bytes == 0 || bytes + (otherInFlightBytes * writerCount) <= FindTightestQuota().FreeBytes)
             return true;
         Release(bytes);
         return false;
     }
 
+    // Member is null if the tightest quota is this node's.
     private (long FreeBytes, MemberUsage? Member, bool IsDisk) FindTightestQuota()
     {
-        var tightestQuota = GetFreeCapacity(null, Budget.Memory, Budget.Disk, 0);
+        var tightestQuota = GetFreeCapacity(member: null, Budget.Memory, Budget.Disk, growth: 0);
         foreach (var member in _members)
         {
+            if (member is not { CanVote: true, Report: { } report })
+                continue;
+
             // The member's report may be outdated. The member applies the same writes as this node, so assume that its state has since
             // grown to the size of the local state.
-            if (member is { CanVote: true, Report: { } report }
-                && GetFreeCapacity(member, report.Memory, report.Disk, Math.Max(0, (Volatile.Read(ref _stateBytes) - member.Size?.Memory) ?? 0)) is var memberQuota
-                && memberQuota.FreeBytes < tightestQuota.FreeBytes)
+            var growth = member.Size is { } reportedSize ? Math.Max(0, Volatile.Read(ref _stateBytes) - reportedSize.Memory) : 0;
+            var memberQuota = GetFreeCapacity(member, report.Memory, report.Disk, growth);
+            if (memberQuota.FreeBytes < tightestQuota.FreeBytes)
                 tightestQuota = memberQuota;
         }
 
         return tightestQuota;
     }
 
-    private (long FreeBytes, MemberUsage? Member, bool IsDisk) GetFreeCapacity(MemberUsage? member, Usage memory, Usage disk, long growth) =>
-        IsStoredOnDisk && disk.FreeBytes / QuotaRules.DiskAmplification is var freeBytes && freeBytes < memory.FreeBytes ? (freeBytes - growth, member, true) : (memory.FreeBytes - growth, member, false);
+    private (long FreeBytes, MemberUsage? Member, bool IsDisk) GetFreeCapacity(MemberUsage? member, Usage memory, Usage disk, long growth)
+    {
+        // Each byte of state needs several bytes on disk, for snapshots and logs.
+        var diskCapacity = IsStoredOnDisk ? disk.FreeBytes / QuotaRules.DiskAmplification : long.MaxValue;
+        return (Math.Min(diskCapacity, memory.FreeBytes) - growth, member, IsDisk: diskCapacity < memory.FreeBytes);
+    }
 
     private QuotaExceededException ReportQuotaExceeded(long bytes)
     {
@@ -86,8 +103,9 @@ internal sealed partial class GroupQuota
         var (resource, usage, fix) = isDisk ? ("disk", report.Disk, UsageReport.DiskFix) : ("memory", report.Memory, report.MemoryFix);
         usage = usage with { UsedBytes = usage.Limit - (freeBytes * (isDisk ? QuotaRules.DiskAmplification : 1)) };
         var node = member is null ? "this node" : $"the voter {member.Name ?? member.Entry.Id.ToString("S", null)}";
+        var certainty = bytes <= freeBytes ? "with the writes in flight it could" : "it would";
         var error = new QuotaExceededException(
-            $"A write of {Usage.FormatBytes(bytes)} to {context.GroupId:N} was refused, because {(bytes <= freeBytes ? "with the writes in flight it could" : "it would")} "
+            $"A write of {Usage.FormatBytes(bytes)} to {context.GroupId:N} was refused, because {certainty} "
             + $"exceed the {resource} quota of {node} ({usage} in use). Reads and removals continue. {fix}");
         context.Metrics.RecordQuotaExceeded();
         Budget.RequestCheck?.Invoke(); // request a new measurement, because the last one may be outdated

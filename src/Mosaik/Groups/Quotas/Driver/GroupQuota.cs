@@ -18,7 +18,14 @@ namespace Mosaik.Groups.Quotas.Driver;
 /// </param>
 internal sealed partial class GroupQuota(GroupContext context, ILargeState? machine)
 {
-    private long _stateBytes, _historyBytes, _snapshotBytes, _incomingBytes, _removedBytes, _peakStateBytesDuringSnapshot;
+    // This group's contributions to the counters of the node's budget. Each counter's Set method updates both the field and the total.
+    private long _stateBytes;
+    private long _historyBytes; // tombstones, and log entries that are kept for merging after a partition
+    private long _snapshotBytes; // the estimated size of a snapshot on disk
+    private long _incomingBytes; // state that is still to be fetched from other members
+    private long _removedBytes; // removed items that an unfinished snapshot keeps on the heap
+
+    private long _peakStateBytesDuringSnapshot;
     private volatile MemberUsage[] _members = [];
     private volatile GroupSuspension? _suspension;
     private volatile bool _isLoading = true;
@@ -35,22 +42,26 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
     private NodeBudget Budget => context.NodeContext.Budget;
 
-    private bool IsStoredOnDisk => context.Options.IsStored != false;
+    private bool IsStoredOnDisk => context.Options.IsStored ?? true;
 
     /// <summary>
     /// Records the current sizes. Runs at the end of each loop iteration, before completed calls release their reserved capacity.
     /// </summary>
     public void Update(RaftCore core, long logBytes, bool isCompactionEnabled, long diskBytes, bool isSavingSnapshot)
     {
-        (_isOnline, _isLoading, _isLearner) = (core.IsOnline, core.IsCatchingUp, context.RequiresQuorum && !core.IsVoter);
-        (_leader, _hasFreedStateForSnapshot) = (core.Leader, core.IsUnloaded);
+        _isOnline = core.IsOnline;
+        _isLoading = core.IsCatchingUp;
+        _isLearner = context.RequiresQuorum && !core.IsVoter;
+        _leader = core.Leader;
+        _hasFreedStateForSnapshot = core.IsUnloaded;
         var stateBytes = (machine?.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes);
         if (stateBytes != _stateBytes)
             context.Metrics.RecordStateSize(stateBytes);
 
         // A snapshot references the state as it was when the snapshot began, so removed items stay on the heap until it is saved.
         _peakStateBytesDuringSnapshot = isSavingSnapshot ? Math.Max(_peakStateBytesDuringSnapshot, stateBytes) : stateBytes;
-        Budget.RemovedItems.Set(ref _removedBytes, isSavingSnapshot ? Math.Min(_peakStateBytesDuringSnapshot, _removedBytes + Math.Max(0, _stateBytes - stateBytes)) : 0);
+        var removedBytes = _removedBytes + Math.Max(0, _stateBytes - stateBytes);
+        Budget.RemovedItems.Set(ref _removedBytes, isSavingSnapshot ? Math.Min(_peakStateBytesDuringSnapshot, removedBytes) : 0);
 
         // A group that uses no quorum cannot trim its retained log to free memory, because the log is needed to merge data after a
         // partition.
@@ -64,7 +75,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     /// <summary>Removes a group that has stopped from the budget.</summary>
     public void Close()
     {
-        RecordSizes(0, 0, 0);
+        RecordSizes(stateBytes: 0, historyBytes: 0, snapshotBytes: 0);
         Budget.RemovedItems.Set(ref _removedBytes, 0);
         Budget.IncomingState.Set(ref _incomingBytes, 0);
     }
@@ -76,31 +87,42 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     public GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds)
     {
         RefreshMembers(bonds);
-        var size = _leaderUsage?.Size ?? default;
-        var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_stateBytes, size.Memory);
+        var leaderSize = _leaderUsage?.Size ?? default;
+        var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_stateBytes, leaderSize.Memory);
 
         // Writers ignore a learner's quota, so a learner is also suspended when the group grows beyond that quota. A voter that has
         // unloaded its state to receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
-        var cause = (mustFetch && !_hasFreedStateForSnapshot) || _isLearner ? DescribeShortage(size) : null;
-        Budget.IncomingState.Set(ref _incomingBytes, mustFetch && cause is null ? size.Memory - _stateBytes : 0);
-        return _suspension = cause is null ? null : _suspension ?? new(SuspensionKind.Rejoining, cause) { LacksState = true };
+        var shortage = (mustFetch && !_hasFreedStateForSnapshot) || _isLearner ? DescribeShortage(leaderSize) : null;
+        Budget.IncomingState.Set(ref _incomingBytes, mustFetch && shortage is null ? leaderSize.Memory - _stateBytes : 0);
+        if (shortage is null)
+            _suspension = null;
+        else
+            _suspension ??= new(SuspensionKind.Rejoining, shortage) { LacksState = true };
+        return _suspension;
     }
 
+    // Describes the quota that this node would exceed if the group had the given size, or returns null. A small group (up to 1/16 of the
+    // memory quota, or 1/64 of the disk quota) always passes, because suspending it would save very little.
     private string? DescribeShortage(GroupSize size)
     {
-        // Do not suspend a small group, because that would save very little memory.
-        var requiredMemory = Budget.State.Bytes - _stateBytes + Budget.IncomingState.Bytes - _incomingBytes + size.Memory;
+        var otherGroupsMemory = Budget.State.Bytes - _stateBytes + Budget.IncomingState.Bytes - _incomingBytes;
+        var requiredMemory = otherGroupsMemory + size.Memory;
         if (size.Memory > Budget.MemoryQuota / 16 && !QuotaRules.Fits(requiredMemory, Budget.MemoryQuota))
             return Describe("memory", requiredMemory, Budget.MemoryQuota, "raise its memory limit or Mosaik:MemoryQuota");
 
         // A replica can operate if its disk fits two snapshots. The disk quota then prevents further growth.
-        var (requiredDisk, limit) = (2 * (Budget.Snapshots.Bytes - _snapshotBytes + size.SnapshotBytes), Budget.Disk.Limit);
-        return IsStoredOnDisk && size.SnapshotBytes > limit / 64 && requiredDisk > limit ? Describe("disk", requiredDisk, limit, "enlarge its volume or Mosaik:DiskQuota") : null;
+        var requiredDisk = 2 * (Budget.Snapshots.Bytes - _snapshotBytes + size.SnapshotBytes);
+        var diskQuota = Budget.Disk.Limit;
+        if (IsStoredOnDisk && size.SnapshotBytes > diskQuota / 64 && requiredDisk > diskQuota)
+            return Describe("disk", requiredDisk, diskQuota, "enlarge its volume or Mosaik:DiskQuota");
+        return null;
 
         static string Describe(string resource, long requiredBytes, long quota, string fix) =>
-            $"this replica is too small: the data needs {Usage.FormatBytes(requiredBytes)}, and its {resource} quota is {Usage.FormatBytes(quota)}; {fix}, or remove data";
+            $"this replica is too small: the data needs {Usage.FormatBytes(requiredBytes)}, "
+            + $"and its {resource} quota is {Usage.FormatBytes(quota)}; {fix}, or remove data";
     }
 
+    // Each member publishes its usage in its gossiped peer entry. The bond (connection) to the member holds that entry.
     private void RefreshMembers(ReadOnlySpan<BondConnection> bonds)
     {
         var knownMembers = _members;
@@ -108,7 +130,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         for (var i = 0; isSame && i < bonds.Length; i++)
             isSame = ReferenceEquals(bonds[i].Peer, knownMembers[i].Entry) && CanVote(bonds[i]) == knownMembers[i].CanVote;
         if (!isSame)
-            _members = [.. bonds.ToArray().Select(bond => MemberUsage.FromPeerEntry(bond.Peer, context.GroupId) with { CanVote = CanVote(bond), Name = bond.Extension?.Profile.Name })];
+            _members = Array.ConvertAll(bonds.ToArray(), ReadUsage);
 
         // Use only the size that the leader reports, because a stale member may still hold removed data. A suspended replica has no
         // connections to members, so it reads the last known leader's reports from the discovery catalog.
@@ -119,6 +141,9 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         else if (entry.Version.IsNewerThan(_leaderUsage.Entry.Version))
             _leaderUsage = MemberUsage.FromPeerEntry(entry, context.GroupId);
     }
+
+    private MemberUsage ReadUsage(BondConnection bond) =>
+        MemberUsage.FromPeerEntry(bond.Peer, context.GroupId) with { CanVote = CanVote(bond), Name = bond.Extension?.Profile.Name };
 
     private MemberUsage? FindLeaderUsage()
     {

@@ -3,8 +3,9 @@ using Mosaik.Groups.Quotas.Protocol;
 namespace Mosaik.Groups.Quotas.Driver;
 
 /// <summary>
-/// The memory and disk budget that all groups and caches of a node share. All methods and properties are thread-safe and run in constant
-/// time.
+/// The memory and disk budget that all groups and caches of a node share. They report their sizes to the counters below. Replicated data is
+/// <i>non-evictable</i>, so writes are rejected when it fills the quota. Caches and retained logs are <i>evictable</i>: they shrink to fit
+/// the <i>spare</i> rest of the quota. All methods and properties are thread-safe and run in constant time.
 /// </summary>
 internal sealed class NodeBudget
 {
@@ -14,11 +15,20 @@ internal sealed class NodeBudget
     /// <summary>A null quota setting selects the default quota. The optional probe measures the heap and the disk.</summary>
     public NodeBudget(QuotaSetting? memory, QuotaSetting? disk, IResourceProbe? probe)
     {
-        (Probe, _diskSetting, HasExplicitQuota) = (probe, disk ?? new(null, 100), memory is { IsOff: false } || disk is { IsOff: false });
-        _memoryLimit = MemoryQuota = memory?.GetLimitBytes(probe?.HeapLimit, QuotaRules.MaxHeapPercent)
-            ?? (probe is null ? Usage.Unlimited : QuotaRules.GetDefaultMemoryQuota(probe.HeapLimit));
-        _diskLimit = _diskSetting.GetLimitBytes(null, 100);
-        (State, History, DiscardableData, Caches, Snapshots, IncomingState, RemovedItems) = (CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter(), CreateCounter());
+        Probe = probe;
+        HasExplicitQuota = memory is { IsOff: false } || disk is { IsOff: false };
+        var defaultMemoryQuota = memory is null && probe is not null ? QuotaRules.GetDefaultMemoryQuota(probe.HeapLimit) : Usage.Unlimited;
+        MemoryQuota = memory?.GetLimitBytes(probe?.HeapLimit, QuotaRules.MaxHeapPercent) ?? defaultMemoryQuota;
+        _memoryLimit = MemoryQuota;
+        _diskSetting = disk ?? new(Bytes: null, Percent: 100);
+        _diskLimit = _diskSetting.GetLimitBytes(capacity: null, maxPercent: 100);
+        State = CreateCounter();
+        History = CreateCounter();
+        DiscardableData = CreateCounter();
+        Caches = CreateCounter();
+        Snapshots = CreateCounter();
+        IncomingState = CreateCounter();
+        RemovedItems = CreateCounter();
 
         ByteCounter CreateCounter() => new(() => RequestCheck?.Invoke());
     }
@@ -61,6 +71,7 @@ internal sealed class NodeBudget
     /// <summary>The size of removed items that unfinished snapshots still reference.</summary>
     public ByteCounter RemovedItems { get; }
 
+    /// <summary>The usage that writes are checked against. Evictable data counts only up to the minimum that is reserved for it.</summary>
     public Usage Memory => new(NonEvictableBytes + Math.Min(EvictableBytes, QuotaRules.GetMinSpareBytes(MemoryLimit)), MemoryLimit);
 
     public long FileBytes => Volatile.Read(ref _fileBytes);
@@ -78,16 +89,16 @@ internal sealed class NodeBudget
 
     private long MemoryLimit => Volatile.Read(ref _memoryLimit);
 
-    private long NonEvictableBytes => QuotaRules.GetNonEvictableBytes(MemoryLimit, State.Bytes, History.Bytes) + QuotaRules.GetChargedRemovedBytes(MemoryLimit, RemovedItems.Bytes);
+    private long NonEvictableBytes => QuotaRules.GetNonEvictableBytes(MemoryLimit, State.Bytes, History.Bytes)
+        + QuotaRules.GetChargedRemovedBytes(MemoryLimit, RemovedItems.Bytes);
 
     private long EvictableBytes => DiscardableData.Bytes + Caches.Bytes;
 
-    /// <summary>
-    /// Returns the size limit for a cache that currently uses <paramref name="bytes"/>. The cache must shrink if the limit is lower than
-    /// that.
-    /// </summary>
-    public long GetCacheLimit(long bytes) =>
-        QuotaRules.GetFairShare(Math.Max(SpareBytes / 4, SpareBytes - DiscardableData.Bytes), Caches.Bytes - bytes, Caches.OwnerCount + (bytes == 0 ? 1 : 0));
+    /// <summary>Returns the size limit for a cache that currently uses <paramref name="bytes"/>. A larger cache must shrink.</summary>
+    public long GetCacheLimit(long bytes) => QuotaRules.GetFairShare(
+        pool: Math.Max(SpareBytes / 4, SpareBytes - DiscardableData.Bytes),
+        usedByOthers: Caches.Bytes - bytes,
+        consumerCount: Caches.OwnerCount + (bytes == 0 ? 1 : 0)); // an empty cache is not counted as an owner yet
 
     /// <summary>Adds to the total size of this node's in-flight writes, and returns the previous total.</summary>
     public long AddInFlight(long bytes) => Interlocked.Add(ref _inFlightBytes, bytes) - bytes;
@@ -113,6 +124,6 @@ internal sealed class NodeBudget
     {
         Volatile.Write(ref _freeDiskBytes, freeBytes);
         Volatile.Write(ref _fileBytes, fileBytes);
-        Volatile.Write(ref _diskLimit, _diskSetting.GetLimitBytes(Math.Min(freeBytes, Usage.Unlimited) + fileBytes, 100));
+        Volatile.Write(ref _diskLimit, _diskSetting.GetLimitBytes(capacity: Math.Min(freeBytes, Usage.Unlimited) + fileBytes, maxPercent: 100));
     }
 }

@@ -5,7 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Quotas.Protocol;
 
-/// <summary>A node's quota usage, as published in its peer entry and status report (docs/protocol/groups.md#quotas).</summary>
+/// <summary>
+/// A node's quota usage (docs/protocol/groups.md#quotas). The node announces the report by gossip whenever it changes significantly, so that
+/// other nodes can reject writes that would not fit on this node.
+/// </summary>
 /// <param name="Memory">The memory usage and limit. The limit already reflects any reduction due to <paramref name="UntrackedHeapBytes"/>.</param>
 /// <param name="Disk">The disk usage and limit. The usage is the peak space needed during a log compaction.</param>
 /// <param name="UntrackedHeapBytes">
@@ -35,14 +38,15 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long UntrackedHeapB
         }
 
         List<GroupSize> groups = [];
-        while (groups.Count < Math.Min(header[5], MaxGroups))
+        var groupCount = Math.Min(header[5], MaxGroups);
+        while (groups.Count < groupCount)
         {
             if (!reader.TryReadUInt64(out var key) || !TryRead(ref reader, out var memory) || !TryRead(ref reader, out var snapshotBytes))
                 return null;
             groups.Add(new(key, memory, snapshotBytes));
         }
 
-        return new(new(header[0], header[1]), new(header[2], header[3]), header[4], groups);
+        return new(Memory: new(header[0], header[1]), Disk: new(header[2], header[3]), UntrackedHeapBytes: header[4], groups);
     }
 
     public byte[] Encode()
@@ -81,16 +85,26 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long UntrackedHeapB
     /// </summary>
     public bool DiffersSignificantlyFrom(UsageReport? lastAnnouncedReport)
     {
-        lastAnnouncedReport ??= new(Memory with { UsedBytes = 0 }, Disk with { UsedBytes = 0 }, 0, []);
-        var minThreshold = Math.Min(16 << 20, Memory.Limit / 64);
-        return Memory.DiffersSignificantlyFrom(lastAnnouncedReport.Memory) || Disk.DiffersSignificantlyFrom(lastAnnouncedReport.Disk) || HasResized(this, lastAnnouncedReport) || HasResized(lastAnnouncedReport, this);
+        var previous = lastAnnouncedReport ?? new(Memory with { UsedBytes = 0 }, Disk with { UsedBytes = 0 }, UntrackedHeapBytes: 0, Groups: []);
+        return Memory.DiffersSignificantlyFrom(previous.Memory) || Disk.DiffersSignificantlyFrom(previous.Disk)
+            || Groups.Any(group => HasResized(group, previous))
+            || previous.Groups.Any(group => HasResized(group, this));
+    }
 
-        bool HasResized(UsageReport report, UsageReport other) => report.Groups.Any(group =>
-            Math.Abs(group.Memory - (other.FindGroup(group.Key) ?? other.Groups[^1]).Memory) > Math.Min(Math.Max(minThreshold, group.Memory / 16), GetMaxThreshold(group)));
+    private bool HasResized(GroupSize group, UsageReport other)
+    {
+        // A group that is missing from a truncated list is at most as large as the last listed group.
+        var otherSize = other.FindGroup(group.Key) ?? other.Groups[^1];
+
+        // A change of 1/16 is significant, unless it is below both 16 MiB and 1/64 of the memory limit.
+        var threshold = Math.Max(group.Memory / 16, Math.Min(16 << 20, Memory.Limit / 64));
 
         // Writers subtract a group's growth since the last report from this node's remaining capacity. Announce the growth before that
         // estimate reaches zero. Otherwise the writers would stop, and nothing would trigger another report.
-        long GetMaxThreshold(GroupSize group) => Math.Min(Memory.AnnounceThreshold, group.SnapshotBytes > 0 ? Disk.AnnounceThreshold / QuotaRules.DiskAmplification : long.MaxValue);
+        threshold = Math.Min(threshold, Memory.AnnounceThreshold);
+        if (group.SnapshotBytes > 0)
+            threshold = Math.Min(threshold, Disk.AnnounceThreshold / QuotaRules.DiskAmplification);
+        return Math.Abs(group.Memory - otherSize.Memory) > threshold;
     }
 
     private static bool TryRead(ref PostcardReader reader, out long bytes)

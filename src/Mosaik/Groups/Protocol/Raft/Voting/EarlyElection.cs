@@ -21,7 +21,15 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     /// <summary>
     /// The handshake flags: New if this node has never seen a term, plus BootstrapsEarly if it is willing to start an early election.
     /// </summary>
-    public BondTraits Traits => _isDisabled || _hasRestoredState ? BondTraits.None : WantsEarlyElection ? BondTraits.New | BondTraits.BootstrapsEarly : BondTraits.New;
+    public BondTraits Traits
+    {
+        get
+        {
+            if (_isDisabled || _hasRestoredState)
+                return BondTraits.None;
+            return WantsEarlyElection ? BondTraits.New | BondTraits.BootstrapsEarly : BondTraits.New;
+        }
+    }
 
     /// <summary>Whether the state of this node and of all connected peers allows an early election.</summary>
     public bool IsPossible
@@ -30,9 +38,11 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
         {
             if (_isDisabled || _hasTried || !WantsEarlyElection)
                 return false;
+            if (_hasRestoredState)
+                return bonds.Count == 0; // any peer may have newer data
             foreach (var bond in bonds)
             {
-                if (_hasRestoredState || !bond.IsNew)
+                if (!bond.IsNew)
                     return false;
             }
 
@@ -43,10 +53,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     private bool WantsEarlyElection => settings.MayStartEarly && quorumPolicy.IsVoter && machine.Preference == LeadershipPreference.Normal
         && (settings.AllowBootstrap || _hasRestoredState);
 
-    /// <summary>
-    /// Records that this node has restarted with existing Raft state. Peers may have newer data, so it starts an early election only if it
-    /// has no peers.
-    /// </summary>
+    /// <summary>Records that this node has restarted with existing Raft state.</summary>
     public void OnStateRestored() => _hasRestoredState = true;
 
     /// <summary>Schedules the early election if no further member is expected, and cancels it otherwise.</summary>
@@ -64,7 +71,8 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
         if (step.Now < Deadline)
             return false;
         var isPossible = IsPossible;
-        (Deadline, _hasTried) = (TimeSpan.MaxValue, true);
+        Deadline = TimeSpan.MaxValue;
+        _hasTried = true;
         return isPossible;
     }
 

@@ -1,8 +1,14 @@
 using Mosaik.Quic;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>The randomized election timeout, with the bootstrap delay and backoff (docs/protocol/groups.md#elections).</summary>
+/// <remarks>
+/// The <i>bootstrap delay</i> postpones a node's first candidacy, so that the node can connect to the other members first. Less suitable
+/// leaders wait longer: a node with a low leadership preference, a node that is leaving or failed to catch up, and an <i>outsider</i>,
+/// which is a node that may campaign but is not in the current voter set.
+/// </remarks>
 internal sealed class ElectionTimer(
     RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy, RandomSource random)
 {
@@ -16,8 +22,7 @@ internal sealed class ElectionTimer(
     private TimeSpan _firstCandidacyDelay = settings.BootstrapDelay;
     private bool _hasCampaigned;
 
-    // How many times this node was elected while outside the voter set (as an outsider), since a member of the voter set was last the
-    // leader.
+    // How many times this node was elected as an outsider since a member of the voter set was last the leader.
     private int _outsiderElections;
 
     // The number of consecutive catch-ups that were aborted because the connection to a Rust leader closed.
@@ -41,8 +46,13 @@ internal sealed class ElectionTimer(
 
     // With pre-vote, a spurious timeout is harmless and split votes are rare, so ElectionTimeout and its jitter can be short. Otherwise the
     // longer FallbackElectionTimeout applies.
-    private bool UsesShortTimeout => settings.ElectionTimeout < settings.FallbackElectionTimeout && bonds.AllSupportPreVote
-        && (bonds.Count > 0 || (settings.IsMajorityMode && _firstCandidacyDelay == TimeSpan.Zero)) && quorumPolicy is { IsVoter: true, IsWillingToCampaign: true };
+    private bool UsesShortTimeout => settings.ElectionTimeout < settings.FallbackElectionTimeout
+        && CanRelyOnPreVote
+        && quorumPolicy is { IsVoter: true, IsWillingToCampaign: true };
+
+    private bool CanRelyOnPreVote => bonds.AllSupportPreVote && (bonds.Count > 0 || (settings.IsMajorityMode && IsBootstrapDelaySkipped));
+
+    private bool IsBootstrapDelaySkipped => _firstCandidacyDelay == TimeSpan.Zero;
 
     private double TimeoutFactor => (double)machine.Preference.Factor * (IsOutsider ? OutsideVoterSetFactor : 1);
 
@@ -59,21 +69,20 @@ internal sealed class ElectionTimer(
     public void Restart()
     {
         // An outsider that wins an election has to step down again. It therefore backs off exponentially, until even a voter with a low
-        // leadership preference times out first. Aborted catch-ups cause an exponential backoff too.
+        // leadership preference times out first (factor 1, 2, 4 ...). Other nodes back off after aborted catch-ups (factor 1, 4, 8 ...).
         var backoff = IsOutsider ? 1 << _outsiderElections : _abortedCatchUps == 0 ? 1 : 2 << _abortedCatchUps;
         Deadline = step.Now + (GetRandomTimeout() * TimeoutFactor * backoff);
         if (IsLeaving)
             Deadline += settings.ElectionTimeoutJitter;
-        if (Deadline < EarliestCandidacyAt)
-            Deadline = EarliestCandidacyAt;
+        Postpone(EarliestCandidacyAt);
     }
 
     /// <summary>Restarts the timer as if it had been restarted at the time <paramref name="startTime"/>.</summary>
     public void RestartFrom(TimeSpan startTime)
     {
         Restart();
-        var deadline = Deadline - (step.Now - startTime);
-        Deadline = deadline > EarliestCandidacyAt ? deadline : EarliestCandidacyAt;
+        Deadline -= step.Now - startTime;
+        Postpone(EarliestCandidacyAt);
     }
 
     /// <summary>
@@ -81,10 +90,9 @@ internal sealed class ElectionTimer(
     /// </summary>
     public void Shorten()
     {
-        var max = settings.ElectionTimeoutJitter > MinShortenedRange ? settings.ElectionTimeoutJitter : MinShortenedRange;
+        var max = Max(settings.ElectionTimeoutJitter, MinShortenedRange);
         var shortDeadline = step.Now + (GetRandomDelay(max) * TimeoutFactor);
-        if (shortDeadline < EarliestCandidacyAt)
-            shortDeadline = EarliestCandidacyAt;
+        shortDeadline = Max(shortDeadline, EarliestCandidacyAt);
         if (shortDeadline < Deadline)
             Deadline = shortDeadline;
     }
@@ -100,7 +108,7 @@ internal sealed class ElectionTimer(
         Postpone(EarliestCandidacyAt);
     }
 
-    public void Postpone(TimeSpan until) => Deadline = Deadline < until ? until : Deadline;
+    public void Postpone(TimeSpan until) => Deadline = Max(Deadline, until);
 
     /// <summary>Brings the deadline forward to the earliest time at which this node may start its first election.</summary>
     public void FireWhenAllowed()
@@ -134,7 +142,7 @@ internal sealed class ElectionTimer(
     /// <summary>Cancels the bootstrap delay once this node has caught up with a leader, unless the delay was configured explicitly.</summary>
     public void SkipBootstrapDelay()
     {
-        if (!settings.MayStartEarly || _firstCandidacyDelay == TimeSpan.Zero)
+        if (!settings.MayStartEarly || IsBootstrapDelaySkipped)
             return;
         _firstCandidacyDelay = TimeSpan.Zero;
         Restart();

@@ -13,8 +13,11 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     /// <summary>How long a standby is expected to reconnect after an unannounced disconnect.</summary>
     private static readonly TimeSpan ReconnectTimeout = TimeSpan.FromSeconds(30);
 
-    // The disconnected members, in the order in which they disconnected. ExpectedUntil is TimeSpan.MinValue if no reconnect is expected.
-    private readonly List<(VoterRecord Record, TimeSpan ExpectedUntil)> _absentMembers = [.. settings.StoredVoters.Select(static voter => (voter, TimeSpan.MinValue))];
+    private static readonly TimeSpan NotExpected = TimeSpan.MinValue;
+
+    // The members whose bond (connection) has closed, oldest first, and until when each is expected to reconnect.
+    private readonly List<(VoterRecord Record, TimeSpan ExpectedUntil)> _absentMembers =
+        [.. settings.StoredVoters.Select(static voter => (voter, NotExpected))];
     private (VoterSet? Source, IReadOnlyList<VoterRecord> Records) _cachedVoters = (null, []);
 
     /// <summary>
@@ -33,7 +36,8 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     }
 
     /// <summary>
-    /// Whether a member keeps its log on a disk; null if unknown. The stale copy detector already tracks this for present members.
+    /// Whether a member keeps its log on a disk; null if unknown. <see cref="StaleCopyDetector"/> knows all present members with a disk, so
+    /// any other present member has none. For an absent member, the remembered value applies.
     /// </summary>
     public bool? HasDisk(GroupMember member) => staleCopyDetector.HasDisk(member) ? true
         : member == settings.Member || bonds.Contains(member) ? false
@@ -43,7 +47,8 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     /// Whether a standby recently disconnected without announcing it, for example because of a long process pause, and may still return.
     /// </summary>
     public bool ExpectsStandby(bool requiresDisk) => _absentMembers.Exists(entry =>
-        step.Now < entry.ExpectedUntil && (entry.Record.HasDisk == true || !requiresDisk) && configs.Current?.Contains(entry.Record.Member) == false);
+        step.Now < entry.ExpectedUntil && (!requiresDisk || entry.Record.HasDisk == true)
+        && configs.Current is { } voterSet && !voterSet.Contains(entry.Record.Member));
 
     public void OnBondUp(BondView bond)
     {
@@ -51,7 +56,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
         for (var i = 0; i < _absentMembers.Count; i++)
         {
             if (_absentMembers[i].Record.Member.PeerId == bond.Peer)
-                _absentMembers[i] = (_absentMembers[i].Record, TimeSpan.MinValue);
+                _absentMembers[i] = (_absentMembers[i].Record, NotExpected);
         }
     }
 
@@ -62,16 +67,19 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
             return;
         var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable);
         _absentMembers.RemoveAll(entry => entry.Record.Member == bond.Member);
-        _absentMembers.Add((record, bond is { IsStayingVoterOrStandby: true, HasDeparted: false } ? step.Now + ReconnectTimeout : TimeSpan.MinValue));
+        var isUnannounced = bond is { IsStayingVoterOrStandby: true, HasDeparted: false };
+        _absentMembers.Add((record, isUnannounced ? step.Now + ReconnectTimeout : NotExpected));
+
+        // If the list is full, evict the oldest member that is not a voter.
         if (_absentMembers.Count > MaxAbsentMembers + (configs.Current?.Count ?? 0))
-            _absentMembers.RemoveAt(_absentMembers.FindIndex(entry => configs.Current?.Contains(entry.Record.Member) != true));
+            _absentMembers.RemoveAt(_absentMembers.FindIndex(entry => configs.Current is null || !configs.Current.Contains(entry.Record.Member)));
     }
 
     private VoterRecord? FindAbsent(GroupMember member) => _absentMembers.Find(entry => entry.Record.Member == member).Record;
 
     private VoterRecord CreateRecord(GroupMember member) => new(
         member,
-        member.PeerId == settings.LocalId ? settings.Name : bonds.Find(member.PeerId)?.Profile.Name ?? FindAbsent(member)?.Name,
-        HasDisk(member),
-        member == settings.Member || bonds.HasVoter(member));
+        Name: member.PeerId == settings.LocalId ? settings.Name : bonds.Find(member.PeerId)?.Profile.Name ?? FindAbsent(member)?.Name,
+        HasDisk: HasDisk(member),
+        IsPresent: member == settings.Member || bonds.HasVoter(member));
 }

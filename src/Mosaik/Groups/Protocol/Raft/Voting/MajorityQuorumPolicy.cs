@@ -6,8 +6,13 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
 /// The quorum rules of Majority mode: a quorum is a majority of the latest voter set in the log, including disconnected voters
-/// (docs/protocol/groups.md#quorums-and-votes). Until the first voter set is committed, the bootstrap rule can require more voters.
+/// (docs/protocol/groups.md#quorums-and-votes). A <i>standby</i> has the voter role but is not in the set. A bond is a connection to a member.
 /// </summary>
+/// <remarks>
+/// A new group has no voter set until its first leader writes one (the <i>bootstrap</i>). To prevent two separate bootstraps,
+/// <see cref="BootstrapQuorum"/> sets a minimum and a maximum number of participants. Its <i>permit</i>, which the driver sets, can also
+/// forbid this node to campaign (Wait), or both to campaign and to vote (Refuse).
+/// </remarks>
 internal sealed class MajorityQuorumPolicy(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, DepartureTracker departure)
     : QuorumPolicy(machine)
@@ -50,26 +55,41 @@ internal sealed class MajorityQuorumPolicy(
     /// Settled means that this node's membership is stable. That is not so during a voter replacement: the voter set then has an extra
     /// member, so a single further failure can cause a loss of quorum.
     /// </remarks>
-    public override bool IsSettled => !_bootstrapRule.IsActive
-        && (!_hasVoterRole || configs.Committed is not { } voterSet || IsVoterSetComplete || (IsCommittedVoter && voterSet.Count <= settings.GetTargetSize(voterSet)));
+    public override bool IsSettled
+    {
+        get
+        {
+            if (_bootstrapRule.IsActive)
+                return false;
+            if (!_hasVoterRole || configs.Committed is not { } voterSet)
+                return true;
+            return IsVoterSetComplete || (IsCommittedVoter && voterSet.Count <= settings.GetTargetSize(voterSet));
+        }
+    }
 
     public override QuorumStatus QuorumStatus
     {
         get
         {
             if (configs.Current is not { } voterSet || _bootstrapRule.IsActive)
-                return new QuorumStatus(0, _bootstrapRule.BootstrapQuorumSize, ConnectedVoterCount + (_hasVoterRole ? 1 : 0), 0, settings.AllowBootstrap || configs.Current is not null);
+            {
+                var allowBootstrap = settings.AllowBootstrap || configs.Current is not null;
+                return new QuorumStatus(VoterCount: 0, _bootstrapRule.BootstrapQuorumSize, RunningVoterCount, LostStateCount: 0, allowBootstrap);
+            }
+
             var (presentCount, restartedWithoutStateCount) = (0, 0);
             foreach (var member in voterSet.Members)
             {
                 if (IsPresent(member))
                     presentCount++;
-                else if ((member.PeerId == settings.LocalId ? settings.Member : bonds.Find(member.PeerId)?.Member ?? member) != member)
+                else if (HasRestartedWithoutState(member))
                     restartedWithoutStateCount++;
             }
 
+            // A voter set that has shrunk below a majority of its target size can elect a leader, but needs standbys to accept writes.
+            var targetSize = settings.GetTargetSize(voterSet);
             return configs.Last is { } lastConfig && lastConfig.IsBelowMajority() && presentCount >= voterSet.QuorumSize
-                ? new QuorumStatus(settings.GetTargetSize(voterSet), lastConfig.GetWriteQuorumSize(), presentCount, 0) { AwaitsStandbys = true }
+                ? new QuorumStatus(targetSize, lastConfig.GetWriteQuorumSize(), presentCount, LostStateCount: 0) { AwaitsStandbys = true }
                 : new QuorumStatus(voterSet.Count, configs.QuorumSize, presentCount, restartedWithoutStateCount);
         }
     }
@@ -81,6 +101,8 @@ internal sealed class MajorityQuorumPolicy(
     public override bool HasLeaderStickiness => true;
 
     protected override bool LeadsAsLastResort => true;
+
+    private int RunningVoterCount => ConnectedVoterCount + (_hasVoterRole ? 1 : 0);
 
     private int ConnectedVoterCount
     {
@@ -111,7 +133,8 @@ internal sealed class MajorityQuorumPolicy(
         return settings.AllowBootstrap && voters >= _bootstrapRule.BootstrapQuorumSize && voters <= _bootstrapRule.MaxBootstrapVoters && !HasVoterWithLog();
     }
 
-    public override bool ShouldWithholdVote(LogCursor last) => last.Index.IsZero && (!settings.AllowBootstrap || _bootstrapRule.Permit == BootstrapPermit.Refuse);
+    public override bool ShouldWithholdVote(LogCursor last) =>
+        last.Index.IsZero && (!settings.AllowBootstrap || _bootstrapRule.Permit == BootstrapPermit.Refuse);
 
     public override void SetBootstrapPermit(BootstrapPermit permit) => _bootstrapRule.Permit = permit;
 
@@ -159,7 +182,8 @@ internal sealed class MajorityQuorumPolicy(
 
         if (configs.Last is not { } lastConfig || step.Now < _nextNoQuorumReportAt)
             return;
-        var (presentCount, quorumSize) = (lastConfig.VoterSet.Members.Count(IsPresent), lastConfig.GetWriteQuorumSize());
+        var presentCount = lastConfig.VoterSet.Members.Count(IsPresent);
+        var quorumSize = lastConfig.GetWriteQuorumSize();
         if (presentCount >= quorumSize)
             return;
         _nextNoQuorumReportAt = step.Now + ReportInterval;
@@ -169,7 +193,7 @@ internal sealed class MajorityQuorumPolicy(
     /// <summary>Raises an event if more voters are running than are allowed after the bootstrap.</summary>
     public void ReportSurplusVoters()
     {
-        var voters = ConnectedVoterCount + (_hasVoterRole ? 1 : 0);
+        var voters = RunningVoterCount;
         var limit = _bootstrapRule.MaxVotersAfterBootstrap;
         if (voters > limit)
             ReportTooManyVoters(voters, limit);
@@ -184,6 +208,11 @@ internal sealed class MajorityQuorumPolicy(
     public override void OnBondDown(GroupMember member, bool hasDeparted) => _lostVoters.RecordDisconnect(member, hasDeparted);
 
     private bool IsPresent(GroupMember member) => member == settings.Member ? _hasVoterRole : bonds.HasVoter(member);
+
+    // A node that has lost its state keeps its peer id, but returns as a different GroupMember (a new incarnation).
+    private bool HasRestartedWithoutState(GroupMember member) => member.PeerId == settings.LocalId
+        ? settings.Member != member
+        : bonds.Find(member.PeerId) is { } bond && bond.Member != member;
 
     private bool HasEveryVote(Election election)
     {

@@ -9,7 +9,10 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <see cref="AvailableQuorumPolicy"/> counts the connected members, and <see cref="MajorityQuorumPolicy"/> counts the members of a fixed
 /// voter set.
 /// </summary>
-/// <remarks><see cref="CreateProgressTracker"/> creates the <see cref="ProgressTracker"/> with which a leader applies the same rules.</remarks>
+/// <remarks>
+/// An <i>observer</i> is a member that prefers not to lead. If it repeatedly rejects candidates whose logs are behind its own, the group
+/// could stay leaderless. The observer then either campaigns as a <i>last resort</i>, or abstains so that such a candidate can win.
+/// </remarks>
 internal abstract class QuorumPolicy(IRaftMachine machine)
 {
     // The number of candidates and leaders rejected for an outdated log since this node last accepted a leader.

@@ -5,9 +5,15 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <summary>
 /// Chooses the voters in Majority mode when a group is bootstrapped or resized, and when a voter is replaced by a standby, which is a
 /// member that can become a voter (docs/protocol/groups.md#choosing-voters). A member without a disk never replaces a voter with a disk,
-/// because the group could then lose its ability to restart. A voter set is <i>reduced</i> if removals took it below its target size. A
-/// member's departure phase goes from None to Announced to Final (it may stop at any moment), and is null while it is disconnected.
+/// because the group could then lose its ability to restart. Voters are also spread over zones (failure domains).
 /// </summary>
+/// <remarks>
+/// <para>A member's departure phase is None while it is <i>staying</i>, Announced once it begins to shut down, and Final when it may stop
+/// at any moment. A member without a bond (connection) has no phase. A bond's <c>IsDurable</c> means that the member has a disk.</para>
+/// <para>To <i>drop</i> a voter is to remove it without a replacement. For example, if two of three diskless voters shut down, they are
+/// dropped first, or the third could never form a quorum again. The set is then <i>reduced</i>: it is below its target size, but writes
+/// still need a majority of the target size.</para>
+/// </remarks>
 internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, ConfigLog configs, KnownMembers knownMembers, DepartureTracker departure)
 {
     private readonly ZoneCounter _zones = new(settings, bonds);
@@ -26,7 +32,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         }
     }
 
-    private bool QuorumNeedsDisklessVoters => configs.Current?.Members.Count(HasDisk) < configs.QuorumSize;
+    private bool QuorumNeedsDisklessVoters => configs.Current is { } voterSet && voterSet.Members.Count(HasDisk) < configs.QuorumSize;
 
     /// <summary>Whether a member has a disk. If that is unknown, a disk is assumed when any other voter has a disk.</summary>
     public bool HasDisk(GroupMember member) => knownMembers.HasDisk(member) ?? UsesDisks;
@@ -45,11 +51,14 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         // While a voter with a disk is leaving, the set is deliberately reduced to voters with disks. Adding this standby would undo that.
         if (configs.IsReduced && !standby.IsDurable && voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) > DeparturePhase.None))
             return false;
-        var (achievableSize, isDiskAvailable) = (voterSet.Count, false);
+        var achievableSize = voterSet.Count; // the size if all standbys were added
+        var isDiskAvailable = false;
         foreach (var bond in bonds)
         {
-            if (bond.IsStayingVoterOrStandby && !voterSet.Contains(bond.Member))
-                (achievableSize, isDiskAvailable) = (achievableSize + 1, isDiskAvailable || bond.IsDurable);
+            if (!bond.IsStayingVoterOrStandby || voterSet.Contains(bond.Member))
+                continue;
+            achievableSize++;
+            isDiskAvailable |= bond.IsDurable;
         }
 
         // Earlier releases do not know the stricter quorum of a reduced set, and commit with a simple majority. Add such a standby only if
@@ -63,8 +72,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     public bool ExpectsReplacement(GroupMember voter) => knownMembers.ExpectsStandby(HasDisk(voter));
 
     /// <summary>
-    /// Returns a member's sort key. The member with the lowest key is added first and removed last. Being the leader matters more than zone
-    /// balance: removing the leader causes an election, and an overrepresented zone always has another voter that can be removed.
+    /// Returns a member's sort key; this node is the leader. The lowest key is added first and removed last. Being the leader matters more
+    /// than zone balance: removing the leader causes an election, and an overrepresented zone always has another voter to remove.
     /// </summary>
     public (bool IsLeaving, bool LacksDisk, bool IsFollower, int ZonePeerCount, GroupMember Member) GetRank(GroupMember member, VoterSet voterSet) =>
         (departure.GetPhase(member) > DeparturePhase.None, !HasDisk(member), member != settings.Member, CountZonePeers(member, voterSet), member);
@@ -129,6 +138,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
                 return null; // this member runs a release that cannot read entries with a target size
         }
 
+        // False sorts first: drop absent or stopping voters, then leaving voters, then diskless voters. Among equals, this node is last.
         return voterSet.Members.Except(eligibleMembers).All(CanLeadReducedSet)
             ? eligibleMembers.MinBy(member => (IsBeforeFinalDeparture(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
@@ -139,19 +149,25 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     // the set passes through a size at which the quorum requires every voter.
     private GroupMember[] GetDroppableVoters(VoterSet voterSet)
     {
+        // If the quorum is safe, only continue a reduction that has already begun.
         if (!QuorumNeedsDisklessVoters || voterSet.Members.Count(IsStaying) >= configs.QuorumSize)
             return configs.IsReduced ? [.. voterSet.Members.Where(member => !HasDisk(member) && !IsStaying(member))] : [];
+
+        // Drop the voters with disks that are absent or stopping, and the diskless voters that are not staying. If a voter with a disk is
+        // about to leave, drop all diskless voters.
         var keepsOnlyDisks = voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) == DeparturePhase.Announced);
         return [.. voterSet.Members.Where(member => HasDisk(member) ? !IsBeforeFinalDeparture(member) : keepsOnlyDisks || !IsStaying(member))];
     }
 
     private bool IsStaying(GroupMember member) => departure.GetPhase(member) == DeparturePhase.None;
 
-    private bool IsBeforeFinalDeparture(GroupMember member) => departure.GetPhase(member) < DeparturePhase.Final;
+    private bool IsBeforeFinalDeparture(GroupMember member) => departure.GetPhase(member) is { } phase && phase < DeparturePhase.Final;
 
     // A leader from an earlier release does not know the reduced set's quorum rules, and would acknowledge writes that too few voters have
     // stored.
-    private bool CanLeadReducedSet(GroupMember member) => IsBeforeFinalDeparture(member) && bonds.Find(member) is not { SupportsReducedVoterSets: false };
+    private bool CanLeadReducedSet(GroupMember member) =>
+        IsBeforeFinalDeparture(member) && bonds.Find(member) is null or { SupportsReducedVoterSets: true };
 
-    private int CountZonePeers(GroupMember member, VoterSet voterSet) => _zones.CountOtherVotersInZone(member, voterSet, countsSelf: departure.Phase == DeparturePhase.None);
+    private int CountZonePeers(GroupMember member, VoterSet voterSet) =>
+        _zones.CountOtherVotersInZone(member, voterSet, countsSelf: departure.Phase == DeparturePhase.None);
 }

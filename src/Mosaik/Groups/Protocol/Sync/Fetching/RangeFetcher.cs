@@ -118,8 +118,8 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
 
         foreach (var range in _ranges)
         {
-            if (!range.HasArrived && GetDeadline(range) is var deadline && deadline < next)
-                next = deadline;
+            if (!range.HasArrived)
+                next = TimeMath.Min(next, GetDeadline(range));
         }
 
         return next;
@@ -132,8 +132,8 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     private TimeSpan GetDeadline(RequestedRange<TContent> range)
     {
         var source = GetOrAddSource(range.Source);
-        var startedAt = range.RequestedAt > source.RespondedAt ? range.RequestedAt : source.RespondedAt;
-        return (startedAt > source.BackoffUntil ? startedAt : source.BackoffUntil) + limits.Timeout;
+        var startedAt = TimeMath.Max(range.RequestedAt, source.RespondedAt);
+        return TimeMath.Max(startedAt, source.BackoffUntil) + limits.Timeout;
     }
 
     [Conditional("CHECKED")]
