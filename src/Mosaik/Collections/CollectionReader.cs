@@ -135,9 +135,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
-        if (Instance.MigrationGate is { IsOpen: false } gate)
-            await gate.RunWhenOpenAsync(default(Unit), static () => new ValueTask<Unit>(default(Unit)), _handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
-        await Instance.ReadBarrier.WaitAsync(_handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
+        var timeout = _handle.Options.WriteTimeout;
+        if (Instance.MigrationGate is { IsOpen: false } gate) // a migration is still filling the collection: queue a no-op to wait for it
+            await gate.RunWhenOpenAsync(default(Unit), static () => default(ValueTask<Unit>), timeout, cancellationToken).ConfigureAwait(false);
+        await Instance.ReadBarrier.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
         return State;
     }
 
@@ -196,7 +197,11 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
                 // checkpoint, so it releases the previous state as well. Other watches keep the previous state, because they report old
                 // values.
                 if (Instance.CustomStateMachine is not null)
-                    yield return (previousState = null, currentState);
+                {
+                    previousState = null;
+                    yield return (null, currentState);
+                }
+
                 await nextUpdate.WaitAsync(cancellationToken).ConfigureAwait(false);
                 continue;
             }
@@ -226,14 +231,18 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
     }
 
+    // Reserves memory quota for a write, given a cheap upper bound and a function for a closer estimate. CreateCore, which creates a
+    // scratch state machine, is null only for a table, and tables do not use this method.
     private long ReserveQuota(ReadOnlyMemory<byte> command, int items) => Instance.Group.Quota.Reserve(
         command.Length + ((long)items * CollectionCore.MaxItemOverhead),
         (Instance, command),
-        static write => write.Instance.CreateCore!().EstimateGrowth(write.command, write.Instance.PublishedState)); // null only for a table, which does not use this method
+        static write => write.Instance.CreateCore!().EstimateGrowth(write.command, write.Instance.PublishedState)); // not a table
 
     private ValueTask<T> SubmitAfterMigrationAsync<TArguments, T>(
-        ReadOnlyMemory<byte> command, TArguments arguments, Func<byte[], ReadOnlyMemory<byte>, RetrySettings, CancellationToken, ValueTask<T>> submit, RetrySettings retry, CancellationToken cancellationToken) =>
-        Instance.MigrationGate!.RunWhenOpenAsync(arguments, () => submit([], command, retry, cancellationToken), retry.Timeout, cancellationToken); // set while migrating
+        ReadOnlyMemory<byte> command, TArguments arguments, Func<byte[], ReadOnlyMemory<byte>, RetrySettings, CancellationToken, ValueTask<T>> submit,
+        RetrySettings retry, CancellationToken cancellationToken) =>
+        Instance.MigrationGate!.RunWhenOpenAsync( // the gate is set while migrating
+            arguments, () => submit([], command, retry, cancellationToken), retry.Timeout, cancellationToken);
 
     private ReadOnlyMemory<byte> Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
         EncodeAndValidate(static (args, encode) => encode(args), encode, arguments);
@@ -284,9 +293,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         var reservedBytes = ReserveQuota(command, items: 1);
         try
         {
+            var retry = WriteRetry with { Rebuild = rebuild };
             var write = Instance.IsMigrating
-                ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, WriteRetry with { Rebuild = rebuild }, cancellationToken)
-                : Instance.Group.ExecuteEncodedWithReplyAsync([], command, WriteRetry with { Rebuild = rebuild }, cancellationToken);
+                ? SubmitAfterMigrationAsync(command, arguments, Instance.Group.ExecuteEncodedWithReplyAsync, retry, cancellationToken)
+                : Instance.Group.ExecuteEncodedWithReplyAsync([], command, retry, cancellationToken);
             return await write.ConfigureAwait(false);
         }
         catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)

@@ -47,8 +47,8 @@ public sealed partial class Map<TKey, TValue>
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(update);
 
-        // EncodeValue turns null into a removal.
-        var newValue = await _updateBatcher.UpdateAsync(key, oldBytes => EncodeValue(key, update(DecodeOrDefault(key, oldBytes))!, oldBytes), cancellationToken).ConfigureAwait(false);
+        byte[]? Transform(byte[]? oldBytes) => EncodeValue(key, update(DecodeOrDefault(key, oldBytes))!, oldBytes); // null becomes a removal
+        var newValue = await _updateBatcher.UpdateAsync(key, Transform, cancellationToken).ConfigureAwait(false);
         return DecodeOrDefault(key, newValue)!; // null only if the callback returned null
     }
 
@@ -151,8 +151,9 @@ public sealed partial class Map<TKey, TValue>
     private ValueTask<bool> CompareExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? shouldCancelResend)
     {
         byte[] command = [];
+        byte[] EncodeFirstAttempt(TKey k) => command = MapCommands<TKey, TValue>.EncodeCompareExchange(k, expected, replacement, Codec);
         return SubmitConditionalAsync(
-            k => command = MapCommands<TKey, TValue>.EncodeCompareExchange(k, expected, replacement, Codec), key, CancellationToken.None,
-            shouldCancelResend is null ? null : () => [shouldCancelResend() ? MapCommands<TKey, TValue>.EncodeRemoveMany([]) : command]);
+            EncodeFirstAttempt, key, CancellationToken.None,
+            rebuild: shouldCancelResend is null ? null : () => [shouldCancelResend() ? MapCommands<TKey, TValue>.EncodeRemoveMany([]) : command]);
     }
 }

@@ -154,6 +154,8 @@ public sealed partial class NetworkCollections
         where TPriority : notnull
         where TKey : notnull => new(OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, options, isWriter: false), capacity);
 
+    // Each method below gives Open the specifics of one kind of collection: a factory for its state machine (its "core"), its types, and
+    // a MigrationPlan, which encodes the commands that fill the collection when its items are migrated from another collection.
     private Driver.CollectionHandleContext OpenMap<TKey, TValue>(StoreId store, CollectionOptions? options, bool isWriter)
     {
         ValidateKeyType<TKey>(nameof(TKey));

@@ -60,7 +60,8 @@ public sealed partial class NetworkCollections
     /// </summary>
     /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
     internal (ItemRenderer Table, CollectionState State, bool IsOnline)? Browse(StoreId store) =>
-        Services.GetInstances<CollectionInstance>().Where(collection => collection.StoreId == store).MaxBy(static collection => collection.MigrationGate is not null) is { } instance
+        Services.GetInstances<CollectionInstance>().Where(collection => collection.StoreId == store)
+            .MaxBy(static collection => collection.MigrationGate is not null) is { } instance
             ? (instance.Renderer.Value, instance.ReadState(), instance.Group.IsOnline)
             : null;
 
@@ -71,28 +72,41 @@ public sealed partial class NetworkCollections
         return core.Count;
     };
 
-    // Callers pass either createCore (ordinary collections) or createMachine (data types with a custom state machine). A signature is a
-    // configuration fingerprint that goes into the group id. Safety.Digest is null for a collection without a quorum.
+    // Opens a handle. The first handle creates the CollectionInstance (this node's replica) and joins its Raft group; later handles attach
+    // to that instance. Ordinary collections pass createCore, which creates the structure that applies their commands. Data types with a
+    // custom state machine, such as tables, pass createMachine instead. A signature is a hash of settings that goes into the group id.
     private CollectionHandleContext Open(
-        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types, ValueCodec? valueCodec,
-        (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan migrationPlan, Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)
+        CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types,
+        ValueCodec? valueCodec, (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan migrationPlan,
+        Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)
     {
-        (options ??= new CollectionOptions()).Validate();
+        options ??= new CollectionOptions();
+        options.Validate();
         options = options with { Safety = kind.CreateGroupOptions($"{store:N}", options, _context.DefaultSafety).Safety };
         kind = kind with { Options = options };
         var typeNames = options.TypeNames ?? GetTypeNames(types, valueCodec);
-        var (definition, idWithoutSafety) = (new ServiceDefinition(kind, store, types, typeNames), kind.ComputeBaseId(store, typeNames, options));
-        LeadershipPreference? writerPreference = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner } ? options.Preference : null;
+        var definition = new ServiceDefinition(kind, store, types, typeNames);
+        var idWithoutSafety = kind.ComputeBaseId(store, typeNames, options);
+
+        var mayLead = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner };
+        LeadershipPreference? writerPreference = mayLead ? options.Preference : null;
+        var role = mayLead ? GroupRole.Voter : GroupRole.Learner;
+        var usesQuorum = options.Safety.Digest is not null;
         var requestedGroupOptions = new GroupOptions(options)
         {
-            Role = options.Safety.Digest is null ? null : writerPreference is null ? GroupRole.Learner : GroupRole.Voter,
+            Role = usesQuorum ? role : null,
             MaxCommandBytes = RaftWire.MaxCommandBytes, // each handle enforces its own limit
             RejoinTimeout = options.RejoinTimeout,
         };
-        var migrationHandles = options.Migration is { } declaredMigration ? OpenMigration(declaredMigration, store, idWithoutSafety, options, migrationPlan, writerPreference is not null) : null;
+
+        // A migration fills this collection from an older one. It needs handles to that source and to a register with its progress.
+        var migrationHandles = options.Migration is { } declaredMigration
+            ? OpenMigration(declaredMigration, store, idWithoutSafety, options, migrationPlan, mayLead)
+            : null;
         try
         {
-            return new CollectionHandleContext(this, Services.Open(definition, requestedGroupOptions, CreateInstance, AttachToExistingInstance), options, writerPreference);
+            var sharedInstance = Services.Open(definition, requestedGroupOptions, CreateInstance, AttachToExistingInstance);
+            return new CollectionHandleContext(this, sharedInstance, options, writerPreference);
         }
         finally
         {
@@ -101,13 +115,15 @@ public sealed partial class NetworkCollections
 
         CollectionInstance CreateInstance(GroupOptions groupOptions)
         {
-            var (id, signature) = (GroupIdentity.WithSafety(idWithoutSafety, options.Safety), kind.ComputeSignature(store, typeNames));
+            var id = GroupIdentity.WithSafety(idWithoutSafety, options.Safety);
+            var signature = kind.ComputeSignature(store, typeNames);
+            PostcardConverter? GetConverter(int part) => part < keyParts.Length ? keyParts[part].Converter : valueCodec?.Converter;
             var instance = new CollectionInstance(definition, options)
             {
                 Codec = valueCodec,
                 CreateCore = createCore,
                 RejectsEarlyReads = _context.Policy.RejectsEarlyReads && !options.AllowsEarlyReads,
-                Renderer = new(() => new([.. typeNames.Select((name, i) => (kind.Roles[i], name, i < keyParts.Length ? keyParts[i].Converter : valueCodec?.Converter))])),
+                Renderer = new(() => new ItemRenderer([.. typeNames.Select((name, part) => (kind.Roles[part], name, GetConverter(part)))])),
                 MigrationGate = migrationHandles is null ? null : new MigrationGate(store, _context),
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
             };
@@ -115,15 +131,18 @@ public sealed partial class NetworkCollections
             instance.ReadBarrier = new ReadBarrier(instance, _context);
             instance.AdjustWriterCount(writerPreference, 1);
             IStateMachine<byte[], Unit, Unit, bool>? machine = instance.CustomStateMachine = createMachine?.Invoke(instance, signature);
-            machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // no custom machine, so createCore is set
-            instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, groupOptions with { Layouts = CreateLayouts(keyParts, valueCodec), OwningService = instance });
+            machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // ordinary collection
+            var joinOptions = groupOptions with { Layouts = CreateLayouts(keyParts, valueCodec), OwningService = instance }; // layouts are schemas
+            instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, joinOptions);
             instance.Warnings = new OfflineWarnings(instance, _logger, _context);
             instance.Merger.Start();
             instance.CustomStateMachine?.Start();
             if (migrationHandles is not null && options.Migration is { } migration)
             {
-                var copier = new MigrationCopier(instance, migration, migrationPlan, () => instance.CustomStateMachine?.CreateScratchReplica() ?? CreateScratchReplica(createCore!())); // no custom machine, so createCore is set
-                (instance.Migrator, migrationHandles) = (new Migrator(instance, migrationHandles, copier, _context, _logger), null);
+                var copier = new MigrationCopier(instance, migration, migrationPlan, () =>
+                    instance.CustomStateMachine?.CreateScratchReplica() ?? CreateScratchReplica(createCore!())); // one of the two is set
+                instance.Migrator = new Migrator(instance, migrationHandles, copier, _context, _logger);
+                migrationHandles = null;
             }
 
             CollectionsLog.Opened(_logger, kind.Name, store, WireNames.FormatForDisplay(string.Join(", ", typeNames)), id);
@@ -151,6 +170,7 @@ public sealed partial class NetworkCollections
         var options = instance.Options.Sync;
         var replica = new Replica(createCore(), _context.LocalId, _context.TimeProvider.GetUtcNow, MaxRequestAgeInTtls * options.SnapshotTtl)
         {
+            // Without a quorum (no Safety.Digest), both sides of a partition accept writes, which must be merged afterwards.
             MergeHistory = instance.Options is { Safety.Digest: null, DisablesExtensions: false }
                 ? new MergeHistory(createCore, _context.LocalId, options, instance.Merger.StartMerge) { Observer = instance.Options.HistoryObserver }
                 : null,

@@ -99,13 +99,10 @@ internal sealed class CacheMessage
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct WriterStatus(ulong Id, WriteWatermark KnownWatermark, bool IsReceiving);
 
-/// <summary>A cache entry in a message. Its durations are relative to the message's send time.</summary>
-/// <param name="Key">The key.</param>
-/// <param name="Version">The version of the latest write to the key.</param>
-/// <param name="Value">The value, or null if it was removed or is not included.</param>
-/// <param name="Lifetime">The remaining time to live.</param>
-/// <param name="SlidingExpiration">The sliding expiration, or zero for none.</param>
-/// <param name="IdleTime">The time since the last read, if the expiration is sliding.</param>
+/// <summary>
+/// A cache entry in a message. <c>Value</c> is null if it was removed or is not included. <c>Lifetime</c> (the remaining time to live) and
+/// <c>IdleTime</c> (the time since the last read, if <c>SlidingExpiration</c> is not zero) are relative to the message's send time.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheRecord(
     byte[] Key, CacheVersion Version, byte[]? Value = null, TimeSpan Lifetime = default, TimeSpan SlidingExpiration = default, TimeSpan IdleTime = default)

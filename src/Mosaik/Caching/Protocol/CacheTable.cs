@@ -9,7 +9,10 @@ namespace Mosaik.Caching.Protocol;
 /// use count is zero. Otherwise, the count is decremented and the entry moves to the back. A read only increments the count, so it does not
 /// modify the queue. Tombstones have a separate queue, and are evicted before values once they exceed a small share of the limit.
 /// </summary>
-/// <remarks><see cref="Find"/> and <see cref="GetEntries"/> are thread-safe. Calls to other methods must be serialized.</remarks>
+/// <remarks>
+/// If this node has missed another node's writes, it does not know their keys, so all older values <i>may be stale</i>. Such values are not
+/// sent to other nodes, and expire early. Only <see cref="Find"/> and <see cref="GetEntries"/> are thread-safe.
+/// </remarks>
 internal sealed class CacheTable
 {
     private const int TimerTicksPerFullSweep = 40, MinSweptPerTick = 1024, TombstoneShareDivisor = 64;
@@ -95,11 +98,13 @@ internal sealed class CacheTable
             if (entry.MayBeStale || entry.Version.Timestamp > _staleUpToTimestamp)
                 continue;
             var expiresAt = now + (spread * (++count * GoldenRatio % 1));
-            (entry.MayBeStale, entry.ExpiresAt) = (true, expiresAt < entry.ExpiresAt ? expiresAt : entry.ExpiresAt);
+            entry.MayBeStale = true;
+            entry.ExpiresAt = expiresAt < entry.ExpiresAt ? expiresAt : entry.ExpiresAt;
         }
 
         ValidValueCount -= count;
-        (EarliestTimestamp, _staleUpToTimestamp) = (_staleUpToTimestamp + 1, -1);
+        EarliestTimestamp = _staleUpToTimestamp + 1;
+        _staleUpToTimestamp = -1;
         return count;
     }
 
@@ -111,7 +116,8 @@ internal sealed class CacheTable
         while (_tombstones.First is { } tombstone && tombstone.Version.Timestamp < tombstoneCutoff)
             Drop(tombstone);
         _sweepCursor ??= _values.First;
-        for (var remainingCount = Math.Max(MinSweptPerTick, ValueCount / TimerTicksPerFullSweep); remainingCount > 0 && _sweepCursor is { } entry; remainingCount--)
+        var batchSize = Math.Max(MinSweptPerTick, ValueCount / TimerTicksPerFullSweep);
+        for (var i = 0; i < batchSize && _sweepCursor is { } entry; i++)
         {
             _sweepCursor = entry.Next;
             if (entry.IsLiveAt(now))
@@ -119,7 +125,7 @@ internal sealed class CacheTable
             if (entry.Version.Timestamp < tombstoneCutoff)
                 Drop(entry);
             else
-                Put(new CacheEntry(entry.Key, entry.Version, null), entry, now);
+                Put(new CacheEntry(entry.Key, entry.Version, null), entry, now); // an entry without a value is a tombstone
         }
     }
 
@@ -150,7 +156,8 @@ internal sealed class CacheTable
         while (Bytes + bytes > _currentMaxBytes)
         {
             var hasTooManyTombstones = _tombstoneBytes + (isTombstone ? bytes : 0) > _currentMaxBytes / TombstoneShareDivisor;
-            if ((hasTooManyTombstones ? _tombstones.First ?? _values.First : _values.First ?? _tombstones.First) is not { } oldest)
+            var oldest = hasTooManyTombstones ? (_tombstones.First ?? _values.First) : (_values.First ?? _tombstones.First);
+            if (oldest is null)
                 break;
             if (oldest.UseCount > 0 && oldest.IsLiveAt(now))
             {

@@ -118,7 +118,9 @@ internal static class CacheWire
         if (!input.IsAtEnd)
             ReadExtension(ref input, message);
         rejectedValueCount = input.RejectedValueCount;
-        if (input.HasFailed || message.DiscardedWatermark.Sequence > message.WatermarkBeforeWrites.Sequence || message.WatermarkBeforeWrites.Sequence > message.WatermarkAfterWrites.Sequence)
+        var areWatermarksOrdered = message.DiscardedWatermark.Sequence <= message.WatermarkBeforeWrites.Sequence
+            && message.WatermarkBeforeWrites.Sequence <= message.WatermarkAfterWrites.Sequence;
+        if (input.HasFailed || !areWatermarksOrdered)
             message = null;
         return message is not null;
     }
@@ -156,7 +158,9 @@ internal static class CacheWire
 
     private static void ReadExtension(ref CacheFieldReader input, CacheMessage message)
     {
-        (message.SupportsExtensions, message.OmitsWatermarks, message.IsTransferring) = (true, input.ReadFlag(), input.ReadFlag());
+        message.SupportsExtensions = true;
+        message.OmitsWatermarks = input.ReadFlag();
+        message.IsTransferring = input.ReadFlag();
         if (input.ReadFlag())
             (message.RecipientId, message.AckedTimestamp) = (input.ReadId(), input.ReadTimestamp());
         input.ReadList(

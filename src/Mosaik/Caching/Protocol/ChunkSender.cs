@@ -2,7 +2,8 @@ namespace Mosaik.Caching.Protocol;
 
 /// <summary>
 /// Sends large values in chunks, one value at a time, to the caches on other nodes (<see cref="RemoteWriter"/>). A small window limits the
-/// number of unacknowledged chunks, so other messages never have to wait for a whole value to be sent.
+/// number of unacknowledged chunks, so other messages never have to wait for a whole value to be sent. The window waits only for
+/// <i>members</i> (caches connected in both directions) that support the protocol extensions, which include chunks.
 /// </summary>
 internal sealed class ChunkSender(CacheSettings settings, CacheTable table, RemoteWriterSet writers)
 {
@@ -53,15 +54,17 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     public void AddChunk(CacheMessage message, long tick, TimeSpan now)
     {
         var transfer = _queue.Peek();
-        if (table.Find(transfer.Key) is { } entry && entry.Version == transfer.Version && table.CanServe(entry, now) && transfer.Recipient?.IsMember != false)
+        var isRecipientConnected = transfer.Recipient is null or { IsMember: true };
+        if (isRecipientConnected && table.Find(transfer.Key) is { } entry && entry.Version == transfer.Version && table.CanServe(entry, now))
         {
             var length = Math.Min(settings.ChunkBytes, transfer.Length - _offset);
-            message.Chunk = new CacheChunk(CacheRecord.FromEntry(entry, now) with { Value = entry.Value![_offset..(_offset + length)] }, _offset, transfer.Length); // CanServe implies a value
+            var record = CacheRecord.FromEntry(entry, now) with { Value = entry.Value![_offset..(_offset + length)] }; // CanServe implies a value
+            message.Chunk = new CacheChunk(record, _offset, transfer.Length);
             _offset += length;
         }
         else
         {
-            _offset = transfer.Length;
+            _offset = transfer.Length; // abort by skipping the remaining chunks
         }
 
         // Send a lookup response with the last chunk. Otherwise, a requester that rejects the value would repeat its request indefinitely.

@@ -3,13 +3,16 @@ using Mosaik.Collections.Protocol;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// This node's pending lookups, which query the other members after a local cache miss. The Ricart-Agrawala algorithm selects the one node
-/// that runs the value factory. A node that wants to compute a value sends a timestamped claim, and proceeds once all members have declined
-/// to compute it. A member responds "busy" instead if it is computing the value or has an earlier claim.
+/// This node's pending lookups, which query the <i>members</i> (the connected caches on other nodes) after a local cache miss. A lookup is
+/// either a plain read or a <i>claim</i>: a timestamped request to run the value factory if no member has the value. As in Ricart-Agrawala,
+/// the claimant proceeds once all members have declined. A member responds "busy" instead if it is computing the value or has an earlier
+/// claim. A computation is <i>superseded</i> if its key may have been written while the factory was running.
 /// </summary>
 /// <remarks>Enumeration is deterministic, because dictionaries enumerate in slot order, which does not depend on hash codes.</remarks>
 internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, RemoteWriterSet remoteCaches, CacheClock clock)
 {
+    private const long NoClaim = 0; // the claim timestamp of a plain read
+
     private readonly Dictionary<long, Lookup> _pendingById = [];
     private readonly Dictionary<byte[], Lookup> _readsByKey = new(EncodedKeyComparer.Instance);
     private readonly Dictionary<byte[], Lookup> _claimsByKey = new(EncodedKeyComparer.Instance);
@@ -35,7 +38,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         var lookupsByKey = hasFactory ? _claimsByKey : _readsByKey;
         if (lookupsByKey.TryGetValue(key, out var lookup))
             return lookup;
-        lookup = new Lookup(++_lastId, key, hasFactory ? clock.IssueTimestamp(now) : 0, tick);
+        lookup = new Lookup(++_lastId, key, hasFactory ? clock.IssueTimestamp(now) : NoClaim, tick);
         lookupsByKey.Add(key, lookup);
         _pendingById.Add(lookup.Id, lookup);
         if (_pendingById.Count > CacheSettings.MaxPendingCount)
@@ -49,18 +52,19 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
     public void Remove(Lookup lookup)
     {
         _pendingById.Remove(lookup.Id);
-        var lookupsByKey = lookup.ClaimTimestamp == 0 ? _readsByKey : _claimsByKey;
+        var lookupsByKey = lookup.ClaimTimestamp == NoClaim ? _readsByKey : _claimsByKey;
         if (lookupsByKey.TryGetValue(lookup.Key, out var current) && current == lookup)
             lookupsByKey.Remove(lookup.Key);
     }
 
-    /// <summary>
-    /// Whether this node's claim on a key has priority over another node's claim, whose timestamp is <paramref name="claim"/>. A timestamp
-    /// of 0 marks a read without a value factory, which claims nothing.
-    /// </summary>
-    public bool HasPriority(byte[] key, long claim, ulong claimantId) =>
-        claim != 0 && _claimsByKey.TryGetValue(key, out var localClaim)
-        && (localClaim.State == LookupState.Computing || (localClaim.ClaimTimestamp != claim ? localClaim.ClaimTimestamp < claim : localWriterId < claimantId));
+    /// <summary>Whether this node's claim on a key has priority over another node's claim, whose timestamp is <paramref name="claim"/>.</summary>
+    public bool HasPriority(byte[] key, long claim, ulong claimantId)
+    {
+        if (claim == NoClaim || !_claimsByKey.TryGetValue(key, out var localClaim))
+            return false;
+        var isEarlier = localClaim.ClaimTimestamp == claim ? localWriterId < claimantId : localClaim.ClaimTimestamp < claim;
+        return localClaim.State == LookupState.Computing || isEarlier;
+    }
 
     /// <summary>
     /// Handles a new entry: completes the lookups that wait for its key, or marks a running computation for that key as superseded.
@@ -98,7 +102,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
     {
         if (!_pendingById.TryGetValue(id, out var lookup) || lookup.DecliningMembers.Contains(senderId))
             return;
-        var responders = isBusy && lookup.ClaimTimestamp != 0 ? lookup.BusyMembers : lookup.DecliningMembers;
+        var responders = isBusy && lookup.ClaimTimestamp != NoClaim ? lookup.BusyMembers : lookup.DecliningMembers;
         if (!responders.Contains(senderId) && responders.Count < RemoteWriterSet.MaxWriters)
             responders.Add(senderId);
         TryCompleteAsMiss(lookup, now);
@@ -177,7 +181,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
 
     private void CompleteAsMiss(Lookup lookup, TimeSpan now)
     {
-        if (lookup.ClaimTimestamp == 0)
+        if (lookup.ClaimTimestamp == NoClaim)
         {
             lookup.State = LookupState.Missing;
             Remove(lookup);

@@ -3,11 +3,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Tracks the remote writers (the instances of the cache on other nodes). For each writer, it also tracks the latest write that this node
-/// has dropped without keeping a tombstone. An old value is accepted only from a sender that has processed all those writes. Otherwise, a
-/// node that missed a removal could restore the removed value after the tombstone has expired. A writer's announced watermark is its latest
-/// write; its known watermark is the last write processed here, which messages report as the writer's status.
+/// Tracks the <i>remote writers</i>: the instances of the cache on other nodes. A <i>watermark</i> is a position in a writer's sequence of
+/// writes. The announced watermark is the writer's latest write. The known watermark is the last write that a node has processed, which the
+/// node reports in its messages as the writer's <i>status</i>.
 /// </summary>
+/// <remarks>
+/// The class also keeps removed values from coming back. Suppose A removes a key, B misses the removal, and this node later drops the
+/// tombstone. If B now sends its old value, nothing here shows that the value is outdated. This node therefore remembers each writer's latest
+/// dropped write, and accepts an old value only from a sender that has processed all those writes.
+/// </remarks>
 internal sealed class RemoteWriterSet(ulong localWriterId)
 {
     public const int MaxWriters = 1024;
@@ -68,7 +72,9 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
         {
             // An unresponsive writer may still be running. Keep it even if it never wrote, so that this node can warn about writes that the
             // writer has not acknowledged.
-            if (_writers[i] is { LastReceivedTick: null } writer && nowTimestamp - Math.Max(writer.AnnouncedWatermark.Timestamp, writer.HasLeft ? 0 : writer.LastMessageTimestamp) > 2 * StatusRetention)
+            var writer = _writers[i];
+            var lastActiveAt = Math.Max(writer.AnnouncedWatermark.Timestamp, writer.HasLeft ? 0 : writer.LastMessageTimestamp);
+            if (writer.LastReceivedTick is null && nowTimestamp - lastActiveAt > 2 * StatusRetention)
                 Remove(writer);
         }
     }

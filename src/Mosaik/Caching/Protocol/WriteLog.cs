@@ -11,7 +11,6 @@ namespace Mosaik.Caching.Protocol;
 /// oldest are replaced by digests, which are enough for a receiver to invalidate the right entries. A write that a caller is awaiting is
 /// exempt from both limits until it is acknowledged.
 /// </remarks>
-/// <param name="maxWrites">The maximum number of writes to keep.</param>
 internal sealed class WriteLog(int maxWrites)
 {
     private const int MaxLongKeyBytes = 4 * 1024 * 1024, MinCapacity = 16;
@@ -35,14 +34,7 @@ internal sealed class WriteLog(int maxWrites)
     /// <summary>Whether the next write to send holds a key, a digest or a prefix. <see cref="HasUnsent"/> must be true.</summary>
     public KeyMatch NextKeyMatch => GetSlot(SentWatermark.Sequence + 1).Match;
 
-    /// <summary>Adds the next write.</summary>
-    /// <param name="key">The key or key prefix that was written.</param>
-    /// <param name="version">The version of the write.</param>
-    /// <param name="nowTimestamp">
-    /// The current time on the <see cref="CacheClock"/>, which is an upper bound on the timestamps of all writes so far.
-    /// </param>
-    /// <param name="match">Whether <paramref name="key"/> is a key or a prefix.</param>
-    /// <param name="isAwaited">Whether a caller waits until the write is acknowledged.</param>
+    /// <summary>Adds a write to a key or a key prefix. <paramref name="nowTimestamp"/> is an upper bound on the timestamps of all writes.</summary>
     public void Append(byte[] key, CacheVersion version, long nowTimestamp, KeyMatch match = KeyMatch.Exact, bool isAwaited = false)
     {
         if (WrittenWatermark.Sequence - DiscardedWatermark.Sequence == _ring.Length)
@@ -94,7 +86,8 @@ internal sealed class WriteLog(int maxWrites)
 
         if (SentWatermark.Sequence < DiscardedWatermark.Sequence)
             SentWatermark = DiscardedWatermark;
-        for (_keysShortenedUpToSequence = Math.Max(_keysShortenedUpToSequence, DiscardedWatermark.Sequence); _longKeyBytes > MaxLongKeyBytes + _awaitedLongKeyBytes;)
+        _keysShortenedUpToSequence = Math.Max(_keysShortenedUpToSequence, DiscardedWatermark.Sequence);
+        while (_longKeyBytes > MaxLongKeyBytes + _awaitedLongKeyBytes)
         {
             var item = GetSlot(++_keysShortenedUpToSequence);
             if (item.Key.Length <= CacheInvalidation.MaxShortKeyBytes)
@@ -113,7 +106,8 @@ internal sealed class WriteLog(int maxWrites)
     private void Replace(long sequence, LoggedWrite item)
     {
         UpdateTotals(GetSlot(sequence), -1);
-        UpdateTotals(GetSlot(sequence) = item, 1);
+        GetSlot(sequence) = item;
+        UpdateTotals(item, 1);
     }
 
     private void UpdateTotals(LoggedWrite item, int sign)

@@ -5,9 +5,10 @@ namespace Mosaik.Codecs.Decoding;
 /// <para>The cache is segmented, like 2Q. The first read puts an object into a small probation queue, so a full scan can flush only that
 /// queue. A second read promotes the object to the hot queue. The collection item then references the object directly, so further reads
 /// need no lock and no bookkeeping. When the cache is full, the oldest hot object is demoted to probation, where another read can promote
-/// it again.</para> <para>An object that is evicted from probation leaves a marker, which records the total size of all cache misses so
-/// far. On the next read, the marker shows how many bytes have been missed since the eviction. If that amount is below the limit, the
-/// working set fits into the cache, so the object becomes hot immediately.</para>
+/// it again.</para>
+/// <para>An object that is evicted from probation leaves an <i>eviction marker</i> in its item: a <see cref="ColdEntry"/> without a value,
+/// which records the total size of all cache misses so far. On the next read, the marker shows how many bytes have been missed since. If that
+/// amount is below the limit, the working set fits into the cache, so the object becomes hot immediately.</para>
 /// </remarks>
 internal sealed class DecodedValueCache(long maxBytes)
 {
@@ -19,7 +20,7 @@ internal sealed class DecodedValueCache(long maxBytes)
     // The references are weak, so that a replaced item and its decoded value can be garbage-collected. AddHot sweeps out the dead
     // references.
     private Queue<(WeakReference<DecodedSlots> Item, bool IsKey, int Bytes)> _hotQueue = [];
-    private ColdEntry _evictionMarker = new(null, 0, 0);
+    private ColdEntry _evictionMarker = new(Value: null, Bytes: 0, MissedBytesAtEviction: 0);
     private long _maxBytes = maxBytes, _hotBytes, _probationBytes, _totalMissedBytes, _sweepThresholdBytes = MinSweepBytes;
 
     /// <summary>An estimate of the memory in use.</summary>
@@ -66,9 +67,9 @@ internal sealed class DecodedValueCache(long maxBytes)
         var bytes = (int)Math.Min(size + EntryOverheadBytes, int.MaxValue);
         lock (_lock)
         {
-            // Another thread may already have cached the object.
             var slot = item[isKey];
-            if (slot is not (null or ColdEntry { Value: null }) || bytes > _maxBytes - ProbationLimit)
+            var isAlreadyCached = slot is not (null or ColdEntry { Value: null }); // by another thread
+            if (isAlreadyCached || bytes > _maxBytes - ProbationLimit)
                 return;
             if (slot is ColdEntry marker && _totalMissedBytes - marker.MissedBytesAtEviction < _maxBytes - (2 * ProbationLimit))
                 AddHot(item, isKey, value, bytes);
@@ -83,7 +84,8 @@ internal sealed class DecodedValueCache(long maxBytes)
     {
         item[isKey] = value;
         _hotQueue.Enqueue((new(item), isKey, bytes));
-        if ((_hotBytes += bytes) < _sweepThresholdBytes)
+        _hotBytes += bytes;
+        if (_hotBytes < _sweepThresholdBytes)
             return;
         _hotQueue = new(_hotQueue.Where(static entry => entry.Item.TryGetTarget(out _)));
         _hotBytes = _hotQueue.Sum(static entry => (long)entry.Bytes);
@@ -92,7 +94,7 @@ internal sealed class DecodedValueCache(long maxBytes)
 
     private void AddToProbation(DecodedSlots item, bool isKey, object? value, int bytes)
     {
-        var coldEntry = new ColdEntry(value, bytes, 0);
+        var coldEntry = new ColdEntry(value, bytes, MissedBytesAtEviction: 0);
         item[isKey] = coldEntry;
         _probationQueue.Enqueue((item, isKey, coldEntry));
         _probationBytes += bytes;
@@ -101,7 +103,7 @@ internal sealed class DecodedValueCache(long maxBytes)
     private void Evict()
     {
         if (_totalMissedBytes - _evictionMarker.MissedBytesAtEviction > _maxBytes / EvictionMarkersPerCacheSize)
-            _evictionMarker = new ColdEntry(null, 0, _totalMissedBytes);
+            _evictionMarker = new ColdEntry(Value: null, Bytes: 0, _totalMissedBytes);
         while (true)
         {
             while (_probationBytes > ProbationLimit)

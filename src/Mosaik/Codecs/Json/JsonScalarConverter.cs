@@ -14,7 +14,6 @@ namespace Mosaik.Codecs.Json;
 /// Converts a built-in scalar type, other than a varint, between postcard and JSON. The type's regular postcard converter validates every
 /// value that comes from JSON.
 /// </summary>
-/// <param name="isJsonString">Whether the type is always represented as a JSON string.</param>
 internal abstract class JsonScalarConverter(bool isJsonString)
 {
     private static readonly FrozenDictionary<string, JsonScalarConverter> ConvertersByName = new Dictionary<string, JsonScalarConverter>(StringComparer.Ordinal)

@@ -17,20 +17,22 @@ internal abstract class JsonTranscoder
     /// <summary>Whether a wire name denotes a serialization format (JSON or custom) instead of a postcard type.</summary>
     public static bool IsFormatName(string typeName) => typeName.StartsWith("format::", StringComparison.Ordinal);
 
-    /// <summary>Creates the transcoder for a type.</summary>
-    /// <param name="typeName">The type's wire name.</param>
-    /// <param name="role">The name under which the layout lists the type, such as "key" or "value".</param>
-    /// <param name="recordedLayout">The layout (schema) that the collection has recorded, or null if it has none.</param>
-    public static JsonTranscoder Create(string typeName, string role, Layout? recordedLayout) =>
-        typeName == DatumFormat.Json().WireName ? new StoredJsonTranscoder(JsonLayout.ExtractSchema(recordedLayout))
-        : IsFormatName(typeName) ? Opaque
-        : recordedLayout?.FindRole(role) is { } roleMember ? new PostcardTranscoder(recordedLayout, roleMember.Type)
-        : WireNameLayouts.Parse(typeName) is { } layout ? new PostcardTranscoder(layout, layout.Roles[0].Type)
-        : Opaque;
-
     /// <summary>
-    /// Converts an encoded value to one line of JSON. Returns null if JSON cannot represent the value without loss.
+    /// Creates the transcoder for a type, given its wire name (the name that identifies it to other nodes). The layout is the schema that
+    /// the collection has recorded, if any. It lists the type under a role, such as "key" or "value".
     /// </summary>
+    public static JsonTranscoder Create(string typeName, string role, Layout? recordedLayout)
+    {
+        if (typeName == DatumFormat.Json().WireName)
+            return new StoredJsonTranscoder(JsonLayout.ExtractSchema(recordedLayout));
+        if (IsFormatName(typeName))
+            return Opaque;
+        if (recordedLayout?.FindRole(role) is { } roleMember)
+            return new PostcardTranscoder(recordedLayout, roleMember.Type);
+        return WireNameLayouts.Parse(typeName) is { } builtInLayout ? new PostcardTranscoder(builtInLayout, builtInLayout.Roles[0].Type) : Opaque;
+    }
+
+    /// <summary>Converts an encoded value to one line of JSON. Returns null if JSON cannot represent the value without loss.</summary>
     public string? ToJson(ReadOnlyMemory<byte> bytes)
     {
         try
@@ -93,10 +95,13 @@ internal abstract class JsonTranscoder
         {
             var text = JsonText.Write(writer => new LayoutDecoder(layout, writer).Decode(bytes.Span, typeIndex));
             using var json = JsonText.Parse(text);
+            if (text.Any(char.IsControl))
+                return null;
 
             // Verify the round trip. Only a prefix must match, because encoding appends defaults for fields that were added after the value
             // was written.
-            return !text.Any(char.IsControl) && new LayoutEncoder(layout, allowsRemovedMembers: true).Encode(json.RootElement, typeIndex).AsSpan().StartsWith(bytes.Span) ? text : null;
+            var reencoded = new LayoutEncoder(layout, allowsRemovedMembers: true).Encode(json.RootElement, typeIndex);
+            return reencoded.AsSpan().StartsWith(bytes.Span) ? text : null;
         }
     }
 }

@@ -147,9 +147,10 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
     private void EncodeElements(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
         var typeIndex = node.Members[0].Type;
-        var bytes = node.Kind == NodeKind.Set || !LayoutDecoder.IsScalar(layout.Nodes[typeIndex], "byte") ? null
-            : json.ValueKind == JsonValueKind.String && json.TryGetBytesFromBase64(out var decoded) ? decoded
-            : throw CreateInvalidValueException("Base64 string", json);
+        var isByteArray = node.Kind != NodeKind.Set && LayoutDecoder.IsScalar(layout.Nodes[typeIndex], "byte");
+        byte[]? bytes = null;
+        if (isByteArray && (json.ValueKind != JsonValueKind.String || !json.TryGetBytesFromBase64(out bytes)))
+            throw CreateInvalidValueException("Base64 string", json);
         var count = bytes?.Length ?? RequireKind(JsonValueKind.Array, json).GetArrayLength();
         if (node.Kind != NodeKind.Array)
             writer.WriteCount(count);

@@ -11,8 +11,9 @@ namespace Mosaik.Codecs.Json;
 /// expects.
 /// </summary>
 /// <param name="schema">
-/// An untrusted schema. <see cref="JsonLayout"/> defines its format, in which a node's <c>Size</c> and a property's <c>Tag</c> hold
-/// serializer settings.
+/// The untrusted schema: a list of nodes, one per type, that refer to each other by index. <see cref="JsonLayout"/> stores serializer
+/// settings in two numeric fields. A node's <c>Size</c> says how a record treats unknown properties, or whether an enum or a number such
+/// as NaN is written by name. A member's <c>Tag</c> says whether a property is required; for an enum member, it is the numeric value.
 /// </param>
 /// <param name="writer">Receives the result.</param>
 internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
@@ -62,17 +63,25 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
         _ => "an object",
     });
 
-    private static string FormatMemberNames(LayoutNode node) => string.Join(", ", node.Members.Select(static member => member.Name).Where(static name => name is not ""));
+    private static string FormatMemberNames(LayoutNode node) =>
+        string.Join(", ", node.Members.Select(static member => member.Name).Where(static name => name is not ""));
 
-    private static LayoutMember? FindMember(LayoutNode node, string name) => node.Members.FirstOrDefault(member => member.Name == name)
-        ?? (node.Members.Where(member => member.Name.Equals(name, StringComparison.OrdinalIgnoreCase)).ToArray() is [var singleMatch] ? singleMatch : null);
+    private static LayoutMember? FindMember(LayoutNode node, string name)
+    {
+        if (node.Members.FirstOrDefault(member => member.Name == name) is { } exactMatch)
+            return exactMatch;
+        var matches = node.Members.Where(member => member.Name.Equals(name, StringComparison.OrdinalIgnoreCase)).ToArray();
+        return matches.Length == 1 ? matches[0] : null;
+    }
 
+    /// <summary>Returns the normalized JSON text of a scalar or an enum, or null if the value is invalid.</summary>
     private static string? NormalizeScalar(JsonElement json, LayoutNode node)
     {
-        var (text, isString) = (JsonText.Unquote(json), json.ValueKind == JsonValueKind.String);
+        var text = JsonText.Unquote(json);
+        var isString = json.ValueKind == JsonValueKind.String;
         return node.IsEnum ? NormalizeEnum(text, node) : node.Name switch
         {
-            nameof(String) => QuoteIfValid(true, text),
+            nameof(String) => QuoteIfValid(isValid: true, text),
             nameof(Char) => QuoteIfValid(text.Length == 1, text),
             nameof(Boolean) => !bool.TryParse(text, out var flag) ? null : flag ? "true" : "false",
             nameof(Byte) => NormalizeInteger<byte>(),
@@ -92,9 +101,15 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             nameof(Guid) => QuoteIfValid(Guid.TryParse(text, out var id), id.ToString()),
             nameof(Uri) => QuoteIfValid(Uri.TryCreate(text, UriKind.RelativeOrAbsolute, out _), text),
             nameof(Version) => QuoteIfValid(Version.TryParse(text, out var version), $"{version}"),
-            nameof(DateOnly) => QuoteIfValid(DateOnly.TryParseExact(text, ["yyyy-M-d", "yyyy/M/d"], InvariantCulture, DateTimeStyles.None, out var date), date.ToString("O", InvariantCulture)),
-            nameof(TimeOnly) => QuoteIfValid(TimeOnly.TryParseExact(text, ["H:mm", "H:mm:ss.FFFFFFF"], InvariantCulture, DateTimeStyles.None, out var time), time.ToTimeSpan().ToString("c")),
-            nameof(TimeSpan) => QuoteIfValid(TimeSpan.TryParseExact(text, "c", InvariantCulture, out var span) && text.Contains(':', StringComparison.Ordinal), span.ToString("c")),
+            nameof(DateOnly) => QuoteIfValid(
+                DateOnly.TryParseExact(text, ["yyyy-M-d", "yyyy/M/d"], InvariantCulture, DateTimeStyles.None, out var date),
+                date.ToString("O", InvariantCulture)),
+            nameof(TimeOnly) => QuoteIfValid(
+                TimeOnly.TryParseExact(text, ["H:mm", "H:mm:ss.FFFFFFF"], InvariantCulture, DateTimeStyles.None, out var time),
+                time.ToTimeSpan().ToString("c")),
+            nameof(TimeSpan) => QuoteIfValid(
+                TimeSpan.TryParseExact(text, "c", InvariantCulture, out var span) && text.Contains(':', StringComparison.Ordinal),
+                span.ToString("c")),
 
             // A DateTimeOffset must specify its UTC offset. Otherwise, each replica would interpret it in the replica's local time zone.
             nameof(DateTime) or nameof(DateTimeOffset) => ScalarText.NormalizeTime(json, needsZone: node.Name == nameof(DateTimeOffset))?.GetRawText(),
@@ -111,69 +126,98 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             where T : struct, INumber<T> => ScalarText.TryParseInteger(json, out T number) ? number.ToString(null, InvariantCulture) : null;
 
         string? NormalizeNumber<T>()
-            where T : struct, INumber<T> => !ScalarText.TryParseNumber(text, out T number) ? null
-            : T.IsFinite(number) ? number.ToString(null, InvariantCulture) : QuoteIfValid(node.Size == JsonLayout.UsesNames, number.ToString(null, InvariantCulture));
+            where T : struct, INumber<T>
+        {
+            if (!ScalarText.TryParseNumber(text, out T number))
+                return null;
+            var formatted = number.ToString(null, InvariantCulture);
+            return T.IsFinite(number) ? formatted : QuoteIfValid(node.Size == JsonLayout.UsesNames, formatted);
+        }
     }
 
     private static string? NormalizeEnum(string text, LayoutNode node)
     {
         if (decimal.TryParse(text, NumberStyles.Float, InvariantCulture, out var number))
-        {
-            if (!decimal.IsInteger(number) || number is < long.MinValue or > long.MaxValue)
-                return null;
-            var (bits, mask) = ((ulong)(long)number, node.Members.Aggregate(0UL, static (mask, member) => mask | member.Tag));
-            var member = node.Members.FirstOrDefault(member => member.Tag == bits);
-
-            // Exported data may contain numbers that the enum does not declare, such as HTTP status codes. The schema lacks the enum's
-            // underlying type, so accept only numbers that are certain to fit.
-            var isInRange = (number >= 0 && number <= node.Members.Select(static member => (long)member.Tag).Append(sbyte.MaxValue).Max())
-                || (node.Kind == NodeKind.Flags && (bits & ~mask) == 0);
-            return member is not null && node.Size == JsonLayout.UsesNames ? JsonText.Quote(member.Name)
-                : member is not null || isInRange ? ((long)bits).ToString(InvariantCulture) : null;
-        }
+            return decimal.IsInteger(number) && number is >= long.MinValue and <= long.MaxValue ? NormalizeEnumNumber((long)number, node) : null;
 
         var names = node.Kind == NodeKind.Flags ? text.Split(',', StringSplitOptions.TrimEntries) : [text];
         var members = names.Select(name => FindMember(node, name)).OfType<LayoutMember>().ToArray();
-        return members.Length < names.Length ? null
-            : node.Size == JsonLayout.UsesNames ? JsonText.Quote(string.Join(", ", members.Select(static member => member.Name)))
+        if (members.Length < names.Length)
+            return null;
+        return node.Size == JsonLayout.UsesNames
+            ? JsonText.Quote(string.Join(", ", members.Select(static member => member.Name)))
             : members.Aggregate(0L, static (mask, member) => mask | (long)member.Tag).ToString(InvariantCulture);
+    }
+
+    private static string? NormalizeEnumNumber(long number, LayoutNode node)
+    {
+        var bits = (ulong)number;
+        if (node.Members.FirstOrDefault(member => member.Tag == bits) is { } declaredMember)
+            return node.Size == JsonLayout.UsesNames ? JsonText.Quote(declaredMember.Name) : number.ToString(InvariantCulture);
+
+        // Exported data may contain numbers that the enum does not declare, such as HTTP status codes. The schema lacks the enum's
+        // underlying type, so accept only numbers that are certain to fit.
+        var isInRange = number >= 0 && number <= node.Members.Select(static member => (long)member.Tag).Append(sbyte.MaxValue).Max();
+        var declaredBits = node.Members.Aggregate(0UL, static (mask, member) => mask | member.Tag);
+        var isFlagCombination = node.Kind == NodeKind.Flags && (bits & ~declaredBits) == 0;
+        return isInRange || isFlagCombination ? number.ToString(InvariantCulture) : null;
     }
 
     private void WriteEntries(JsonElement json, LayoutNode node, string path)
     {
-        var (keyNode, seen) = (schema.Nodes[node.Members[0].Type], new HashSet<string>(StringComparer.Ordinal));
+        var keyNode = schema.Nodes[node.Members[0].Type];
+        if (keyNode.IsEnum)
+            keyNode = keyNode with { Size = JsonLayout.UsesNames }; // as a dictionary key, an enum is written by name
+        var seen = new HashSet<string>(StringComparer.Ordinal);
         foreach (var entry in json.EnumerateObject())
         {
             var quotedKey = JsonText.Quote(entry.Name);
-            var key = NormalizeScalar(JsonElement.Parse(quotedKey), keyNode.IsEnum ? keyNode with { Size = JsonLayout.UsesNames } : keyNode) ?? throw CreateInvalidValueException($"the key {quotedKey} of {path}", keyNode);
-            writer.WritePropertyName(seen.Add(key) ? JsonText.Unquote(JsonElement.Parse(key)) : throw new FormatException($"{path} has the key {key} twice"));
+            var key = NormalizeScalar(JsonElement.Parse(quotedKey), keyNode)
+                ?? throw CreateInvalidValueException($"the key {quotedKey} of {path}", keyNode);
+            if (!seen.Add(key))
+                throw new FormatException($"{path} has the key {key} twice");
+            writer.WritePropertyName(JsonText.Unquote(JsonElement.Parse(key)));
             Write(entry.Value, node.Members[1].Type, $"{path}[{quotedKey}]");
         }
+    }
+
+    /// <summary>
+    /// Writes the type discriminator of a union (a polymorphic type), and returns the record that it selects. The union's node is named
+    /// after the discriminator property. Each case is named after the property's JSON text, or "" if the property is absent.
+    /// </summary>
+    private LayoutNode WriteDiscriminator(JsonElement json, LayoutNode unionNode, string path)
+    {
+        var hasDiscriminator = json.TryGetProperty(unionNode.Name, out var value);
+        var caseName = "";
+        if (hasDiscriminator)
+            caseName = value.ValueKind == JsonValueKind.String ? $"\"{JsonText.GetString(value)}\"" : value.GetRawText();
+        var unionCase = unionNode.Members.FirstOrDefault(member => member.Name == caseName);
+        if (unionCase is null || schema.Nodes[unionCase.Type] is not { Kind: NodeKind.Record } recordNode)
+            throw new FormatException($"{path}.{unionNode.Name} must be one of {FormatMemberNames(unionNode)}");
+        if (hasDiscriminator)
+        {
+            writer.WritePropertyName(unionNode.Name);
+            value.WriteTo(writer);
+        }
+
+        return recordNode;
     }
 
     private void WriteProperties(JsonElement json, LayoutNode node, string path)
     {
         var discriminator = node.Kind == NodeKind.Union ? node.Name : null;
         if (discriminator is not null)
-        {
-            var hasDiscriminator = json.TryGetProperty(discriminator, out var discriminatorValue);
-            var name = !hasDiscriminator ? "" : discriminatorValue.ValueKind == JsonValueKind.String ? $"\"{JsonText.GetString(discriminatorValue)}\"" : discriminatorValue.GetRawText();
-            node = node.Members.FirstOrDefault(member => member.Name == name) is { } derivedCase && schema.Nodes[derivedCase.Type] is { Kind: NodeKind.Record } record
-                ? record
-                : throw new FormatException($"{path}.{discriminator} must be one of {FormatMemberNames(node)}");
-            if (hasDiscriminator)
-            {
-                writer.WritePropertyName(discriminator);
-                discriminatorValue.WriteTo(writer);
-            }
-        }
+            node = WriteDiscriminator(json, node, path);
 
-        var (seen, unknownName) = (new HashSet<LayoutMember>(), (string?)null);
+        var seen = new HashSet<LayoutMember>();
+        string? unknownName = null;
         foreach (var property in json.EnumerateObject().Where(property => property.Name != discriminator))
         {
             if (FindMember(node, property.Name) is { } member)
             {
-                writer.WritePropertyName(seen.Add(member) ? member.Name : throw new FormatException($"{path} has the property {member.Name} twice"));
+                if (!seen.Add(member))
+                    throw new FormatException($"{path} has the property {member.Name} twice");
+                writer.WritePropertyName(member.Name);
                 Write(property.Value, member.Type, $"{path}.{member.Name}");
                 continue;
             }
@@ -187,7 +231,10 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
         // Unknown properties are allowed, because another application version may have exported the data. But if a known property is also
         // missing, the unknown property is probably a misspelling.
         var mayBeMisspelled = unknownName is not null && node.Size == JsonLayout.SkipsUnknown;
-        if (node.Members.FirstOrDefault(member => !seen.Contains(member) && (member.Tag == JsonLayout.RequiredTag || (mayBeMisspelled && member.Tag == JsonLayout.OptionalTag))) is { } missingMember)
-            throw new FormatException($"{path} lacks the property {missingMember.Name}{(mayBeMisspelled ? $", and has the unknown property {unknownName}" : "")}");
+        bool MustBePresent(LayoutMember member) => member.Tag == JsonLayout.RequiredTag || (mayBeMisspelled && member.Tag == JsonLayout.OptionalTag);
+        if (node.Members.FirstOrDefault(member => !seen.Contains(member) && MustBePresent(member)) is not { } missingMember)
+            return;
+        var hint = mayBeMisspelled ? $", and has the unknown property {unknownName}" : "";
+        throw new FormatException($"{path} lacks the property {missingMember.Name}{hint}");
     }
 }

@@ -51,7 +51,7 @@ internal static class WireNameLayouts
         var (start, depth) = (0, 0);
         for (var i = 0; i < names.Length; i++)
         {
-            depth += names[i] is '<' or '(' or '[' ? 1 : names[i] is '>' or ')' or ']' ? -1 : 0;
+            depth += names[i] switch { '<' or '(' or '[' => 1, '>' or ')' or ']' => -1, _ => 0 };
             if (depth != 0 || !names.AsSpan(i).StartsWith(", "))
                 continue;
             parts.Add(names[start..i]);
@@ -69,7 +69,9 @@ internal static class WireNameLayouts
             return nodes.Count - 1;
         }
 
-        if (depth == MaxDepth || name.Split('<', 2) is not [var genericName, [.. var argumentNames, '>']] || !GenericKinds.TryGetValue(genericName, out var kind))
+        if (depth == MaxDepth || name.Split('<', 2) is not [var genericName, [.. var argumentNames, '>']]) // such as "alloc::vec::Vec<u8>"
+            return null;
+        if (!GenericKinds.TryGetValue(genericName, out var kind))
             return null;
         var arguments = Array.ConvertAll(SplitNames(argumentNames), argument => AddNode(argument, nodes, depth + 1));
         if (arguments.Length != (kind == NodeKind.Map ? 2 : 1) || Array.Exists(arguments, static type => type is null))

@@ -1,16 +1,19 @@
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
-/// Matches each element of an updated JSON array to the stored element that it was derived from (its origin). This lets an update preserve
-/// unknown properties, which another version of the application has written (docs/guides/serialization.md#two-releases-in-one-collection).
+/// Matches each element of an updated JSON array to its <i>origin</i>: the stored element that it was derived from. The caller then copies
+/// the origin's <i>unknown properties</i>, which another version of the application wrote and this version dropped when deserializing.
+/// For example, if <c>[{Id:1}, {Id:2, Note:"x"}]</c> is updated to <c>[{Id:2}]</c>, the unknown <c>Note</c> must move to index 0
+/// (docs/guides/serialization.md#two-releases-in-one-collection).
 /// </summary>
+/// <remarks>A <i>fingerprint</i> is a canonical string of the known properties. Throughout, i is a stored index and j an updated index.</remarks>
 internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] updatedElements)
 {
-    // Limits the pairwise comparison of edited elements without ids. In this class, i is a stored index and j is an updated index.
-    private const long MaxPairs = 1 << 20;
+    private const long MaxPairs = 1 << 20; // limits the pairwise comparison of edited elements
 
     private readonly JsonView?[] _origins = new JsonView?[updatedElements.Length];
-    private readonly SortedSet<int> _unmatchedStored = [.. Enumerable.Range(0, storedElements.Length)], _unmatchedUpdated = [.. Enumerable.Range(0, updatedElements.Length)];
+    private readonly SortedSet<int> _unmatchedStored = [.. Enumerable.Range(0, storedElements.Length)];
+    private readonly SortedSet<int> _unmatchedUpdated = [.. Enumerable.Range(0, updatedElements.Length)];
 
     /// <summary>
     /// Returns the origin of each updated element, with null for a new element. Returns null instead of an array if the match is ambiguous,
@@ -18,9 +21,10 @@ internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] 
     /// </summary>
     public JsonView?[]? FindOrigins()
     {
-        // Match by id if possible, and otherwise by fingerprint, a canonical string of the properties that this version knows.
         if (HaveUniqueIds(storedElements) && HaveUniqueIds(updatedElements))
             return TryPairByKey(static element => element.Id) ? _origins : null;
+
+        // Without ids, first pair the unchanged elements. Then pair the elements that were edited but kept their index.
         if (!TryPairByKey(static element => element.Fingerprint))
             return null;
         if (!_unmatchedStored.Any(i => storedElements[i].HasUnknownProperties))
@@ -29,28 +33,47 @@ internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] 
             return null;
         foreach (var i in _unmatchedStored.Where(IsEditedInPlace).ToArray())
             Pair(i, i);
-        return _unmatchedStored.Any(i => storedElements[i].HasUnknownProperties && _unmatchedUpdated.Any(j => MayBeEdit(i, j))) ? null : _origins;
+
+        // The remaining stored elements count as removed, which is safe only if no remaining updated element resembles them.
+        var mayLoseProperties = _unmatchedStored.Any(i => storedElements[i].HasUnknownProperties && _unmatchedUpdated.Any(j => MayBeEdit(i, j)));
+        return mayLoseProperties ? null : _origins;
     }
 
-    private static bool HaveUniqueIds(JsonView[] elements) => elements.Select(static element => element.Id).OfType<string>().Distinct(StringComparer.Ordinal).Count() == elements.Length;
+    private static bool HaveUniqueIds(JsonView[] elements) =>
+        elements.Select(static element => element.Id).OfType<string>().Distinct(StringComparer.Ordinal).Count() == elements.Length;
 
     private bool TryPairByKey(Func<JsonView, string?> keySelector)
     {
         var candidates = _unmatchedUpdated.ToLookup(j => keySelector(updatedElements[j]), StringComparer.Ordinal);
         foreach (var storedGroup in _unmatchedStored.ToLookup(i => keySelector(storedElements[i]), StringComparer.Ordinal))
         {
-            int[] storedIndexes = [.. storedGroup], updatedIndexes = [.. candidates[storedGroup.Key]], unmovedIndexes = storedIndexes.Length == updatedIndexes.Length ? [] : [.. storedIndexes.Intersect(updatedIndexes)];
-
-            // These elements look identical to this application version, but their unknown properties may differ. If the update has added
-            // or removed some of them, they can be matched only by array index. Fail if the indexes are ambiguous too.
-            if (updatedIndexes.Length > 0 && storedIndexes.Length != updatedIndexes.Length && unmovedIndexes.Length < storedIndexes.Length && (storedElements.Length != updatedElements.Length || unmovedIndexes.Length < updatedIndexes.Length)
-                && Array.Exists(storedIndexes, i => storedElements[i].HasUnknownProperties) && (updatedIndexes.Length > storedIndexes.Length || storedIndexes.DistinctBy(i => storedElements[i].Json.GetRawText(), StringComparer.Ordinal).Skip(1).Any()))
+            // Elements with the same key are paired in order. If their number has changed, those that kept their index are paired first.
+            int[] storedIndexes = [.. storedGroup], updatedIndexes = [.. candidates[storedGroup.Key]];
+            var hasCountChanged = storedIndexes.Length != updatedIndexes.Length;
+            int[] unmovedIndexes = hasCountChanged ? [.. storedIndexes.Intersect(updatedIndexes)] : [];
+            if (hasCountChanged && IsAmbiguous(storedIndexes, updatedIndexes.Length, unmovedIndexes.Length))
                 return false;
             foreach (var (i, j) in unmovedIndexes.Union(storedIndexes).Zip(unmovedIndexes.Union(updatedIndexes)))
                 Pair(i, j);
         }
 
         return true;
+    }
+
+    // Elements with the same key look identical to this application version, but their unknown properties may differ. If the update has
+    // added or removed some of these elements, only their indexes can tell which is which.
+    private bool IsAmbiguous(int[] storedIndexes, int updatedCount, int unmovedCount)
+    {
+        if (updatedCount == 0 || unmovedCount == storedIndexes.Length)
+            return false; // all were removed, or all kept their index
+        if (storedElements.Length == updatedElements.Length && unmovedCount == updatedCount)
+            return false; // some were overwritten, and the others kept their index
+        if (!Array.Exists(storedIndexes, i => storedElements[i].HasUnknownProperties))
+            return false;
+
+        // After an addition, any element could be the new one. After a removal, the choice matters only if the stored elements differ.
+        return updatedCount > storedIndexes.Length
+            || storedIndexes.DistinctBy(i => storedElements[i].Json.GetRawText(), StringComparer.Ordinal).Skip(1).Any();
     }
 
     private void Pair(int i, int j)
@@ -60,14 +83,24 @@ internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] 
         _unmatchedUpdated.Remove(j);
     }
 
-    private int CountEqualProperties(int i, int j) => storedElements[i].KnownProperties.Count(member => member.Value.Fingerprint == updatedElements[j].KnownProperties.GetValueOrDefault(member.Key)?.Fingerprint);
+    private int CountEqualProperties(int i, int j) => storedElements[i].KnownProperties.Count(
+        property => property.Value.Fingerprint == updatedElements[j].KnownProperties.GetValueOrDefault(property.Key)?.Fingerprint);
 
     // The first declared property usually identifies an object that has no id.
-    private bool HasSameFirstProperty(int i, int j) => storedElements[i].HasSameType(updatedElements[j]) && storedElements[i].FirstPropertyFingerprint == updatedElements[j].FirstPropertyFingerprint;
+    private bool HasSameFirstProperty(int i, int j) => storedElements[i].HasSameType(updatedElements[j])
+        && storedElements[i].FirstPropertyFingerprint == updatedElements[j].FirstPropertyFingerprint;
 
-    private bool IsEditedInPlace(int i) => _unmatchedUpdated.Contains(i) && HasSameFirstProperty(i, i)
-        && !_unmatchedStored.Any(other => other != i && HasSameFirstProperty(other, i) && CountEqualProperties(other, i) >= CountEqualProperties(i, i))
-        && !_unmatchedUpdated.Any(other => other != i && HasSameFirstProperty(i, other) && CountEqualProperties(i, other) >= CountEqualProperties(i, i));
+    // Whether the stored and the updated element at an index resemble each other more than they resemble any other unmatched element.
+    private bool IsEditedInPlace(int index)
+    {
+        if (!_unmatchedUpdated.Contains(index) || !HasSameFirstProperty(index, index))
+            return false;
+        return !_unmatchedStored.Any(i => IsRivalPair(i, index)) && !_unmatchedUpdated.Any(j => IsRivalPair(index, j));
 
-    private bool MayBeEdit(int i, int j) => storedElements[i].HasSameType(updatedElements[j]) && (i == j || HasSameFirstProperty(i, j) || 2 * CountEqualProperties(i, j) >= storedElements[i].KnownProperties.Count);
+        bool IsRivalPair(int i, int j) => i != j && HasSameFirstProperty(i, j) && CountEqualProperties(i, j) >= CountEqualProperties(index, index);
+    }
+
+    // An edit is plausible if the elements share their index, their first property, or at least half of their properties.
+    private bool MayBeEdit(int i, int j) => storedElements[i].HasSameType(updatedElements[j])
+        && (i == j || HasSameFirstProperty(i, j) || 2 * CountEqualProperties(i, j) >= storedElements[i].KnownProperties.Count);
 }

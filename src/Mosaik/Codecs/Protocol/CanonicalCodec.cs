@@ -26,6 +26,8 @@ internal abstract class CanonicalCodec(int bitWidth)
     {
         if (bitWidth == 0)
             return false;
+
+        // Decode the leading varint, which is the integer itself or the length of the array.
         var (length, number, currentByte) = (0, 0UL, ContinuationBit);
         while (currentByte >= ContinuationBit)
         {
@@ -39,7 +41,9 @@ internal abstract class CanonicalCodec(int bitWidth)
 
         if (currentByte == 0 && length > 1)
             return false; // not the shortest form
-        return bitWidth == ByteArrayWidth ? number == (ulong)(bytes.Length - length) : length == bytes.Length && (bitWidth == 64 || number >> bitWidth == 0);
+        if (bitWidth == ByteArrayWidth)
+            return number == (ulong)(bytes.Length - length);
+        return length == bytes.Length && (bitWidth == 64 || number >> bitWidth == 0);
     }
 
     /// <summary>

@@ -8,8 +8,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
-/// The value codec for JSON. Whitespace, property order, and unknown or computed properties do not affect equality. Round-trip JSON is a
-/// value decoded and serialized again by this application version; a <see cref="JsonView"/> uses it to find unknown properties.
+/// Encodes and compares a collection's values as JSON. A stored value can have <i>unknown properties</i>, which only another version of the
+/// application declares. Updates preserve them. Comparisons ignore them, like whitespace, property order and computed properties.
+/// A <see cref="JsonView"/> finds them by comparing the stored JSON with its <i>round-trip JSON</i>: the value decoded and serialized again.
 /// </summary>
 internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
 {
@@ -31,16 +32,21 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
         var roundTripJson = Serialize(storedValue);
         if (stored.SequenceEqual(roundTripJson) || CreateView(stored, roundTripJson) is not { HasUnknownProperties: true } storedView)
             return replacement;
-        var mergedJson = new UnknownPropertyPreserver(includesCustomConverters: true).Preserve(storedView, CreateView(replacement, replacement), codec.Options);
+        var mergedJson = Merge(includesCustomConverters: true);
 
         // A custom converter may still accept a renamed property under its old name. Preserving that seemingly unknown property would
         // override the update. In that case, merge again and skip the JSON that custom converters handle.
         if (!IsEquivalent(mergedJson, Serialize(Decode(replacement))))
-            mergedJson = new UnknownPropertyPreserver(includesCustomConverters: false).Preserve(storedView, CreateView(replacement, replacement), codec.Options);
-        return CanDecode(mergedJson) ? mergedJson : throw new InvalidDataException("The update cannot keep the properties of another release. Replace the value with SetAsync to discard them.", GetDecodeError(mergedJson));
+            mergedJson = Merge(includesCustomConverters: false);
+        return CanDecode(mergedJson) ? mergedJson : throw new InvalidDataException(
+            "The update cannot keep the properties of another release. Replace the value with SetAsync to discard them.", GetDecodeError(mergedJson));
+
+        byte[] Merge(bool includesCustomConverters) =>
+            new UnknownPropertyPreserver(includesCustomConverters).Preserve(storedView, CreateView(replacement, replacement), codec.Options);
     }
 
-    public override Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) => JsonLayout.Extend(base.CreateLayout(keys), codec.ReadContract, GroupLayouts.MaxBytes);
+    public override Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) =>
+        JsonLayout.Extend(base.CreateLayout(keys), codec.ReadContract, GroupLayouts.MaxBytes);
 
     protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTripVerifier.Verify(value, copy, codec.UnderlyingReadContract);
 
@@ -49,16 +55,26 @@ internal sealed class JsonValueCodec<T>(DatumFormat format, JsonDatumCodec<T> co
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded)
     {
         var roundTripJson = Serialize(value);
+        if (encoded.SequenceEqual(roundTripJson))
+            return true;
+        var storedView = CreateView(stored, roundTripJson);
+        var expectedView = CreateView(encoded, encoded);
+
         // Decoding a second time reveals properties with nondeterministic defaults, such as the current time, which Matches ignores.
-        return encoded.SequenceEqual(roundTripJson) || (CreateView(stored, roundTripJson) is var view && view.Matches(CreateView(encoded, encoded), stored.SequenceEqual(roundTripJson) ? view : CreateView(stored, Serialize(Decode(stored)))));
+        var secondDecoding = stored.SequenceEqual(roundTripJson) ? storedView : CreateView(stored, Serialize(Decode(stored)));
+        return storedView.Matches(expectedView, secondDecoding);
     }
 
     protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) => codec.Decode(bytes, out _) switch
     {
-        NotSupportedException error when codec.UnderlyingReadContract.FindTypesWithoutConstructor([]).FirstOrDefault(type => error.Message.Contains($"'{type}'", StringComparison.Ordinal)) is { } failingType =>
-            new NotSupportedException($"{failingType.GetDisplayName()} has no constructor that the serializer can use. Add [JsonConstructor] to one constructor, which may be private.", error),
+        NotSupportedException error when FindTypeWithoutConstructor(error) is { } failingType => new NotSupportedException(
+            $"{failingType.GetDisplayName()} has no constructor that the serializer can use. "
+            + "Add [JsonConstructor] to one constructor, which may be private.", error),
         var error => error ?? new InvalidDataException("The JSON value is null."),
     };
+
+    private Type? FindTypeWithoutConstructor(NotSupportedException error) => codec.UnderlyingReadContract.FindTypesWithoutConstructor([])
+        .FirstOrDefault(type => error.Message.Contains($"'{type}'", StringComparison.Ordinal));
 
     private JsonView CreateView(ReadOnlySpan<byte> json, ReadOnlySpan<byte> roundTripJson)
     {

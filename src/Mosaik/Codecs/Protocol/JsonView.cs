@@ -6,19 +6,24 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
-/// A node of a stored JSON value, interpreted with the running application version's serialization contract. It separates the properties
-/// that this version knows from unknown properties that another version has written.
+/// A node of a stored JSON value, as the running version of the application sees it. Updates and comparisons use it to tell the known
+/// properties from the <i>unknown</i> ones, which only another version declares. The view compares the stored JSON with its
+/// <i>round trip</i>: the result of deserializing and serializing it. If <c>{A:1, B:2}</c> comes back as <c>{A:1, C:0}</c>, then B is
+/// unknown, and C is known but not stored, so the <see cref="Json"/> of C is undefined. A <i>contract</i> is a <see cref="JsonTypeInfo"/>.
 /// </summary>
 internal sealed class JsonView
 {
     private readonly JsonElement _roundTripJson;
 
-    /// <param name="json">The stored JSON, which any application version may have written.</param>
-    /// <param name="roundTripJson">The same JSON after this version has deserialized and serialized it, which drops unknown properties.</param>
-    /// <param name="type">The contract of the declared type; null if it is not known.</param>
-    public JsonView(JsonElement json, JsonElement roundTripJson, JsonTypeInfo? type) =>
-        (Json, _roundTripJson, TypeInfo) = (json, roundTripJson, type?.ResolveDerivedContract(roundTripJson) is { } runtimeType && (runtimeType.HasProperties() || runtimeType.Type.IsAssignableTo(typeof(System.Collections.IEnumerable)))
-            && runtimeType.Kind != JsonTypeInfoKind.None ? runtimeType : null);
+    public JsonView(JsonElement json, JsonElement roundTripJson, JsonTypeInfo? type)
+    {
+        Json = json;
+        _roundTripJson = roundTripJson;
+        if (type?.ResolveDerivedContract(roundTripJson) is not { } runtimeType)
+            return;
+        var hasChildren = runtimeType.HasProperties() || runtimeType.Type.IsAssignableTo(typeof(System.Collections.IEnumerable));
+        TypeInfo = hasChildren && runtimeType.Kind != JsonTypeInfoKind.None ? runtimeType : null;
+    }
 
     public JsonElement Json { get; }
 
@@ -43,7 +48,7 @@ internal sealed class JsonView
     /// </summary>
     public string Fingerprint => field ??= _roundTripJson.ValueKind switch
     {
-        JsonValueKind.Object => $"{{{string.Join(',', KnownProperties.Select(static m => $"{m.Key.Length}:{m.Key}{m.Value.Fingerprint}").Order(StringComparer.Ordinal))}}}",
+        JsonValueKind.Object => $"{{{string.Join(',', KnownProperties.Select(FormatProperty).Order(StringComparer.Ordinal))}}}",
         JsonValueKind.Array => $"[{string.Join(',', Elements.Select(static element => element.Fingerprint))}]",
         JsonValueKind.Undefined => "",
         _ => _roundTripJson.GetRawText(),
@@ -54,13 +59,16 @@ internal sealed class JsonView
         is { Json.ValueKind: not (JsonValueKind.Undefined or JsonValueKind.Null) } id ? id.Fingerprint : null;
 
     /// <summary>The fingerprint of the first declared property, which usually identifies an object that has no id.</summary>
-    public string FirstPropertyFingerprint => field ??= KnownProperties.FirstOrDefault(member => TypeInfo is null || TypeInfo.FindProperty(member.Key) is not null).Value?.Fingerprint ?? "";
+    public string FirstPropertyFingerprint =>
+        field ??= KnownProperties.FirstOrDefault(member => TypeInfo is null || TypeInfo.FindProperty(member.Key) is not null).Value?.Fingerprint ?? "";
 
     private bool UsesCustomConverter { get; init; }
 
+    private string? Discriminator => KnownProperties.GetValueOrDefault("$type")?.Fingerprint;
+
     /// <summary>Whether both values have the same runtime type, so that unknown properties may be copied between them.</summary>
-    public bool HasSameType(JsonView other) => Json.ValueKind == other.Json.ValueKind && TypeInfo == other.TypeInfo
-        && (TypeInfo is not null || KnownProperties.GetValueOrDefault("$type")?.Fingerprint == other.KnownProperties.GetValueOrDefault("$type")?.Fingerprint);
+    public bool HasSameType(JsonView other) =>
+        Json.ValueKind == other.Json.ValueKind && TypeInfo == other.TypeInfo && (TypeInfo is not null || Discriminator == other.Discriminator);
 
     /// <summary>Whether this stored value equals the expected value, ignoring unknown properties.</summary>
     /// <param name="expected">The expected value, as serialized by this application version.</param>
@@ -72,45 +80,64 @@ internal sealed class JsonView
     {
         if (_roundTripJson.ValueKind != expected.Json.ValueKind)
             return false;
-        return _roundTripJson.ValueKind switch
-        {
-            JsonValueKind.Object => KnownProperties.Count == expected.KnownProperties.Count && KnownProperties.All(member => expected.KnownProperties.TryGetValue(member.Key, out var other)
-                && (member.Value.Matches(other, secondDecoding.KnownProperties.GetValueOrDefault(member.Key) ?? member.Value) || HasEqualDeserializedScalar(member.Key, expected))),
-            JsonValueKind.Array => JsonElement.DeepEquals(_roundTripJson, expected.Json) || (Elements.Length == expected.Elements.Length
-                && Elements.Index().All(pair => pair.Item.Matches(expected.Elements[pair.Index], secondDecoding.Elements.ElementAtOrDefault(pair.Index) ?? pair.Item))),
-            _ => JsonElement.DeepEquals(_roundTripJson, expected.Json) || (Json.ValueKind == JsonValueKind.Undefined && Fingerprint != secondDecoding.Fingerprint && !UsesCustomConverter),
-        };
+        if (_roundTripJson.ValueKind == JsonValueKind.Object)
+            return KnownProperties.Count == expected.KnownProperties.Count && KnownProperties.All(pair => PropertyMatches(pair.Key, pair.Value));
+        if (JsonElement.DeepEquals(_roundTripJson, expected.Json))
+            return true;
+        if (_roundTripJson.ValueKind == JsonValueKind.Array)
+            return Elements.Length == expected.Elements.Length && Elements.Index().All(pair => ElementMatches(pair.Index, pair.Item));
+
+        // The scalars differ. Ignore the difference if this scalar is not stored and has a nondeterministic default.
+        return Json.ValueKind == JsonValueKind.Undefined && Fingerprint != secondDecoding.Fingerprint && !UsesCustomConverter;
+
+        bool PropertyMatches(string name, JsonView value) => expected.KnownProperties.TryGetValue(name, out var other)
+            && (value.Matches(other, secondDecoding.KnownProperties.GetValueOrDefault(name) ?? value) || HasEqualDeserializedScalar(name, expected));
+
+        bool ElementMatches(int index, JsonView element) =>
+            element.Matches(expected.Elements[index], secondDecoding.Elements.ElementAtOrDefault(index) ?? element);
     }
+
+    private static string FormatProperty(KeyValuePair<string, JsonView> pair) => $"{pair.Key.Length}:{pair.Key}{pair.Value.Fingerprint}";
 
     private static JsonProperty[] GetProperties(JsonElement json) => json.ValueKind == JsonValueKind.Object ? [.. json.EnumerateObject()] : [];
 
     private static JsonElement[] GetElements(JsonElement json) => json.ValueKind == JsonValueKind.Array ? [.. json.EnumerateArray()] : [];
 
     // Compares the deserialized values, because a custom converter may write different JSON each time, for example if it encrypts.
-    private bool HasEqualDeserializedScalar(string name, JsonView expected) =>
-        KnownProperties[name].UsesCustomConverter && TypeInfo is { Options.ReferenceHandler: null } && TypeInfo == expected.TypeInfo && TypeInfo.FindProperty(name)?.Get is { } getter
-        && _roundTripJson.Deserialize(TypeInfo) is { } storedObject && expected.Json.Deserialize(TypeInfo) is { } other && getter(storedObject) is IConvertible value && value.Equals(getter(other));
+    private bool HasEqualDeserializedScalar(string name, JsonView expected)
+    {
+        if (!KnownProperties[name].UsesCustomConverter || TypeInfo is not { Options.ReferenceHandler: null } type)
+            return false;
+        if (type != expected.TypeInfo || type.FindProperty(name)?.Get is not { } getter)
+            return false;
+        if (_roundTripJson.Deserialize(type) is not { } storedObject || expected.Json.Deserialize(type) is not { } expectedObject)
+            return false;
+        return getter(storedObject) is IConvertible scalar && scalar.Equals(getter(expectedObject));
+    }
 
     private bool IsUnknown(string name) => _roundTripJson.ValueKind == JsonValueKind.Object && !KnownProperties.ContainsKey(name)
         && (TypeInfo is null || (TypeInfo.HasProperties() && TypeInfo.FindProperty(name) is null));
 
     private OrderedDictionary<string, JsonView> ReadKnownProperties()
     {
-        var (storedChildren, members) = (new Dictionary<string, JsonElement>(TypeInfo.GetNameComparer()), new OrderedDictionary<string, JsonView>(TypeInfo.GetNameComparer()));
+        var storedChildren = new Dictionary<string, JsonElement>(TypeInfo.GetNameComparer());
+        var members = new OrderedDictionary<string, JsonView>(TypeInfo.GetNameComparer());
         foreach (var property in GetProperties(Json))
             storedChildren[property.Name] = property.Value;
         foreach (var roundTripProperty in GetProperties(_roundTripJson))
         {
-            var (name, property) = (roundTripProperty.Name, TypeInfo?.FindProperty(roundTripProperty.Name));
+            var name = roundTripProperty.Name;
+            var property = TypeInfo?.FindProperty(name);
             if (property is not null && TypeInfo?.IsDeserialized(property) == false)
-                continue;
+                continue; // a computed property
             var type = TypeInfo?.Kind switch
             {
                 JsonTypeInfoKind.Dictionary => TypeInfo.GetElementContract(),
                 JsonTypeInfoKind.Enumerable => TypeInfo, // the elements are wrapped in an object with metadata
                 _ => property?.GetValueContract(),
             };
-            members[name] = new(storedChildren.GetValueOrDefault(name), roundTripProperty.Value, type) { UsesCustomConverter = type?.HasCustomConverter() != false };
+            var usesCustomConverter = type is null || type.HasCustomConverter();
+            members[name] = new(storedChildren.GetValueOrDefault(name), roundTripProperty.Value, type) { UsesCustomConverter = usesCustomConverter };
         }
 
         return members;
@@ -118,13 +145,21 @@ internal sealed class JsonView
 
     private JsonView[] ReadElements()
     {
-        var (storedChildren, roundTripElements, type) = (GetElements(Json), GetElements(_roundTripJson), TypeInfo?.GetElementContract());
+        var storedElements = GetElements(Json);
+        var roundTripElements = GetElements(_roundTripJson);
+        var type = TypeInfo?.GetElementContract();
 
         // Sets and constructors can reorder elements, so the stored and round-tripped arrays may not line up by index. Round-trip each
         // object separately where possible.
-        if (type is { Options.ReferenceHandler: null, Kind: not JsonTypeInfoKind.Dictionary } && Array.Exists(storedChildren, static element => element.ValueKind == JsonValueKind.Object)
+        if (type is { Options.ReferenceHandler: null, Kind: not JsonTypeInfoKind.Dictionary }
+            && Array.Exists(storedElements, static element => element.ValueKind == JsonValueKind.Object)
             && !JsonMarshal.GetRawUtf8Value(Json).SequenceEqual(JsonMarshal.GetRawUtf8Value(_roundTripJson)))
-            roundTripElements = Array.ConvertAll(storedChildren, element => element.ValueKind == JsonValueKind.Object ? JsonSerializer.SerializeToElement(element.Deserialize(type), type) : element);
-        return [.. roundTripElements.Select((element, i) => new JsonView(storedChildren.Length == roundTripElements.Length ? storedChildren[i] : element, element, type))];
+        {
+            roundTripElements = Array.ConvertAll(storedElements, element =>
+                element.ValueKind == JsonValueKind.Object ? JsonSerializer.SerializeToElement(element.Deserialize(type), type) : element);
+        }
+
+        var areAligned = storedElements.Length == roundTripElements.Length;
+        return [.. roundTripElements.Select((element, i) => new JsonView(areAligned ? storedElements[i] : element, element, type))];
     }
 }

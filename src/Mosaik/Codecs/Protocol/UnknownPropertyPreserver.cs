@@ -6,8 +6,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
-/// Preserves unknown properties when a JSON value is updated, by copying them from the stored value into its replacement. Unknown
-/// properties come from other versions of the application.
+/// Preserves <i>unknown properties</i> when a JSON value is updated. Another version of the application wrote them, and this version drops
+/// them when it deserializes the value. The class first finds the <i>origin</i> of each node of the replacement, which is the stored node
+/// that it was derived from. It then writes the replacement, and adds to each object the unknown properties of the object's origin.
 /// </summary>
 /// <param name="includesCustomConverters">Whether to also copy properties inside the JSON that custom converters have written.</param>
 internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
@@ -18,29 +19,20 @@ internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
     /// <exception cref="InvalidDataException">The unknown properties cannot be preserved.</exception>
     public byte[] Preserve(JsonView stored, JsonView replacement, JsonSerializerOptions options)
     {
-        if (DescendantsAndSelf(stored).Any(static node => node.TypeInfo?.HasProperties() == true && node.TypeInfo.FindProperty("$id") is null
-            && node.Json.ValueKind == JsonValueKind.Object && node.Json.TryGetProperty("$id", out _)))
+        if (DescendantsAndSelf(stored).Any(HasReferenceId))
             throw CreateCannotPreserveException(stored, "the ids of ReferenceHandler.Preserve change with every write");
         Match(stored, replacement);
-
-        // Detect moved objects: match each new object in the replacement against the objects that were removed elsewhere. Candidates have
-        // the same Id property or, without one, the same first property. A fingerprint is a canonical string of the known content.
-        var matchedNodes = _origins.Values.ToHashSet();
-        var removedObjects = FindRemovedObjects(stored, matchedNodes).Where(static node => node.HasUnknownProperties)
-            .ToLookup(static node => (node.TypeInfo, node.Id ?? node.FirstPropertyFingerprint));
-        foreach (var node in DescendantsAndSelf(replacement).Where(node => removedObjects.Count > 0 && !_origins.ContainsKey(node)))
-        {
-            var candidates = removedObjects[(node.TypeInfo, node.Id ?? node.FirstPropertyFingerprint)];
-            var exactMatches = candidates.Where(other => node.Id is not null || other.Fingerprint == node.Fingerprint).DistinctBy(static other => other.Json.GetRawText(), StringComparer.Ordinal);
-            if (candidates.FirstOrDefault() is { } first)
-                Match(exactMatches.ToArray() is [var origin] ? origin : throw CreateCannotPreserveException(first, "it may have moved an object that has no unique Id property"), node);
-        }
+        MatchMovedObjects(stored, replacement);
 
         var output = new ArrayBufferWriter<byte>();
         using (var writer = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = options.Encoder }))
             Write(writer, replacement);
         return output.WrittenSpan.ToArray();
     }
+
+    // Whether an object has a "$id" that is serializer metadata, as opposed to a declared property.
+    private static bool HasReferenceId(JsonView node) => node.TypeInfo is { } type && type.HasProperties() && type.FindProperty("$id") is null
+        && node.Json.ValueKind == JsonValueKind.Object && node.Json.TryGetProperty("$id", out _);
 
     private static IEnumerable<JsonView> DescendantsAndSelf(JsonView value) => value.Children.SelectMany(DescendantsAndSelf).Prepend(value);
 
@@ -49,7 +41,9 @@ internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
     /// object such as a money amount can equal an unrelated new object by coincidence.
     /// </summary>
     private static IEnumerable<JsonView> FindRemovedObjects(JsonView value, HashSet<JsonView> matchedNodes) =>
-        value.TypeInfo?.Kind == JsonTypeInfoKind.Object && !matchedNodes.Contains(value) ? [value] : value.Children.SelectMany(child => FindRemovedObjects(child, matchedNodes));
+        value.TypeInfo?.Kind == JsonTypeInfoKind.Object && !matchedNodes.Contains(value)
+            ? [value]
+            : value.Children.SelectMany(child => FindRemovedObjects(child, matchedNodes));
 
     private static InvalidDataException CreateCannotPreserveException(JsonView stored, string reason)
     {
@@ -73,6 +67,28 @@ internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
         foreach (var (origin, element) in origins.Zip(replacement.Elements))
             Match(origin, element);
     }
+
+    // An object without an origin may have been moved from elsewhere. The candidates are the removed objects with the same Id property or,
+    // without an Id, the same first property. Without an Id, the fingerprint (a canonical string of the known content) must match too.
+    private void MatchMovedObjects(JsonView stored, JsonView replacement)
+    {
+        var removedObjects = FindRemovedObjects(stored, _origins.Values.ToHashSet()).Where(static node => node.HasUnknownProperties)
+            .ToLookup(static node => (node.TypeInfo, node.Id ?? node.FirstPropertyFingerprint));
+        foreach (var node in DescendantsAndSelf(replacement).Where(node => removedObjects.Count > 0 && !_origins.ContainsKey(node)))
+        {
+            var candidates = removedObjects[(node.TypeInfo, node.Id ?? node.FirstPropertyFingerprint)];
+            if (candidates.FirstOrDefault() is not { } firstCandidate)
+                continue;
+            var matches = candidates.Where(candidate => node.Id is not null || candidate.Fingerprint == node.Fingerprint)
+                .DistinctBy(static candidate => candidate.Json.GetRawText(), StringComparer.Ordinal).ToArray();
+            if (matches.Length != 1)
+                throw CreateCannotPreserveException(firstCandidate, "it may have moved an object that has no unique Id property");
+            Match(matches[0], node);
+        }
+    }
+
+    private static bool StartsWithDiscriminator(JsonView value) =>
+        value.KnownProperties.Count > 0 && value.TypeInfo is { } type && type.FindProperty(value.KnownProperties.GetAt(0).Key) is null;
 
     private void Write(Utf8JsonWriter writer, JsonView value)
     {
@@ -99,8 +115,8 @@ internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
 
         // If the stored object starts with an unknown property, that property may be a type discriminator and must stay first. The
         // exception is a replacement that has its own discriminator.
-        var leadingCount = unknownProperties is [var first, ..] && origin?.Json.EnumerateObject().First().Name == first.Name
-            && (value.KnownProperties.Count == 0 || value.TypeInfo is null || value.TypeInfo.FindProperty(value.KnownProperties.GetAt(0).Key) is not null) ? 1 : 0;
+        var originStartsWithUnknown = unknownProperties is [var first, ..] && origin?.Json.EnumerateObject().First().Name == first.Name;
+        var leadingCount = originStartsWithUnknown && !StartsWithDiscriminator(value) ? 1 : 0;
         writer.WriteStartObject();
         foreach (var property in unknownProperties.AsSpan(0, leadingCount))
             property.WriteTo(writer);

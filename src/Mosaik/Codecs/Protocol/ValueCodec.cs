@@ -72,7 +72,7 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     public abstract bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value);
 
     /// <exception cref="CollectionDecodingException">The bytes cannot be decoded as the value type.</exception>
-    public T Decode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, null);
+    public T Decode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, key: null);
 
     /// <exception cref="CollectionDecodingException">The bytes cannot be decoded as the value type.</exception>
     public T Decode<TKey>(ReadOnlySpan<byte> bytes, TKey key) => TryDecode(bytes, out var value) ? value : throw CreateDecodingException(bytes, key);
@@ -94,9 +94,7 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     public bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => stored.SequenceEqual(encoded)
         || (!HasUniqueEncoding && TryDecode(stored, out var value) && IsEquivalent(value, stored, encoded));
 
-    /// <summary>Copies unknown fields, which another application version has written, from the stored value into its replacement.</summary>
-    /// <param name="stored">The value that is being replaced.</param>
-    /// <param name="replacement">A result of <see cref="Encode"/>.</param>
+    /// <summary>Copies unknown fields, which another application version has written, from the stored value into its encoded replacement.</summary>
     public virtual byte[] PreserveUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement) => replacement;
 
     /// <summary>Whether two values have the same runtime type. Unknown fields must not be copied between different derived types.</summary>

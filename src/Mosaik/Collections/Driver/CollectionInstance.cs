@@ -11,8 +11,9 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Holds the group and the latest state that all handles of a collection share on this node. It rejects reads
-/// while the state is unavailable.
+/// This node's replica of a collection: the Raft group and the latest state, which all handles (such as a <c>Map</c>) share. It rejects
+/// reads while the state is still loading, is being migrated from another collection, or was unloaded to free memory. It also rejects reads
+/// during most <i>suspensions</i>, in which this node takes no part in the group, for example because of a configuration conflict.
 /// </summary>
 internal sealed class CollectionInstance(ServiceDefinition definition, CollectionOptions options) : ServiceInstance(definition)
 {
@@ -78,13 +79,16 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// The group's current suspension if it prevents reads; otherwise, null. A member that is suspended while it rejoins keeps serving its
     /// existing items, as it does during a partition, unless its history has been replaced.
     /// </summary>
-    public GroupSuspension? BlockingSuspension =>
-        Group.When.Status.Current.Suspension is { } suspension
-        && (suspension is not { Kind: SuspensionKind.Rejoining, LacksState: false } || PublishedState.Items.Count == 0) ? suspension : null;
+    public GroupSuspension? BlockingSuspension => Group.When.Status.Current.Suspension switch
+    {
+        { Kind: SuspensionKind.Rejoining, LacksState: false } when PublishedState.Items.Count > 0 => null,
+        var suspension => suspension,
+    };
 
     public override int? Count => PublishedState.Items.Count;
 
-    public override ExportedState? Export() => PublishedState is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
+    public override ExportedState? Export() =>
+        PublishedState is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
 
     public override ValueTask CatchUpAsync(GroupId idWithoutSafety, CancellationToken cancellationToken) =>
         Group.Definition.IdWithoutSafety == idWithoutSafety ? ReadBarrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken) : default;
@@ -142,8 +146,14 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// Whether this replica contains the write with the given revision. Comparing revisions is not enough, because a restore skips the
     /// revisions of the writes that it discards.
     /// </summary>
-    public bool ContainsRevision(ulong revision) => revision == 0
-        || (PublishedState.Revision >= revision && Group.When.Status.Current.Core is { Committed.IsZero: false } status && status.History?.HasSkipped(revision) != true);
+    public bool ContainsRevision(ulong revision)
+    {
+        if (revision == 0)
+            return true;
+        if (PublishedState.Revision < revision || Group.When.Status.Current.Core is not { Committed.IsZero: false } status)
+            return false;
+        return status.History is not { } history || !history.HasSkipped(revision);
+    }
 
     /// <summary>Records that a handle with a preference was opened (1) or closed (-1).</summary>
     public void AdjustWriterCount(LeadershipPreference? preference, int delta)
@@ -152,7 +162,8 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
             return;
         lock (_writerCountsByFactor)
         {
-            if ((_writerCountsByFactor[factor] = _writerCountsByFactor.GetValueOrDefault(factor) + delta) == 0)
+            _writerCountsByFactor[factor] = _writerCountsByFactor.GetValueOrDefault(factor) + delta;
+            if (_writerCountsByFactor[factor] == 0)
                 _writerCountsByFactor.Remove(factor);
             Volatile.Write(ref _lowestFactor, _writerCountsByFactor.Keys.FirstOrDefault());
         }

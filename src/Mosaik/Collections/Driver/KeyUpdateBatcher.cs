@@ -12,14 +12,15 @@ namespace Mosaik.Collections.Driver;
 /// <param name="context">The node's clock and scheduler.</param>
 /// <param name="readValue">Returns the encoded local value of a key, or null if the key is absent.</param>
 /// <param name="compareExchange">
-/// Executes the CAS and returns whether it succeeded. Its last argument is called before a lost command is resent; if that callback returns
-/// true, a no-op is sent instead.
+/// Executes the CAS for a key, an expected value and a new value, and returns whether it succeeded. Its last argument is called before a
+/// lost command is resent; if that callback returns true, a no-op is sent instead.
 /// </param>
-internal sealed class KeyUpdateBatcher<TKey>(GroupsContext context, Func<TKey, byte[]?> readValue, Func<TKey, byte[]?, byte[]?, Func<bool>?, ValueTask<bool>> compareExchange)
+internal sealed class KeyUpdateBatcher<TKey>(
+    GroupsContext context, Func<TKey, byte[]?> readValue, Func<TKey, byte[]?, byte[]?, Func<bool>?, ValueTask<bool>> compareExchange)
 {
     /// <summary>
     /// The leader learns of commits before the followers do, so it would win every CAS on a key that it updates continuously. To prevent
-    /// starvation, a node whose updates of a key have succeeded back to back for this long pauses for a few round trips.
+    /// starvation, a node pauses for a few round trips when its <i>streak</i> (back-to-back successful updates of a key) has lasted this long.
     /// </summary>
     private static readonly TimeSpan MaxStreakDuration = TimeSpan.FromMilliseconds(100);
 
@@ -35,7 +36,8 @@ internal sealed class KeyUpdateBatcher<TKey>(GroupsContext context, Func<TKey, b
     /// </summary>
     public ValueTask<byte[]?> UpdateAsync(TKey key, Func<byte[]?, byte[]?> transform, CancellationToken cancellationToken)
     {
-        var (keyBytes, update) = (CanonicalCodec<TKey>.Instance.Converter.Encode(in key), new PendingUpdate(transform, context.Scheduler, cancellationToken));
+        var keyBytes = CanonicalCodec<TKey>.Instance.Converter.Encode(in key);
+        var update = new PendingUpdate(transform, context.Scheduler, cancellationToken);
         lock (_lock)
         {
             if (!_queuedUpdates.TryGetValue(keyBytes, out var updates))
@@ -70,7 +72,9 @@ internal sealed class KeyUpdateBatcher<TKey>(GroupsContext context, Func<TKey, b
         {
             batch.AddRange(_queuedUpdates[key].Where(static u => !u.Token.IsCancellationRequested));
             _queuedUpdates[key].Clear();
-            return batch.Count > 0 || !_queuedUpdates.Remove(key);
+            if (batch.Count == 0)
+                _queuedUpdates.Remove(key);
+            return batch.Count > 0;
         }
     }
 
@@ -87,7 +91,9 @@ internal sealed class KeyUpdateBatcher<TKey>(GroupsContext context, Func<TKey, b
             // If any update is canceled, the batch's command is not resent. The remaining updates are then retried in a new CAS.
             var isWithdrawn = false;
             bool WithdrawIfCanceled() => isWithdrawn = batch.Exists(static u => u.Token.IsCancellationRequested);
-            if (!await compareExchange(key, oldValue, value, batch.Exists(static u => u.Token.CanBeCanceled) ? WithdrawIfCanceled : null).ConfigureAwait(false) || isWithdrawn)
+            var canBeCanceled = batch.Exists(static u => u.Token.CanBeCanceled);
+            var succeeded = await compareExchange(key, oldValue, value, canBeCanceled ? WithdrawIfCanceled : null).ConfigureAwait(false);
+            if (!succeeded || isWithdrawn)
                 return false;
             batch.ForEach(static update => update.Complete());
             return true;
@@ -103,7 +109,8 @@ internal sealed class KeyUpdateBatcher<TKey>(GroupsContext context, Func<TKey, b
     {
         lock (_lock)
         {
-            var streakStart = _streaks.Remove(key, out var streak) && startedAt - streak.Last < PauseRoundTrips * roundTrip ? streak.Since : startedAt;
+            var continuesStreak = _streaks.Remove(key, out var streak) && startedAt - streak.Last < PauseRoundTrips * roundTrip;
+            var streakStart = continuesStreak ? streak.Since : startedAt;
             var isStreakTooLong = succeeded && startedAt - streakStart >= MaxStreakDuration;
             if (_streaks.Count == MaxTrackedStreaks)
                 _streaks.Clear();

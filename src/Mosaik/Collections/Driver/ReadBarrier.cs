@@ -53,7 +53,9 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {
             instance.ThrowIfFailed();
-            throw error is GroupTerminatedException termination ? new CollectionClosedException(instance.StoreId, termination) : new CollectionClosedException(instance.StoreId);
+            throw error is GroupTerminatedException termination
+                ? new CollectionClosedException(instance.StoreId, termination)
+                : new CollectionClosedException(instance.StoreId);
         }
     }
 

@@ -2,7 +2,8 @@ namespace Mosaik.Collections.Persistent;
 
 /// <summary>
 /// Compares two versions of a copy-on-write tree. Shared subtrees are skipped, so the cost is proportional to the number of changed nodes.
-/// A cursor's head (its current element) is either an item, with height 0, or a whole subtree.
+/// One cursor walks each tree. A cursor's <i>head</i> (its current element) is either an item, with height 0, or a whole subtree. <c>Skip</c>
+/// moves past the head, and <c>Descend</c> replaces a subtree with its children.
 /// </summary>
 internal static class TreeDifference
 {
@@ -28,6 +29,7 @@ internal static class TreeDifference
                 continue;
             }
 
+            // Advance the cursor whose head sorts first (negative: old, positive: new, 0: both). Open a subtree, or report an item.
             var comparison = Compare(oldCursor, newCursor, tieBreaker);
             if (comparison == 0 && oldCursor.Height != newCursor.Height)
                 comparison = oldCursor.Height > newCursor.Height ? -1 : 1; // the taller subtree may contain the shorter one

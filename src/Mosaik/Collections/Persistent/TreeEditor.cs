@@ -8,7 +8,8 @@ namespace Mosaik.Collections.Persistent;
 /// </summary>
 /// <remarks>
 /// <para>Every node is at least half full, except on the left and right edges. This exception lets appends and prepends fill their leaves
-/// completely. An item's rank is its 64-bit sort key.</para> <para>The editor is not thread-safe. Frozen versions are.</para>
+/// completely. An item's rank is its 64-bit sort key, and a <see cref="TreePath"/> holds one slot index per level, starting at the root.</para>
+/// <para>The editor is not thread-safe. Frozen versions are.</para>
 /// </remarks>
 /// <param name="getWeight">Returns the weight of an item, such as its size in bytes. It may be null if <see cref="Weight"/> is not needed.</param>
 internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
@@ -20,7 +21,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     // Fast path for appends: items go directly into _lastLeaf, and updating the ancestors' counts is deferred.
     private TreeNode? _lastLeaf;
     private int _deferredCount;
-    private long? _weight;
+    private long? _weight; // null until Weight is first used; += and -= leave it null
 
     /// <summary>
     /// The sum of the items' weights. The first read after a <see cref="Reset"/> visits every item. After that, the sum is updated
@@ -53,10 +54,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
 
     public void Clear() => Reset(default);
 
-    /// <summary>Finds an item in a sorted tree.</summary>
-    /// <param name="probe">The search key.</param>
-    /// <param name="path">The path to the item or to its insertion point, valid until the next change.</param>
-    /// <param name="item">The item, if it was found.</param>
+    /// <summary>Finds a search key in a sorted tree. The path leads to the item or its insertion point, and is valid until the next change.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public bool TryFind<TProbe>(scoped in TProbe probe, out TreePath path, out T? item)
         where TProbe : struct, ITreeProbe<T>, allows ref struct

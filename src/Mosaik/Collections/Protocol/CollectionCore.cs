@@ -34,8 +34,8 @@ internal abstract partial class CollectionCore
     public virtual CanonicalCodec? KeyCodec => null;
 
     /// <summary>
-    /// The number of parts per item, or 0 if the items cannot be stored as <see cref="PackedItems"/>. Packing requires that an item's rank
-    /// is the hash of its first part.
+    /// The number of parts per item, or 0 if the items cannot be packed. Packed items (<see cref="PackedItems"/>) stay serialized in one block
+    /// per tree leaf until they are accessed. Packing requires that an item's rank is the hash of its first part.
     /// </summary>
     public virtual int PackedPartCount => 0;
 
@@ -82,13 +82,16 @@ internal abstract partial class CollectionCore
     }
 
     /// <summary>Finds the item with the same key or, if there are no keys, at the same position.</summary>
-    public StoredItem? FindCounterpart(StoredItem item, int position) =>
-        !IsKeyed ? (position < Count ? Items[position] : null) : Count > 0 && Items.TryFind(new KeyProbe(item.KeyBytes), out _, out var counterpart) ? counterpart : null;
+    public StoredItem? FindCounterpart(StoredItem item, int position)
+    {
+        if (!IsKeyed)
+            return position < Count ? Items[position] : null;
+        return Count > 0 && Items.TryFind(new KeyProbe(item.KeyBytes), out _, out var counterpart) ? counterpart : null;
+    }
 
     public byte[] Encode(SnapshotRequest request) => CommandWriter.Encode(SnapshotCommandTag, request, static (ref w, r) => w.WriteSnapshotRequest(r));
 
-    /// <summary>Returns an immutable version of the current state.</summary>
-    /// <param name="revision">The log index of the state.</param>
+    /// <summary>Returns an immutable version of the current state, whose log index is <paramref name="revision"/>.</summary>
     public virtual CollectionState Freeze(ulong revision) => new(revision, Items.Freeze(), default);
 
     /// <summary>Replaces the state with a snapshot's items, which must already be in order.</summary>

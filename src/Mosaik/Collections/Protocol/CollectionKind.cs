@@ -48,7 +48,8 @@ internal record CollectionKind(string Name, string SignaturePrefix, string State
             return id;
         Span<byte> buffer = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(buffer, capacity);
-        return Options.PriorityOrder == PriorityOrder.ByComparer ? id.Derive(buffer).Derive("mosaik.net/collections/priority-comparer/1") : id.Derive(buffer);
+        id = id.Derive(buffer);
+        return Options.PriorityOrder == PriorityOrder.ByComparer ? id.Derive("mosaik.net/collections/priority-comparer/1") : id;
     }
 
     public override UniqueId ComputeSyncSignature(string[] types)

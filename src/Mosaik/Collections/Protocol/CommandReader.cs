@@ -32,9 +32,7 @@ internal ref struct CommandReader
     public CommandReader(ReadOnlyMemory<byte> command)
         : this(command.Span, validateOnly: false) => _ = MemoryMarshal.TryGetArray(command, out _command);
 
-    /// <summary>Creates a reader that copies the bytes of each item.</summary>
-    /// <param name="bytes">A command, or a sequence of snapshot items.</param>
-    /// <param name="validateOnly">Whether the command is only validated, and must not change the state.</param>
+    /// <summary>Creates a reader for a command or for snapshot items, which copies the bytes of each item.</summary>
     public CommandReader(ReadOnlySpan<byte> bytes, bool validateOnly)
     {
         _bytes = bytes;
@@ -113,7 +111,6 @@ internal ref struct CommandReader
     }
 
     /// <summary>Returns the bytes of the item that was just read, or an empty span if the item is large or not in canonical form.</summary>
-    /// <inheritdoc cref="CreateItem" path="/param"/>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public readonly ReadOnlySpan<byte> GetSmallItemBytes(int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
     {
@@ -121,11 +118,7 @@ internal ref struct CommandReader
         return length <= SmallItem.MaxCopiedLength && CanStoreVerbatim(start, length) ? _bytes.Slice(start, length) : default;
     }
 
-    /// <summary>Creates a stored item of one or two parts.</summary>
-    /// <param name="start">The position of the first part.</param>
-    /// <param name="partCount">The number of parts.</param>
-    /// <param name="first">The first part.</param>
-    /// <param name="second">The second part, if any.</param>
+    /// <summary>Creates a stored item from the one or two parts that were just read from position <paramref name="start"/>.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public readonly StoredItem CreateItem(int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default)
     {
@@ -166,7 +159,7 @@ internal ref struct CommandReader
         return copy;
     }
 
-    private readonly bool CanShareBuffer(int length) => _command.Array?.Length - length <= length / MinItemToWasteRatio;
+    private readonly bool CanShareBuffer(int length) => _command.Array is { } array && array.Length - length <= length / MinItemToWasteRatio;
 
     private readonly bool CanStoreVerbatim(int start, int length) => !_wasCanonicalized && Position - start == length;
 

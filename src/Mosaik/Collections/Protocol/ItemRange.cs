@@ -45,7 +45,8 @@ internal sealed class ItemRange
             var leaf = items.FindLeaf(ref slotIndex);
             var takeCount = Math.Min(leaf.Length - slotIndex, end - start);
             start += takeCount;
-            if (leaf.PackedItems is PackedItems packedItems && packedItems.Count == leaf.Length && takeCount == leaf.Length && packedItems.Bytes.Length <= maxBytes)
+            var takesWholeLeaf = takeCount == leaf.Length;
+            if (takesWholeLeaf && leaf.PackedItems is PackedItems packedItems && packedItems.Count == leaf.Length && packedItems.Bytes.Length <= maxBytes)
             {
                 segments[bufferedCount++] = packedItems;
             }
@@ -83,6 +84,7 @@ internal sealed class ItemRange
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private bool AddWhileFitting(ReadOnlySpan<StoredItem> segments, long maxBytes)
     {
+        // Total all segments first, then drop segments from the end until the rest fits. The range's first segment always stays.
         var (count, bytes, fittingCount) = (Count, Bytes, segments.Length);
         foreach (var segment in segments)
             count += GetItemCount(segment);

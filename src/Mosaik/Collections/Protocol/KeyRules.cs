@@ -68,12 +68,13 @@ internal static class KeyRules
         _ => false,
     };
 
-    private static string? FindProblem(Type type) =>
-        type == typeof(float) || type == typeof(double) ? $"{type.GetDisplayName()} can serialize equal values differently, and "
-            + "NaN is not equal to itself"
-        : type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode)) ? $"{type.GetDisplayName()} can serialize equal "
-            + "values differently"
-        : null;
+    private static string? FindProblem(Type type)
+    {
+        if (type == typeof(float) || type == typeof(double))
+            return $"{type.GetDisplayName()} can serialize equal values differently, and NaN is not equal to itself";
+        var isJson = type == typeof(JsonElement) || type.IsAssignableTo(typeof(JsonNode));
+        return isJson ? $"{type.GetDisplayName()} can serialize equal values differently" : null;
+    }
 
     private static string? FindProblem(ITypeShape shape, HashSet<Type> visitedTypes)
     {

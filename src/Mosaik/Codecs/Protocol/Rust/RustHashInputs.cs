@@ -9,8 +9,6 @@ using PolyType.Abstractions;
 namespace Mosaik.Codecs.Protocol.Rust;
 
 /// <summary>Converts an encoded value to the bytes that Rust's <c>Hash</c> trait feeds to a hasher.</summary>
-/// <param name="value">The value's encoding.</param>
-/// <param name="hashInput">Receives the hash input.</param>
 internal delegate void HashInputWriter(ref PostcardReader value, ref PostcardWriter hashInput);
 
 /// <summary>

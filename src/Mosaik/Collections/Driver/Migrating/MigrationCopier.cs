@@ -6,11 +6,13 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// Converts the items of a migration's source collection and writes them to the target collection. Only the target's leader writes.
-/// Progress is stored as a <see cref="MigrationRecord"/> in a replicated register (docs/protocol/migrations.md#copying). Each command adds
-/// one item, so an interrupted copy resumes at the target's item count if the digest of the commands is unchanged.
+/// Copies the items of an old collection (the <i>source</i>) into a new one (the <i>target</i>), on the target's leader. Where possible, the
+/// source is first <i>sealed</i> (made read-only). The copier converts each item into one command, saves the commands' digest in a
+/// <see cref="MigrationRecord"/>, writes the commands, and marks the record as complete. The record is kept in a replicated register, so a
+/// later leader that computes the same digest can resume at the target's item count (docs/protocol/migrations.md#copying).
 /// </summary>
-internal sealed class MigrationCopier(CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<Func<byte[], int>> createScratchReplica)
+internal sealed class MigrationCopier(
+    CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<Func<byte[], int>> createScratchReplica)
 {
     private const int MaxBatchItems = 4096;
     private const int MaxBatchBytes = 1 << 20;
@@ -56,17 +58,22 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         var term = target.Group.When.Status.Current.Core.Term;
         var storedRecord = await progressRegister.GetAsync(cancellationToken).ConfigureAwait(false);
         var record = storedRecord.HasValue ? MigrationRecord.Parse(storedRecord.Value) : null;
-        if (!await IsLeaderInTermAsync(term, cancellationToken).ConfigureAwait(false) || (record is { IsComplete: true } && target.ContainsRevision(record.TargetRevision)))
+        if (!await IsLeaderInTermAsync(term, cancellationToken).ConfigureAwait(false))
+            return null;
+        if (record is { IsComplete: true } && target.ContainsRevision(record.TargetRevision))
             return null;
         await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
-        var isSealed = source.SharedInstance.Group.IsSealed; // sealed means read-only; check this first, so that the state below is final
+        var isSealed = source.SharedInstance.Group.IsSealed; // read this first: if it is true, the state below is final
         var sourceState = source.State;
-        if (record is not { IsComplete: false } && !CanTargetReceiveCopy)
+        var isResuming = record is { IsComplete: false };
+        if (!isResuming && !CanTargetReceiveCopy)
         {
             // Check whether a restored target is already a complete copy. A sealed source cannot have changed since it was copied. Each
             // copied item increments the target's revision, so a backup taken during the copy has a revision below the item count.
-            var isCompleteCopy = IsTargetRestored && record is null && isSealed && target.ContainsRevision((ulong)Convert(source).Count);
-            if (sourceState.Items.Count > 0 && !isCompleteCopy && !(IsTargetRestored && target.Options.IgnoreLateWrites))
+            var isRestoredWithoutRecord = IsTargetRestored && record is null;
+            var isCompleteCopy = isRestoredWithoutRecord && isSealed && target.ContainsRevision((ulong)Convert(source).Count);
+            var mayLackItems = sourceState.Items.Count > 0 && !isCompleteCopy;
+            if (mayLackItems && !(IsTargetRestored && target.Options.IgnoreLateWrites))
             {
                 throw new MigrationFailedException("both collections have items, and a migration needs an empty target; migrate to a new name, "
                     + (IsTargetRestored ? "or set IgnoreLateWrites to keep the restored collection as it is" : "or remove the declaration"));
@@ -81,7 +88,12 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
             return null;
         var commands = Convert(source);
         if (target.CustomStateMachine is IFeatureLevels<byte[]> levels && commands.Count > 0)
-            await target.Group.ActivateFeatureLevelAsync(commands.Max(command => levels.GetFeatureLevel(command, CommandCodec.Instance)), cancellationToken).ConfigureAwait(false);
+        {
+            // The target's group must first enable the newest state machine feature that the commands use.
+            var requiredLevel = commands.Max(command => levels.GetFeatureLevel(command, CommandCodec.Instance));
+            await target.Group.ActivateFeatureLevelAsync(requiredLevel, cancellationToken).ConfigureAwait(false);
+        }
+
         var digest = MigrationPlan.ComputeDigest(commands);
         var copiedDigest = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
 
@@ -94,7 +106,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
             return null;
         }
 
-        if (copiedDigest != digest)
+        if (copiedDigest != digest) // there is no partial copy of these commands, so start from the beginning
         {
             await ClearAsync(term, cancellationToken).ConfigureAwait(false);
             if (!await TrySaveRecordAsync(new MigrationRecord(IsComplete: false, term.Value, digest)).ConfigureAwait(false))
@@ -102,15 +114,19 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         }
 
         await WriteAsync(commands, term, cancellationToken).ConfigureAwait(false);
-        var completedRecord = new MigrationRecord(IsComplete: true, term.Value, MigrationPlan.ComputeDigest(sourceState), sourceState.Revision, target.State.Revision) { KeepsSourceSealed = isSealed };
+        var sourceDigest = MigrationPlan.ComputeDigest(sourceState); // lets nodes detect later writes to the source
+        var completedRecord = new MigrationRecord(IsComplete: true, term.Value, sourceDigest, sourceState.Revision, target.State.Revision)
+        {
+            KeepsSourceSealed = isSealed,
+        };
         await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         return source.State.HasSameItemsAs(sourceState) && await TrySaveRecordAsync(completedRecord).ConfigureAwait(false) ? commands.Count : null;
 
         async Task<bool> TrySaveRecordAsync(MigrationRecord next)
         {
-            var (expected, replacement) = (storedRecord, new Optional<string>(next.Encode()));
-            storedRecord = replacement;
-            return await progressRegister.TryCompareExchangeAsync(expected, replacement, cancellationToken).ConfigureAwait(false);
+            var expected = storedRecord;
+            storedRecord = new Optional<string>(next.Encode());
+            return await progressRegister.TryCompareExchangeAsync(expected, storedRecord, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -128,7 +144,8 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     /// Marks the migration as complete without changing the target. Unless <paramref name="isCompleteCopy"/> is true, any items in the source are
     /// later reported as writes that the target lacks.
     /// </summary>
-    private async Task CompleteWithoutCopyAsync(CollectionState source, bool isCompleteCopy, Register<string> progressRegister, Optional<string> storedRecord, CancellationToken cancellationToken)
+    private async Task CompleteWithoutCopyAsync(
+        CollectionState source, bool isCompleteCopy, Register<string> progressRegister, Optional<string> storedRecord, CancellationToken cancellationToken)
     {
         var digest = isCompleteCopy || source.Items.Count == 0 ? MigrationPlan.ComputeDigest(source) : MigrationRecord.NoDigest;
         var record = new MigrationRecord(IsComplete: true, Term: 0, digest, source.Revision, target.State.Revision) { KeepsSourceSealed = isCompleteCopy };
@@ -145,7 +162,8 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     {
         if (target.State.Items.Count == 0)
             return;
-        var encodeClear = plan.EncodeClear ?? throw new MigrationFailedException("the converted value has changed since it was written, and it can be written only once; migrate to a new name");
+        var encodeClear = plan.EncodeClear ?? throw new MigrationFailedException(
+            "the converted value has changed since it was written, and it can be written only once; migrate to a new name");
         await target.Group.ExecuteAsLeaderAsync([encodeClear(default)], term, cancellationToken).ConfigureAwait(false);
     }
 
@@ -153,8 +171,9 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     {
         for (var next = target.State.Items.Count; next < commands.Count;)
         {
-            var (first, bytes) = (next, 0L);
-            while (next < commands.Count && next - first < MaxBatchItems && (next == first || bytes + commands[next].Length <= MaxBatchBytes))
+            var first = next++; // a batch has at least one command, however large
+            var bytes = (long)commands[first].Length;
+            while (next < commands.Count && next - first < MaxBatchItems && bytes + commands[next].Length <= MaxBatchBytes)
                 bytes += commands[next++].Length;
             await target.Group.ExecuteAsLeaderAsync([.. commands.GetRange(first, next - first)], term, cancellationToken).ConfigureAwait(false);
         }

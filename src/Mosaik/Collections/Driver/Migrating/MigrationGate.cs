@@ -52,11 +52,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
         }
     }
 
-    /// <summary>Starts a call when the gate opens.</summary>
-    /// <param name="arguments">The caller's arguments, for exceptions.</param>
-    /// <param name="start">Submits the call, without blocking.</param>
-    /// <param name="timeout">How long the call waits for the gate.</param>
-    /// <param name="cancellationToken">Cancels the call while it is waiting for the gate.</param>
+    /// <summary>Calls <paramref name="start"/>, which must not block, when the gate opens. The arguments are only for exceptions.</summary>
     public async ValueTask<T> RunWhenOpenAsync<TArguments, T>(TArguments arguments, Func<ValueTask<T>> start, TimeSpan timeout, CancellationToken cancellationToken)
     {
         var releaseSignal = new Signal(context.Scheduler, context.TimeProvider);

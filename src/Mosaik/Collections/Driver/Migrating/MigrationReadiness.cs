@@ -35,7 +35,12 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
         if (step == MigrationStep.RejectCalls)
             return ComponentReadiness.NotReady($"has stopped: {gate.ClosedReason}");
         if (_ignoresDependencies)
-            return Warning is { } warning ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") { IsOnlyWarning = true } : ComponentReadiness.Ready;
+        {
+            return Warning is { } warning
+                ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") { IsOnlyWarning = true }
+                : ComponentReadiness.Ready;
+        }
+
         var sourceReadiness = CheckDependency(handles.Source.SharedInstance, $"its source {handles.Source.StoreId:N}", readinessContext);
         var registerReadiness = CheckDependency(handles.ProgressRegister.SharedInstance, "the register with its progress", readinessContext);
         var worstDependency = sourceReadiness.State >= registerReadiness.State ? sourceReadiness : registerReadiness; // ordered by severity
@@ -45,7 +50,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             MigrationStep.AwaitRegister => registerReadiness,
             MigrationStep.AwaitTarget => CheckDependency(target, "the new collection", readinessContext),
             MigrationStep.VerifySourceName => ComponentReadiness.NotReady($"is not complete: {gate.ClosedReason}"),
-            MigrationStep.Open => worstDependency,
+            MigrationStep.Open => worstDependency, // the migration is complete
             _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.ClosedReason}"),
         };
         if (step == MigrationStep.Open)
@@ -55,7 +60,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
         return worstDependency.State > stepReadiness.State ? worstDependency : stepReadiness;
     }
 
-    /// <summary>Reports a migration that blocks calls to its target, or whose target lacks writes.</summary>
+    /// <summary>Returns a finding (a problem for the node's status report) if the migration blocks calls, or its target lacks writes.</summary>
     public IEnumerable<Finding> ReadFindings()
     {
         var warning = Warning;
@@ -68,7 +73,8 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
 
         // A reason has the form "cause; fix". It can contain the source's name, which other nodes must not learn if the source has a
         // collection secret.
-        var reason = warning ?? (handles.Source.SharedInstance.Options.Secret is null ? gate.ClosedReason : "the reason is private; see the readiness check of the reporting nodes");
+        var isSourcePrivate = handles.Source.SharedInstance.Options.Secret is not null;
+        var reason = warning ?? (isSourcePrivate ? "the reason is private; see the readiness check of the reporting nodes" : gate.ClosedReason);
         var parts = reason.Split("; ", 2);
         var fix = parts is [_, var advice] ? $"{char.ToUpperInvariant(advice[0])}{advice[1..]}." : "Let the rollout continue on all replicas, or roll it back.";
         var impact = warning is null ? $"Calls to {name} wait or fail on the reporting nodes." : $"{name} serves outdated data.";

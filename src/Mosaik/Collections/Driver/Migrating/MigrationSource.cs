@@ -6,8 +6,8 @@ using Mosaik.Groups.Protocol.Definitions;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// Keeps a migration's source collection sealed (read-only) on behalf of this node, and checks whether the source exists. Only a collection
-/// with a quorum (<c>Safety.Digest</c> is not null) can be sealed.
+/// The old collection from which a migration copies its items. This class keeps that source <i>sealed</i> (read-only), so that the copy
+/// misses no write, and checks whether the source exists. Only a collection with a quorum (<c>Safety.Digest</c> is not null) can be sealed.
 /// </summary>
 internal sealed class MigrationSource(CollectionReader source, GroupsContext context)
 {
@@ -29,12 +29,14 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
 
     /// <summary>Whether the source does not exist: its local log is empty, and no peer reports it as bootstrapped.</summary>
     public bool IsAbsent => !source.SharedInstance.Group.Quota.IsLoading && source.SharedInstance.Group.LogPosition.Index.IsZero
-        && !context.Definitions.Peers.Find(source.SharedInstance.Group.Definition, includeInferred: true).Exists(static peer => peer.HasFlags(GroupStateFlags.Bootstrapped));
+        && !context.Definitions.Peers.Find(source.SharedInstance.Group.Definition, includeInferred: true)
+            .Exists(static peer => peer.HasFlags(GroupStateFlags.Bootstrapped));
 
     private bool IsUnwritten => source.SharedInstance.State.Items.Count == 0
         && (source.SharedInstance.Group.IsOnline ? !WasWritten(source.SharedInstance) : IsAbsent);
 
-    public static bool WasWritten(CollectionInstance collection) => collection.Group.When.Status.Current.Core.History?.FirstWriteAt < AgreedClock.MaxTimestamp; // the maximum means no write
+    public static bool WasWritten(CollectionInstance collection) =>
+        collection.Group.When.Status.Current.Core.History is { } history && history.FirstWriteAt < AgreedClock.MaxTimestamp; // maximum: no write
 
     public static bool CanBeSealed(CollectionReader source) => source.SharedInstance.Options.Safety.Digest is not null;
 
@@ -55,7 +57,8 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     {
         if (!source.SharedInstance.Options.AllowBootstrap || !IsUnwritten)
             return null;
-        var (groups, description) = (context.Definitions, source.SharedInstance.Group.Definition.Description);
+        var openGroups = context.Definitions;
+        var description = source.SharedInstance.Group.Definition.Description; // the kind and types, without the name
         if (_similarStoredGroups is null && context.DataDirectory is { } data)
         {
             await data.Workers.RunAsync(() =>
@@ -66,10 +69,11 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
             }).ConfigureAwait(false);
         }
 
-        return (_similarStoredGroups ?? []).Where(storedGroup => groups.Find(storedGroup.Id) is null)
-            .Select(static storedGroup => $"the data directory has {storedGroup.Name ?? $"{storedGroup.Id:S}"}")
-            .Concat(groups.Peers.FindByDescription(description).Where(group => group.HasFlags(GroupStateFlags.Bootstrapped) && groups.Find(group.Id) is null)
-                .Select(static group => $"{group.Peer:N} has a collection"))
-            .FirstOrDefault();
+        var onDisk = (_similarStoredGroups ?? []).Where(group => openGroups.Find(group.Id) is null)
+            .Select(static group => $"the data directory has {group.Name ?? $"{group.Id:S}"}");
+        var onPeers = openGroups.Peers.FindByDescription(description)
+            .Where(group => group.HasFlags(GroupStateFlags.Bootstrapped) && openGroups.Find(group.Id) is null)
+            .Select(static group => $"{group.Peer:N} has a collection");
+        return onDisk.Concat(onPeers).FirstOrDefault();
     }
 }

@@ -10,11 +10,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// Runs the migration of one collection on this node. It polls the old collection (source), the new collection (target) and the register
-/// that records progress, lets <see cref="MigrationRule"/> choose the next step, and executes that step. A <see cref="MigrationGate"/>
-/// blocks calls to the target meanwhile. Late writes are writes to the source after it was copied. To prevent them, the source is sealed
-/// (made read-only) if it supports that. An unaware writer is a peer that does not declare the migration, and an unbonded peer is not
-/// connected to the group. The progress handle is a <c>Register</c> only if it is writable.
+/// Runs this node's part of a migration, which copies an old collection (the <i>source</i>) into a new one (the <i>target</i>) during a
+/// rolling update. A loop polls both collections and a replicated register with the progress record, and executes the step that
+/// <see cref="MigrationRule"/> chooses. The usual order is:
+/// <list type="number">
+/// <item>Wait until there are no <i>unaware writers</i>: peers that can write but whose release does not declare the migration.</item>
+/// <item><i>Seal</i> the source (make it read-only), if the source supports that.</item>
+/// <item>Copy the items, or wait while the target's leader copies them.</item>
+/// <item>Open the <see cref="MigrationGate"/>, which has blocked the application's calls to the target so far.</item>
+/// <item>Keep watching for <i>late writes</i>: writes to the source after the copy, which the target lacks.</item>
+/// </list>
 /// </summary>
 internal sealed class Migrator : IAsyncDisposable
 {
@@ -55,8 +60,10 @@ internal sealed class Migrator : IAsyncDisposable
 
     public Migrator(CollectionInstance target, MigrationHandles handles, MigrationCopier copier, GroupsContext context, ILogger logger)
     {
-        (_target, _initialHandles, _handles, _copier, _context, _logger) = (target, handles, handles, copier, context, logger);
-        (_tasks, _startedAt) = (new TaskSet(context.Scheduler), context.Now);
+        (_target, _copier, _context, _logger) = (target, copier, context, logger);
+        _initialHandles = _handles = handles;
+        _tasks = new TaskSet(context.Scheduler);
+        _startedAt = context.Now;
         _source = new MigrationSource(handles.Source, context) { RequiresSeal = true };
         _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
@@ -69,6 +76,8 @@ internal sealed class Migrator : IAsyncDisposable
 
     private StoreId SourceId => _handles.Source.StoreId;
 
+    private TimeSpan Elapsed => _context.Now - _startedAt;
+
     private bool AllowsSourceWrites => _target.Options.IgnoreLateWrites && (Gate.IsOpen || Gate.IsCopyComplete);
 
     /// <summary>
@@ -76,7 +85,7 @@ internal sealed class Migrator : IAsyncDisposable
     /// </summary>
     public bool TryUpgradeToWriter(MigrationHandles handles)
     {
-        if (_handles.ProgressRegister is Register<string> || handles.ProgressRegister is not Register<string>)
+        if (IsWritable(_handles) || !IsWritable(handles))
             return false;
         _handles = handles;
         return true;
@@ -94,6 +103,8 @@ internal sealed class Migrator : IAsyncDisposable
         _stopSource.Dispose();
     }
 
+    private static bool IsWritable(MigrationHandles handles) => handles.ProgressRegister is Register<string>; // not just a RegisterReader
+
     private async Task RunAsync()
     {
         var pollDelay = new Signal(_context.Scheduler, _context.TimeProvider);
@@ -102,9 +113,11 @@ internal sealed class Migrator : IAsyncDisposable
             while (_target.Group.State != Groups.GroupState.Terminated)
             {
                 await AdvanceAndHandleErrorsAsync().ConfigureAwait(false);
-                _source.RequiresSeal = _readiness.Step != MigrationStep.RejectCalls && !AllowsSourceWrites; // a failed migration must let the old release write again
-                // RejectCalls and Open are the two final steps.
-                await pollDelay.WaitAsync(_readiness.Step >= MigrationStep.RejectCalls ? IdlePollInterval : BusyPollInterval, _stopSource.Token).ConfigureAwait(false);
+
+                // A failed migration (RejectCalls) must let the old release write to the source again.
+                _source.RequiresSeal = _readiness.Step != MigrationStep.RejectCalls && !AllowsSourceWrites;
+                var isFinalStep = _readiness.Step is MigrationStep.RejectCalls or MigrationStep.Open;
+                await pollDelay.WaitAsync(isFinalStep ? IdlePollInterval : BusyPollInterval, _stopSource.Token).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (_stopSource.IsCancellationRequested)
@@ -138,7 +151,8 @@ internal sealed class Migrator : IAsyncDisposable
 
     private async Task AdvanceAsync(MigrationHandles handles)
     {
-        var (wasSealed, isRecordCurrent) = (_source.IsSealed, handles.ProgressRegister.SharedInstance.Group.When.Status.Current.Core.IsSettled);
+        var wasSealed = _source.IsSealed;
+        var isRecordCurrent = handles.ProgressRegister.SharedInstance.Group.When.Status.Current.Core.IsSettled;
         var record = handles.ReadRecord();
         Gate.IsCopyComplete = record is { IsComplete: true } && _target.ContainsRevision(record.TargetRevision);
         var hasLateWrites = record is { IsComplete: true } ? await HasLateWritesAsync(handles.Source, record).ConfigureAwait(false) : null;
@@ -148,29 +162,27 @@ internal sealed class Migrator : IAsyncDisposable
         var isSealed = wasSealed && _source.IsSealed;
         if (Gate.IsOpen)
         {
-            if (record is { KeepsSourceSealed: true } && !isSealed && !AllowsSourceWrites && _target.Group.IsOnline)
-                await _source.RequestSealAsync().ConfigureAwait(false);
-            if (hasLateWrites is true && _readiness.Warning is null)
-                CollectionsLog.LateWrites(_logger, _target.StoreId, SourceId);
-            _readiness.Warning = hasLateWrites is true ? LateWritesReason : null;
-            if (record is not { IsComplete: true } && handles.ProgressRegister is Register<string> register && register.When.Online().IsMet && handles.Source.When.Online().IsMet)
-                await _copier.RecreateLostRecordAsync(handles.Source, register, _stopSource.Token).ConfigureAwait(false);
+            await MonitorCompletedMigrationAsync(handles, record, isSealed, hasLateWrites is true).ConfigureAwait(false);
             return;
         }
 
-        if (handles.Source.SharedInstance.BlockingSuspension is { Kind: SuspensionKind.DefinitionConflict } conflict)
+        var source = handles.Source.SharedInstance;
+        if (source.BlockingSuspension is { Kind: SuspensionKind.DefinitionConflict } conflict) // the source exists with other types or options
         {
-            FailMigration($"its source cannot be opened, because {conflict.Cause}; {conflict.Fix ?? CollectionMigration.SourceMismatchHint}", null);
+            FailMigration($"its source cannot be opened, because {conflict.Cause}; {conflict.Fix ?? CollectionMigration.SourceMismatchHint}");
             return;
         }
 
-        var sourceWriters = isSealed ? [] : handles.FindWritersWithoutMigration(handles.Source.SharedInstance, _context, includesUnbonded: _context.Now - _startedAt < ConnectTimeout);
+        // Find the unaware writers. An unbonded peer advertises the collection but is not connected to its group.
+        var sourceWriters = isSealed ? [] : handles.FindWritersWithoutMigration(source, _context, includesUnbonded: Elapsed < ConnectTimeout);
         var targetWriters = handles.FindWritersWithoutMigration(_target, _context, includesUnbonded: false);
         _targetWriterFirstSeenAt = targetWriters.ToDictionary(static peer => peer, peer => _targetWriterFirstSeenAt.GetValueOrDefault(peer, _context.Now));
         if (record is null && sourceWriters.Count == 0 && await BlockIfSourceMisspelledAsync().ConfigureAwait(false))
             return;
-        var isRestoredWithoutSource = _copier.IsTargetRestored && _target.Group.IsOnline && isRecordCurrent
-            && !handles.Source.SharedInstance.Options.AllowBootstrap && _context.Now - _startedAt >= ConnectTimeout && _source.IsAbsent;
+
+        // A backup may have restored only the target. If no node has the source and it may not be created, it will never come online.
+        var isRestored = _copier.IsTargetRestored && _target.Group.IsOnline && isRecordCurrent;
+        var isRestoredWithoutSource = isRestored && !source.Options.AllowBootstrap && Elapsed >= ConnectTimeout && _source.IsAbsent;
         var step = new MigrationRule
         {
             Progress = record,
@@ -180,7 +192,7 @@ internal sealed class Migrator : IAsyncDisposable
             MustSealSource = !isSealed && !AllowsSourceWrites && MigrationSource.CanBeSealed(handles.Source),
             IsRestoredWithoutSource = isRestoredWithoutSource,
             IsTargetOnline = _target.Group.IsOnline,
-            IsTargetLeader = _target.Group.IsLeader && handles.ProgressRegister is Register<string>,
+            IsTargetLeader = _target.Group.IsLeader && IsWritable(handles),
             TargetRevision = _target.State.Revision,
             IsCopyDiscarded = record is { IsComplete: true } && !_target.ContainsRevision(record.TargetRevision),
             IsTargetEmpty = _copier.CanTargetReceiveCopy,
@@ -193,17 +205,30 @@ internal sealed class Migrator : IAsyncDisposable
             _readiness.IgnoreDependencies();
     }
 
+    private async Task MonitorCompletedMigrationAsync(MigrationHandles handles, MigrationRecord? record, bool isSealed, bool hasLateWrites)
+    {
+        var hasLostSeal = record is { KeepsSourceSealed: true } && !isSealed;
+        if (hasLostSeal && !AllowsSourceWrites && _target.Group.IsOnline)
+            await _source.RequestSealAsync().ConfigureAwait(false);
+        if (hasLateWrites && _readiness.Warning is null)
+            CollectionsLog.LateWrites(_logger, _target.StoreId, SourceId);
+        _readiness.Warning = hasLateWrites ? LateWritesReason : null;
+        if (record is { IsComplete: true })
+            return;
+        if (handles.ProgressRegister is Register<string> register && register.When.Online().IsMet && handles.Source.When.Online().IsMet)
+            await _copier.RecreateLostRecordAsync(handles.Source, register, _stopSource.Token).ConfigureAwait(false);
+    }
+
     private async Task<bool> BlockIfSourceMisspelledAsync()
     {
-        if (_target.Options.AllowEmptyStart || _target.Group.Quota.IsLoading || !_copier.CanTargetReceiveCopy
-            || await _source.FindIntendedSourceAsync().ConfigureAwait(false) is not { } similarCollection)
-        {
+        if (_target.Options.AllowEmptyStart || _target.Group.Quota.IsLoading || !_copier.CanTargetReceiveCopy)
             return false;
-        }
+        if (await _source.FindIntendedSourceAsync().ConfigureAwait(false) is not { } similarCollection)
+            return false;
 
         // Wait before reporting a wrong source name, because the application may still be starting and about to open the similar
         // collection.
-        if (_context.Now - _startedAt < AnnouncementTimeout)
+        if (Elapsed < AnnouncementTimeout)
         {
             BlockCalls(MigrationStep.VerifySourceName, $"this node is looking for its source {SourceId:N}");
             return true;
@@ -211,13 +236,14 @@ internal sealed class Migrator : IAsyncDisposable
 
         FailMigration(
             $"its source {SourceId:N} was never written, but {similarCollection} with the same types; correct the name or the secret of the source, or set "
-            + "AllowEmptyStart on the new collection", null);
+            + "AllowEmptyStart on the new collection");
         return true;
     }
 
     private async Task ExecuteStepAsync(MigrationStep step, MigrationHandles handles, List<PeerId> writersWithoutMigration)
     {
-        if (step is MigrationStep.AwaitRollout or MigrationStep.Seal or MigrationStep.Copy && _lastConversion is (var lastSourceState, HasFailed: true) && handles.Source.State.HasSameItemsAs(lastSourceState))
+        var runsConversion = step is MigrationStep.AwaitRollout or MigrationStep.Seal or MigrationStep.Copy;
+        if (runsConversion && _lastConversion is (var lastSourceState, HasFailed: true) && handles.Source.State.HasSameItemsAs(lastSourceState))
             return; // the same data would fail in the same way
         switch (step)
         {
@@ -228,7 +254,7 @@ internal sealed class Migrator : IAsyncDisposable
                 await _target.Group.Loop.PostAsync(() => status.Publish(status.Current)).ConfigureAwait(false); // re-evaluates conditions such as When.Online()
                 break;
             case MigrationStep.RejectCalls:
-                FailMigration(LateWritesReason, null);
+                FailMigration(LateWritesReason);
                 break;
             case MigrationStep.AwaitRollout:
                 DryRun(handles.Source);
@@ -241,7 +267,8 @@ internal sealed class Migrator : IAsyncDisposable
                 if (handles.ReadRecord() is null)
                     DryRun(handles.Source); // test the conversion first, because sealing irreversibly raises the source's state machine version
                 var blocker = await _source.RequestSealAsync().ConfigureAwait(false);
-                var sealReason = $"its source {SourceId:N} has to be sealed first, {(blocker is null ? "which needs a leader and a complete voter set" : $"but {blocker}")}";
+                var detail = blocker is null ? "which needs a leader and a complete voter set" : $"but {blocker}";
+                var sealReason = $"its source {SourceId:N} has to be sealed first, {detail}";
                 if (Gate.ClosedReason != sealReason)
                     CollectionsLog.MigrationPending(_logger, _target.StoreId, sealReason);
                 BlockCalls(step, sealReason);
@@ -279,6 +306,7 @@ internal sealed class Migrator : IAsyncDisposable
         _nextDryRunAt = _context.Now + IdlePollInterval + (10 * (_context.Now - startedAt)); // the source keeps changing; limit dry runs to 10% of a core
     }
 
+    /// <summary>Whether the source differs from what was copied, or null if the source is offline and was not checked yet.</summary>
     private async Task<bool?> HasLateWritesAsync(CollectionReader source, MigrationRecord record)
     {
         if (_target.Options.IgnoreLateWrites)
@@ -292,9 +320,16 @@ internal sealed class Migrator : IAsyncDisposable
         }
 
         var state = source.SharedInstance.State;
-        if (_lastLateWriteCheck is not { } lateWriteCheck || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasSameItemsAs(lateWriteCheck.Source)))
-            _lastLateWriteCheck = lateWriteCheck = (state, record, MigrationHandles.HasSourceChanged(state, record));
-        return lateWriteCheck.HasChanged;
+        if (_lastLateWriteCheck is { } lastCheck)
+        {
+            var isStateCurrent = source.When.Online().IsMet || _source.IsSealed;
+            if (!isStateCurrent || state.HasSameItemsAs(lastCheck.Source))
+                return lastCheck.HasChanged;
+        }
+
+        var hasChanged = MigrationHandles.HasSourceChanged(state, record);
+        _lastLateWriteCheck = (state, record, hasChanged);
+        return hasChanged;
     }
 
     private void BlockCalls(MigrationStep step, string reason)
@@ -303,7 +338,7 @@ internal sealed class Migrator : IAsyncDisposable
         _readiness.Step = step;
     }
 
-    private void FailMigration(string reason, Exception? cause)
+    private void FailMigration(string reason, Exception? cause = null)
     {
         if (Gate.ClosedReason != reason)
             CollectionsLog.MigrationStopped(_logger, cause, _target.StoreId, SourceId, reason);

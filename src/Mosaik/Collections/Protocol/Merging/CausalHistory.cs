@@ -6,8 +6,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Summarizes which log entries a collection's state reflects: the entries of its own log, and the entries that were merged from other logs
-/// after network partitions. It is sent and stored with each snapshot. A lineage id distinguishes logs that were bootstrapped separately.
+/// Summarizes which log entries a collection's state reflects, and is sent and stored with each snapshot. When a network partition heals,
+/// one side's log wins, and a member of the other side merges its rolled-back entries into that log. The member announces this with
+/// <i>markers</i> (special log entries): Claim or Takeover when it starts, Versions before each batch, and Done at the end. A state therefore
+/// reflects its own log plus the merged entries. A <i>lineage</i> is an id that distinguishes logs that were bootstrapped separately.
 /// </summary>
 internal sealed class CausalHistory(TermHistory terms)
 {
@@ -54,8 +56,12 @@ internal sealed class CausalHistory(TermHistory terms)
     /// Infers another log's history from one entry of that log. If all local merges happened before the two logs diverged, the result
     /// includes those merges.
     /// </summary>
-    public CausalHistory InferFrom(LogCursor entry) =>
-        terms.InferFrom(entry) is var otherTerms && LastMarkerIndex <= terms.FindLastCommonEntry(otherTerms)?.Index.Value ? WithTerms(otherTerms) : new(otherTerms);
+    public CausalHistory InferFrom(LogCursor entry)
+    {
+        var otherTerms = terms.InferFrom(entry);
+        var sharesAllMerges = terms.FindLastCommonEntry(otherTerms) is { } lastCommon && LastMarkerIndex <= lastCommon.Index.Value;
+        return sharesAllMerges ? WithTerms(otherTerms) : new CausalHistory(otherTerms);
+    }
 
     /// <summary>Returns the last entry of each term that extends past <paramref name="index"/>.</summary>
     public VersionVector GetTermEndsAfter(LogIndex index, UniqueId? lineage) => new(GetTermEnds(lineage).Where(end => end.Index > index.Value));
@@ -75,7 +81,8 @@ internal sealed class CausalHistory(TermHistory terms)
         return bytes.AsMemory(0, writer.Position);
     }
 
-    private CausalHistory WithTerms(TermHistory otherTerms) => new(otherTerms) { MergedEntries = MergedEntries, ClaimedEntries = ClaimedEntries, LastMarkerIndex = LastMarkerIndex };
+    private CausalHistory WithTerms(TermHistory otherTerms) =>
+        new(otherTerms) { MergedEntries = MergedEntries, ClaimedEntries = ClaimedEntries, LastMarkerIndex = LastMarkerIndex };
 
     private IEnumerable<EntryId> GetTermEnds(UniqueId? lineage) =>
         terms.TermEnds.Select(end => EntryId.Create(end.Term, end.Index.Value, lineage)).Where(static end => end.Term != 0);

@@ -4,11 +4,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Retains past states of a collection for merging after a network partition. A merge replays log entries from a checkpoint to reconstruct
-/// the state at the fork point, where the two sides' logs diverged. A few checkpoints are kept within the retained log. When a member
-/// becomes unreachable, a checkpoint from shortly before is pinned. A pinned checkpoint survives log compaction, together with a copy of
-/// the entries that follow it. Checkpoints share unchanged items.
+/// Retains past states of a collection (<i>checkpoints</i>), oldest first. Merging the two sides of a network partition needs the state at
+/// the <i>fork point</i>, the last entry that both logs share. That state is rebuilt by replaying log entries from an earlier checkpoint.
 /// </summary>
+/// <remarks>
+/// A checkpoint is normally released when compaction removes the entries that follow it. A partition can last longer than that. So when a
+/// member becomes unreachable, a checkpoint from shortly before is <i>pinned</i> for that member: until the pin expires, the checkpoint
+/// survives compaction, with a saved copy of the entries that follow it. Checkpoints are cheap, because they share unchanged items.
+/// </remarks>
 internal sealed class Checkpoints(SnapshotSyncOptions options)
 {
     private const int CheckpointsPerLog = 4;
@@ -27,8 +30,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     /// <summary>Takes a checkpoint if one is due, and saves the entries of pinned checkpoints before the log is compacted.</summary>
     public void Advance(CollectionState state, long appliedBytes, ILogStore log, LogIndex compactionIndex, TimeSpan now)
     {
-        if (_checkpoints is not [.., { SavedEntries: null } newest] || newest.Index < compactionIndex.Value
-            || state.Revision - newest.Index > (ulong)(options.RetainedWrites / CheckpointsPerLog) || appliedBytes - _appliedBytesAtLastCheckpoint > options.RetainedBytes / CheckpointsPerLog)
+        if (IsCheckpointDue(state.Revision, appliedBytes, compactionIndex))
         {
             _checkpoints.Add(new Checkpoint(state, now));
             _appliedBytesAtLastCheckpoint = appliedBytes;
@@ -45,13 +47,13 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     /// </summary>
     public void RemoveExpired(TimeSpan now)
     {
-        for (var i = 0; i < _checkpoints.Count && _checkpoints[i].SavedEntries is not null; i++)
+        for (var i = 0; i < _checkpoints.Count && _checkpoints[i].IsOlderThanLog; i++)
         {
             if (_checkpoints[i].PinnedUntil <= now)
                 _checkpoints.RemoveAt(i--);
         }
 
-        while (_checkpoints.Count > MaxCheckpointsOlderThanLog && _checkpoints[MaxCheckpointsOlderThanLog].SavedEntries is not null)
+        while (_checkpoints.Count > MaxCheckpointsOlderThanLog && _checkpoints[MaxCheckpointsOlderThanLog].IsOlderThanLog)
             _checkpoints.Remove(_checkpoints.Take(MaxCheckpointsOlderThanLog + 1).MinBy(static c => c.PinnedUntil)!); // the list is not empty
     }
 
@@ -61,12 +63,13 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     public void OnUnreachable(PeerId peer, TimeSpan now)
     {
         UpdatePinExpiry(peer, now + MaxPartitionDuration);
-        var checkpointBeforeOutage = _checkpoints.FindLast(c => c.SavedEntries is null && c.TakenAt <= now - MaxFailureDetectionTime) ?? _checkpoints.Find(static c => c.SavedEntries is null);
+        var checkpointBeforeOutage = _checkpoints.FindLast(c => !c.IsOlderThanLog && c.TakenAt <= now - MaxFailureDetectionTime)
+            ?? _checkpoints.Find(static c => !c.IsOlderThanLog);
         checkpointBeforeOutage?.Pin(peer, now + MaxPartitionDuration);
 
         // If a snapshot has recently replaced the log, the member may have diverged before that. Also pin a checkpoint of the old log.
-        if (_checkpoints.FindLast(static c => c.SavedEntries is not null) is { } earlierCheckpoint && !(checkpointBeforeOutage?.TakenAt <= now - MergeGracePeriod))
-            earlierCheckpoint.Pin(peer, now + MaxPartitionDuration);
+        if (checkpointBeforeOutage is null || checkpointBeforeOutage.TakenAt > now - MergeGracePeriod)
+            _checkpoints.FindLast(static c => c.IsOlderThanLog)?.Pin(peer, now + MaxPartitionDuration);
     }
 
     /// <summary>Lets a reconnected member's pins expire after a grace period, which leaves time for the merge.</summary>
@@ -88,10 +91,14 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         {
             // A checkpoint is redundant if it can be rebuilt from the previous checkpoint's saved entries. Move its pins to the previous
             // checkpoint.
-            if (retainedCheckpoints is [.., { SavedEntries: { } savedEntries } earlierCheckpoint] && earlierCheckpoint.Index + (ulong)savedEntries.Count >= forkIndex)
+            if (retainedCheckpoints is [.., { SavedEntries: { } savedEntries } previous] && previous.Index + (ulong)savedEntries.Count >= forkIndex)
             {
-                foreach (var (peer, expiresAt) in checkpoint.Pins.Where(k => !(earlierCheckpoint.Pins.TryGetValue(k.Key, out var existingExpiry) && existingExpiry > k.Value)))
-                    earlierCheckpoint.Pin(peer, expiresAt);
+                foreach (var (peer, expiresAt) in checkpoint.Pins)
+                {
+                    if (!previous.Pins.TryGetValue(peer, out var existingExpiry) || existingExpiry <= expiresAt)
+                        previous.Pin(peer, expiresAt);
+                }
+
                 continue;
             }
 
@@ -119,8 +126,11 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         _checkpoints.Where(c => c.Pins.Any(pin => pin.Key != peer && pin.Value > now)).Select(static c => c.State);
 
     /// <summary>Returns the entries in an index range, or null if some are no longer retained or they are too large to send.</summary>
-    public LogSuffix? GetSuffix(ulong afterIndex, ulong lastIndex, ILogStore log) =>
-        ReadEntries(afterIndex, lastIndex, log, LogSuffix.MaxBytes) is [_, ..] entries && afterIndex + (ulong)entries.Count == lastIndex ? new(afterIndex, entries) : null;
+    public LogSuffix? GetSuffix(ulong afterIndex, ulong lastIndex, ILogStore log)
+    {
+        var entries = ReadEntries(afterIndex, lastIndex, log, LogSuffix.MaxBytes);
+        return entries.Count > 0 && afterIndex + (ulong)entries.Count == lastIndex ? new LogSuffix(afterIndex, entries) : null;
+    }
 
     /// <summary>
     /// Returns the checkpoints and entries that cover the log from an index on. There may be gaps between the ranges. The last range holds
@@ -128,8 +138,19 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     /// </summary>
     public List<RetainedRange> GetRetainedRanges(ulong index, ILogStore log, CollectionState state)
     {
-        var ranges = _checkpoints.Select((c, i) => (c.State, Next: i + 1 < _checkpoints.Count ? _checkpoints[i + 1].Index : state.Revision)).Where(c => c.Next > index);
-        return [.. ranges.Select(c => new RetainedRange(c.State, ReadEntries(c.State.Revision, c.Next, log))).Where(r => r.EndIndex >= index), new(state, [])];
+        var ranges = _checkpoints
+            .Select((c, i) => (c.State, NextIndex: i + 1 < _checkpoints.Count ? _checkpoints[i + 1].Index : state.Revision))
+            .Where(c => c.NextIndex > index)
+            .Select(c => new RetainedRange(c.State, ReadEntries(c.State.Revision, c.NextIndex, log)));
+        return [.. ranges.Where(range => range.EndIndex >= index), new RetainedRange(state, [])];
+    }
+
+    private bool IsCheckpointDue(ulong revision, long appliedBytes, LogIndex compactionIndex)
+    {
+        if (_checkpoints is not [.., { IsOlderThanLog: false } newest] || newest.Index < compactionIndex.Value)
+            return true; // the log would be left without a checkpoint
+        return revision - newest.Index > (ulong)(options.RetainedWrites / CheckpointsPerLog)
+            || appliedBytes - _appliedBytesAtLastCheckpoint > options.RetainedBytes / CheckpointsPerLog;
     }
 
     /// <summary>
@@ -139,8 +160,14 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     private List<LogEntry> ReadEntries(ulong afterIndex, ulong lastIndex, ILogStore log, long maxBytes = long.MaxValue)
     {
         var entries = new List<LogEntry>();
-        for (var index = afterIndex + 1; index <= lastIndex && FindEntry(index, log) is { } entry && (maxBytes -= LogSuffix.GetSize(entry)) >= 0; index++)
+        for (var index = afterIndex + 1; index <= lastIndex && FindEntry(index, log) is { } entry; index++)
+        {
+            maxBytes -= LogSuffix.GetSize(entry);
+            if (maxBytes < 0)
+                break;
             entries.Add(entry);
+        }
+
         return entries;
     }
 
@@ -178,6 +205,8 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
 
         /// <summary>A copy of the entries that follow the checkpoint, or null while the log still contains them.</summary>
         public IReadOnlyList<LogEntry>? SavedEntries { get; set; }
+
+        public bool IsOlderThanLog => SavedEntries is not null;
 
         public void Pin(PeerId peer, TimeSpan expiresAt)
         {

@@ -7,17 +7,22 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Estimates the fork point: the last entry that two logs shared before a network partition. Comparing the logs' term histories normally
-/// gives the exact point, but Rust members (legacy peers) send no term history, and two Rust leaders can use the same term. The estimate is
-/// the last local entry that could have been replicated to the other side.
+/// Estimates the <i>fork point</i>: the last entry that two logs shared before a network partition in which both sides accepted writes. When
+/// the other side's log wins, the local entries after the fork point must be merged into that log.
 /// </summary>
+/// <remarks>
+/// Between .NET members, comparing the <i>term histories</i> (the last entry of each term, part of a <see cref="CausalHistory"/>) gives the
+/// exact point. Members that run the Rust implementation (<i>legacy peers</i>) send no term history, and two Rust leaders can use the same
+/// term. This class therefore watches commits and <i>bonds</i> (connections between members) through its <c>On…</c> methods, and tracks the
+/// last local entry that could have reached the members that were lost. <see cref="Estimate"/> uses that entry as a bound.
+/// </remarks>
 internal sealed class ForkEstimator
 {
     private const int MaxUniqueTerms = 256;
 
     private static readonly TimeSpan NewBondMaxAge = TimeSpan.FromSeconds(10);
 
-    private readonly LogTimeline _timeline = new();
+    private readonly LogTimeline _timeline = new(); // where the log ended, and who was the leader, at past times
 
     // The terms that had a .NET leader. Each such term is unique: no other leader has used it.
     private readonly List<Term> _uniqueTerms = [];
@@ -39,20 +44,20 @@ internal sealed class ForkEstimator
     private bool _hasStarted;
     private bool _hasCommitted;
 
-    /// <summary>
-    /// Whether a bond (a connection between two members) is so recent that the peer's log may still turn out to have diverged.
-    /// </summary>
+    /// <summary>Whether a bond is so recent that the peer's log may still turn out to have diverged.</summary>
     public static bool IsNewBond(BondView bond, TimeSpan now) => now < bond.EstablishedAt + NewBondMaxAge;
 
     /// <summary>
-    /// Reconstructs a Rust leader's causal history (a summary of the entries that its state reflects) from its last known entry,
-    /// <paramref name="end"/>. All later entries have that leader's term. Returns null if the leader runs .NET or the entry does not fit
-    /// the snapshot.
+    /// Reconstructs a Rust leader's history from its last known entry, <paramref name="end"/>. All later entries have that leader's term.
+    /// Returns null if the leader runs .NET, or the entry cannot be part of the snapshot that ends at <paramref name="lastIncluded"/>.
     /// </summary>
-    public static CausalHistory? InferRustLeaderHistory(ISyncHost host, CausalHistory localHistory, LogCursor? end, LogCursor lastIncluded) =>
-        !HasDotNetLeader(host) && end is { } lastEntry && (lastEntry == lastIncluded || (lastEntry.Index < lastIncluded.Index && lastEntry.Term <= lastIncluded.Term))
-            ? localHistory.InferFrom(lastEntry)
-            : null;
+    public static CausalHistory? InferRustLeaderHistory(ISyncHost host, CausalHistory localHistory, LogCursor? end, LogCursor lastIncluded)
+    {
+        if (HasDotNetLeader(host) || end is not { } lastEntry)
+            return null;
+        var precedesSnapshotEnd = lastEntry.Index < lastIncluded.Index && lastEntry.Term <= lastIncluded.Term;
+        return lastEntry == lastIncluded || precedesSnapshotEnd ? localHistory.InferFrom(lastEntry) : null;
+    }
 
     public bool IsUniqueTerm(Term term) => _uniqueTerms.LastIndexOf(term) >= 0;
 
@@ -65,14 +70,20 @@ internal sealed class ForkEstimator
     /// (<paramref name="forkFromTerms"/>), the leader's <paramref name="upperBound"/>, and the last entry that this node could have
     /// replicated.
     /// </summary>
-    public (LogCursor? Fork, bool IsExact) Estimate(ISyncHost host, CausalHistory localHistory, CausalHistory? remoteHistory, LogCursor? forkFromTerms, LogCursor? upperBound)
+    public (LogCursor? Fork, bool IsExact) Estimate(
+        ISyncHost host, CausalHistory localHistory, CausalHistory? remoteHistory, LogCursor? forkFromTerms, LogCursor? upperBound)
     {
         // If the remote history has no term in common with the local history, it starts at a snapshot that came from Rust members.
         var isFromRust = forkFromTerms is null && host.HasHadLegacyPeer && (remoteHistory is not null || !HasDotNetLeader(host));
-        var lastReplicatedEntry = GetEarlier(_logEndAtIsolation, isFromRust && IsFromOtherSide(host, upperBound ?? remoteHistory?.Terms.TermEnds[0]) ? _lastEntryOnLostPeers : null);
+
+        // Nothing was replicated after this node became isolated. A Rust log from another side has at most what the lost members had.
+        var lastReplicatedEntry = GetEarlier(
+            _logEndAtIsolation,
+            isFromRust && IsFromOtherSide(host, upperBound ?? remoteHistory?.Terms.TermEnds[0]) ? _lastEntryOnLostPeers : null);
         if (lastReplicatedEntry == LogCursor.Zero || forkFromTerms == LogCursor.Zero)
-            return (LogCursor.Zero, true);
-        var fork = GetEarlier(forkFromTerms ?? remoteHistory?.Terms.FindLastEntry(host.Committed.Term), GetEarlier(upperBound, lastReplicatedEntry));
+            return (LogCursor.Zero, IsExact: true); // the logs share nothing
+        var boundFromTerms = forkFromTerms ?? remoteHistory?.Terms.FindLastEntry(host.Committed.Term);
+        var fork = GetEarlier(boundFromTerms, GetEarlier(upperBound, lastReplicatedEntry));
         return (fork, forkFromTerms is { } sharedEntry && AreEntriesUnique(host, localHistory, sharedEntry.Index));
     }
 
@@ -81,8 +92,12 @@ internal sealed class ForkEstimator
     {
         // After a restart, assume that the whole restored log may have been replicated.
         if (!_hasStarted)
-            (_logEndAtIsolation, _lastEntryOnLostPeers) = (host.Bonds.Count == 0 ? host.Log.Last : null, host.Log.Last);
-        _hasStarted = true;
+        {
+            _logEndAtIsolation = host.Bonds.Count == 0 ? host.Log.Last : null;
+            _lastEntryOnLostPeers = host.Log.Last;
+            _hasStarted = true;
+        }
+
         RecordLogEndAndLeader(host);
     }
 
@@ -109,9 +124,7 @@ internal sealed class ForkEstimator
             AddUniqueTerm(term);
     }
 
-    /// <summary>
-    /// Records a new connection. A peer whose log is already up to date receives further entries without requesting a catch-up.
-    /// </summary>
+    /// <summary>If the log has not grown during the isolation, the new peer may receive further entries without requesting a catch-up.</summary>
     public void OnBondUp(ISyncHost host, BondView bond)
     {
         if (host.Log.Last.Index.IsZero)
@@ -130,7 +143,7 @@ internal sealed class ForkEstimator
             return;
         var lastReceivedAt = bond.LastReceivedAt ?? host.Now;
         var lastEntry = host.HasHadLegacyPeer ? _timeline.EstimateLastReplicatedEntry(bond.Peer, lastReceivedAt) ?? _lastEntryOnLostPeers : host.Log.Last;
-        if (lastReceivedAt >= _firstDisconnect.At)
+        if (lastReceivedAt >= _firstDisconnect.At) // the peer was still reachable after the previous partition began, so this is a new one
             _firstDisconnect = (host.Now, host.Committed.Index);
 
         // Count only committed entries. An entry without a quorum may be missing from the log of the other side's new leader.
@@ -162,6 +175,7 @@ internal sealed class ForkEstimator
         _replicatingPeers.Clear();
     }
 
+    // Null means that there is no bound, so the other argument is returned.
     private static LogCursor? GetEarlier(LogCursor? first, LogCursor? second) => first is null || second?.Index < first.Value.Index ? second : first;
 
     private static bool HasDotNetLeader(ISyncHost host) =>
@@ -174,12 +188,15 @@ internal sealed class ForkEstimator
     private bool IsFromOtherSide(ISyncHost host, LogCursor? entry)
     {
         // The remote log extends the local log within the same term. This does not apply if the two logs were bootstrapped separately.
-        if (entry?.Term == host.Committed.Term && entry?.Index >= host.Committed.Index && !_lastEntryOnLostPeers.Index.IsZero)
+        var extendsLocalLog = entry is { } remoteEntry && remoteEntry.Term == host.Committed.Term && remoteEntry.Index >= host.Committed.Index;
+        if (extendsLocalLog && !_lastEntryOnLostPeers.Index.IsZero)
             return false;
 
         // If this node never saw a leader in the entry's term, the entry may come from a side that this node has not yet reconnected to.
         var lastLeaderTerm = _lastTwoTermsWithLeader.Last == host.Term ? _lastTwoTermsWithLeader.Previous : _lastTwoTermsWithLeader.Last;
         var isOtherSide = entry is { Term: var term } && term < host.Term && term > host.Log.Last.Term && term > lastLeaderTerm;
+
+        // A newly connected member that does not replicate the local log also suggests that a partition has just healed.
         foreach (var bond in host.Bonds)
             isOtherSide |= IsNewBond(bond, host.Now) && !_replicatingPeers.Contains(bond.Peer);
         return isOtherSide;

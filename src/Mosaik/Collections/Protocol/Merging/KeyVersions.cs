@@ -5,10 +5,13 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// A network partition can split a collection's log into two logs that must later be merged. For one such log, this class tracks the
-/// version of each key that has changed since the split. A version lists the last write to the key in each term. Its final element is the
-/// <i>origin</i>, the write that produced the value. A version <i>covers</i> a write if it lists that write or a later write of the same
-/// term (docs/protocol/collections.md#versions).
+/// <i>version</i> of each key that has changed since the split, so that a merge can tell which of two values is newer.
 /// </summary>
+/// <remarks>
+/// A version lists the last write to the key in each term, for example [(term 3, index 10), (term 5, index 14)]. Its final element is the
+/// <i>origin</i>, the write that produced the value. A version <i>covers</i> a write if it lists that write or a later write of the same
+/// term: the example covers (3, 8), but neither (3, 11) nor (4, 12). See docs/protocol/collections.md#versions.
+/// </remarks>
 internal sealed class KeyVersions
 {
     /// <summary>The maximum number of terms in a key's version. The oldest term is dropped first.</summary>
@@ -41,6 +44,8 @@ internal sealed class KeyVersions
         {
             var state = this[keyHash];
             var origin = version[^1];
+
+            // The announced value is stale if this log has already seen its origin, followed by a write that the version does not cover.
             var isStale = origin.IsCoveredBy(state.SeenWrites) && state.GetWritesSince(origin).Any(write => !write.IsCoveredBy(version));
             _announcedVersions[keyHash] = (version, isStale);
             if (state.IsOlderThan(version))
@@ -53,7 +58,9 @@ internal sealed class KeyVersions
     public void OnWritten(AppliedEntry entry, ulong keyHash, StoredItem itemWithKey)
     {
         var state = this[keyHash];
-        (state.ItemWithKey, state.StaleOverwrite, state.IsFromApplication) = (itemWithKey, null, !entry.IsMergeCommand);
+        state.ItemWithKey = itemWithKey;
+        state.StaleOverwrite = null;
+        state.IsFromApplication = !entry.IsMergeCommand;
         state.SetOrigin(FindAnnouncedVersion(entry, keyHash)?.Writes[^1] ?? entry.Id);
     }
 }
@@ -93,11 +100,7 @@ internal sealed class KeyState
     /// </summary>
     public IEnumerable<EntryId> GetWritesSince(EntryId write) => SeenWrites.Skip(Array.FindIndex(SeenWrites, seenWrite => seenWrite.Term == write.Term));
 
-    /// <summary>
-    /// Whether an announced version supersedes this log's value. Three conditions must hold. First, the version lists a write that this log
-    /// has not seen. Second, the version's origin (its final element) differs from <see cref="Origin"/>. Third, the version covers a later
-    /// write in the term of <see cref="Origin"/>, or covers <see cref="Origin"/> and every write that this log has seen since.
-    /// </summary>
+    /// <summary>Whether an announced version supersedes this log's value: it has a new value, written with knowledge of this log's value.</summary>
     public bool IsOlderThan(EntryId[] version)
     {
         var hasUnseenWrite = !version.All(write => write.IsCoveredBy(SeenWrites));
@@ -122,7 +125,13 @@ internal sealed class KeyState
     /// the write's term is already listed, only the later of the two writes is kept, at the end. The oldest terms are dropped so that at
     /// most <see cref="KeyVersions.MaxTerms"/> remain. A <c>default</c> write appends nothing.
     /// </summary>
-    public EntryId[] GetWritesEndingWith(EntryId write) => write == default ? SeenWrites
-        : SeenWrites is [] ? [write]
-        : [.. SeenWrites.Where(seenWrite => seenWrite.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), write.IsCoveredBy(SeenWrites) ? GetWritesSince(write).First() : write];
+    public EntryId[] GetWritesEndingWith(EntryId write)
+    {
+        if (write == default)
+            return SeenWrites;
+        if (SeenWrites is [])
+            return [write];
+        var latestOfTerm = write.IsCoveredBy(SeenWrites) ? GetWritesSince(write).First() : write;
+        return [.. SeenWrites.Where(seenWrite => seenWrite.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), latestOfTerm];
+    }
 }

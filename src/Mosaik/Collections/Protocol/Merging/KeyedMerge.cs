@@ -5,15 +5,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// A three-way merge of a keyed collection after a network partition: it merges the changes of the rolled-back local log into the winning
-/// remote log. A single-value collection is treated as having one key. Subclasses determine whether a key's local or remote value is newer.
-/// This class resolves the remaining conflicts, and proposes the result as commands.
+/// A three-way merge of a keyed collection after a network partition. The other side's (remote) log has won, and this class reapplies the
+/// changes of the rolled-back local log. Changes are relative to the <i>base</i>: the last entry that both logs share (the <i>fork</i>), or
+/// the last local entry that is already merged.
 /// </summary>
 /// <remarks>
-/// <c>Core</c> holds the <i>preview</i>: the committed state plus the pending changes, which the merge has yet to commit. Local readers see
-/// the preview, so their writes never disappear during a merge. The <i>fork</i> is the last entry that both logs share. The <i>base</i> is
-/// the fork, or the last local entry that is already merged. A key is passed as any item that has that key. Iterators of <c>int</c> yield
-/// the cost of each step, so that the work can run in slices.
+/// <list type="number">
+/// <item><see cref="ReplayLocal"/> replays the local log to learn which values it has overwritten.</item>
+/// <item><see cref="ResolveAll"/> lets the subclass choose each key's value. A result that differs from the committed value is a
+/// <i>pending change</i>. <c>Core</c> holds the <i>preview</i>: the committed state plus the pending changes. Local readers see the preview,
+/// so their writes do not disappear during the merge.</item>
+/// <item><see cref="BuildNextBatch"/> proposes the pending changes as commands, tagged to tell them from the application's commands.</item>
+/// <item><see cref="OnCommitted"/> updates the preview, because the application and other members keep writing meanwhile.</item>
+/// </list>
+/// A key is passed as any item that has that key, and a single-value collection has one key. Iterators of <c>int</c> yield the cost of each
+/// step, so that the work can run in slices.
 /// </remarks>
 internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
 {
@@ -55,7 +61,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         // Simulate the command on both states, because it may change only one of them. Removing a key whose insertion is pending changes
         // only the preview. Writing to a write-once cell whose value is pending changes only the committed state.
         var batch = new Batch();
-        foreach (var key in Simulate(command, GetPreview(0)).Concat(Simulate(command, state)).Select(static change => change.LatestItem))
+        foreach (var key in Simulate(command, GetPreview(revision: 0)).Concat(Simulate(command, state)).Select(static change => change.LatestItem))
         {
             if (batch.IsFull)
                 _unorderedKeyHashes.Add(HashKey(key));
@@ -84,8 +90,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     public override void OnProposalCompleted(bool isCommitted)
     {
         base.OnProposalCompleted(isCommitted);
-        foreach (var key in isCommitted ? [] : _inFlightKeys)
-            _pendingKeys.Enqueue(key);
+        if (!isCommitted)
+            _inFlightKeys.ForEach(_pendingKeys.Enqueue);
         _inFlightKeys.Clear();
     }
 
@@ -127,15 +133,21 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     /// <summary>Builds the preview by resolving every key that has changed locally, and every key in <paramref name="additionalKeys"/>.</summary>
     protected IEnumerable<int> ResolveAll(CollectionState state, Merge? unfinishedMerge, IEnumerable<StoredItem> additionalKeys)
     {
-        var local = ((unfinishedMerge as KeyedMerge)?.GetPreview(0) ?? state).Items;
-        var keys = Core.GetChanges(Replay.BaseItems, local).Concat(Core.GetChanges(Replay.ForkItems, Replay.BaseItems)).Select(static change => change.LatestItem);
+        var local = ((unfinishedMerge as KeyedMerge)?.GetPreview(revision: 0) ?? state).Items;
+        var changesSinceFork = Core.GetChanges(Replay.BaseItems, local).Concat(Core.GetChanges(Replay.ForkItems, Replay.BaseItems));
+        var keys = changesSinceFork.Select(static change => change.LatestItem);
         var resolvedKeys = new HashSet<UInt128>();
         var writes = new List<TreeChange<StoredItem>>();
         foreach (var key in keys.Concat(additionalKeys))
         {
             var remote = Core.Find(CommittedItems, key);
-            if (resolvedKeys.Add(HashKeyAndValue(key, null)) && Resolve(key, Core.Find(local, key), remote) is var result && !StoredItem.AreEqual(result, remote))
-                writes.Add(new TreeChange<StoredItem>(remote, result));
+            if (resolvedKeys.Add(HashKeyAndValue(key, item: null)))
+            {
+                var result = Resolve(key, Core.Find(local, key), remote);
+                if (!StoredItem.AreEqual(result, remote))
+                    writes.Add(new TreeChange<StoredItem>(remote, result));
+            }
+
             yield return 1;
         }
 
@@ -182,10 +194,12 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     {
         // An application command may write the value that the committed state already has. It then causes no committed change, but must
         // still override the pending change in the preview.
-        foreach (var change in !entry.IsMergeCommand && _unorderedKeyHashes.Count > 0 ? Simulate(entry.Command, GetPreview(0)) : [])
+        var mayOverridePendingChange = !entry.IsMergeCommand && _unorderedKeyHashes.Count > 0;
+        foreach (var change in mayOverridePendingChange ? Simulate(entry.Command, GetPreview(revision: 0)) : [])
         {
-            if (StoredItem.AreEqual(change.After, Core.Find(CommittedItems, change.LatestItem)) && _unorderedKeyHashes.Contains(HashKey(change.LatestItem)))
-                ApplyToPreview(entry, change.LatestItem, change.After);
+            var key = change.LatestItem;
+            if (StoredItem.AreEqual(change.After, Core.Find(CommittedItems, key)) && _unorderedKeyHashes.Contains(HashKey(key)))
+                ApplyToPreview(entry, key, change.After);
         }
 
         foreach (var change in Core.GetChanges(entry.Before, entry.After))
@@ -195,7 +209,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             _prerequisiteKeyHashes.Remove(HashKey(key));
             if (StoredItem.AreEqual(change.After, previewValue))
             {
-                PostponeTakeover(); // the merge is progressing, so this member need not take over as its proposer
+                PostponeTakeover(); // one member proposes the merge, and the others take over only if it makes no progress
             }
             else if (mayBeFromMerge && IsStale(entry, key, change.After) && Core.CanReplace(change.After))
             {
@@ -216,7 +230,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
 
     /// <summary>Whether a merge command has written a value that is older than the value in the preview.</summary>
     protected virtual bool IsStale(AppliedEntry entry, StoredItem key, StoredItem? value) =>
-        (entry.IsMergeCommand && _valuesOverwrittenDuringMerge.Contains(HashKeyAndValue(key, value))) || (MayOverlapOtherProposer && SupersededValues.Contains(HashKeyAndValue(key, value)));
+        (entry.IsMergeCommand && _valuesOverwrittenDuringMerge.Contains(HashKeyAndValue(key, value)))
+        || (MayOverlapOtherProposer && SupersededValues.Contains(HashKeyAndValue(key, value)));
 
     /// <summary>Copies a committed write into the preview, where it replaces any pending change.</summary>
     protected virtual void ApplyToPreview(AppliedEntry entry, StoredItem key, StoredItem? value)
@@ -262,7 +277,10 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
                 _inFlightKeys.Add(key);
         }
 
-        return HasPendingChanges ? [_queuedMarker = EncodeVersionsMarker(batch.Versions), .. batch.Commands] : [];
+        if (!HasPendingChanges)
+            return [];
+        _queuedMarker = EncodeVersionsMarker(batch.Versions);
+        return [_queuedMarker, .. batch.Commands];
     }
 
     /// <summary>Adds the pending change of a key to a batch. Returns false if there is none.</summary>
@@ -278,7 +296,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     /// <summary>Returns the changes that a command would make to a state.</summary>
     private IEnumerable<TreeChange<StoredItem>> Simulate(byte[] command, CollectionState state)
     {
-        var preview = GetPreview(0);
+        var preview = GetPreview(revision: 0);
         Core.Restore(state);
         Core.Apply(command);
         var after = Core.FreezeItems();
@@ -286,9 +304,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         return Core.GetChanges(state.Items, after);
     }
 
-    /// <summary>
-    /// The commands of one proposal, and the key versions to announce in the <see cref="MergeMarker"/> that precedes the commands.
-    /// </summary>
+    /// <summary>The commands of one proposal, and the key versions to announce in the <see cref="MergeMarker"/> that precedes them.</summary>
     protected sealed class Batch
     {
         public List<byte[]> Commands { get; } = [];
