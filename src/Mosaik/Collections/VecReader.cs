@@ -69,8 +69,7 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     {
         await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
         {
-            yield return new VecUpdate<T>(
-                before is null ? null : GetSnapshot(before), GetSnapshot(after));
+            yield return new VecUpdate<T>(before is null ? null : GetSnapshot(before), GetSnapshot(after));
         }
     }
 

@@ -12,6 +12,7 @@ internal sealed class NodeEventLog
     public const int Capacity = 200;
 
     private const int MaxTransientDepartures = 32;
+    private const int TransientFlag = 1; // stored in the Number of a Left event
 
     /// <summary>A peer that leaves within this time after joining is considered transient. CLI commands are a typical example.</summary>
     private static readonly TimeSpan MaxTransientLifetime = TimeSpan.FromSeconds(15);
@@ -26,22 +27,22 @@ internal sealed class NodeEventLog
     /// <summary>Whether an event is routine, and is therefore evicted first.</summary>
     public static bool IsRoutine(NodeEvent item) => item.Kind is NodeEventKind.Joined or NodeEventKind.Left or NodeEventKind.NewLeader;
 
-    /// <summary>Whether a transient peer has left. <see cref="Add"/> marks such an event with <c>Number = 1</c>.</summary>
-    public static bool IsTransientDeparture(NodeEvent item) => item is { Kind: NodeEventKind.Left, Number: 1 };
+    public static bool IsTransientDeparture(NodeEvent item) => item is { Kind: NodeEventKind.Left, Number: TransientFlag };
 
     /// <summary>Records an event. The caller must set <see cref="NodeEvent.At"/>.</summary>
     public void Add(NodeEvent item)
     {
         lock (_lock)
         {
-            if (item.Kind == NodeEventKind.Left && FindLastRelated(item, IsLivenessEvent) is { Kind: NodeEventKind.Joined } joinEvent && item.At - joinEvent.At < MaxTransientLifetime)
+            if (item.Kind == NodeEventKind.Left && FindLastRelated(item, IsLivenessEvent) is { Kind: NodeEventKind.Joined } joinEvent
+                && item.At - joinEvent.At < MaxTransientLifetime)
             {
-                // For a transient peer, drop the join event but keep the leave event, marked with Number = 1. Without the leave event, a
+                // For a transient peer, drop the join event but keep the leave event, flagged as transient. Without the leave event, a
                 // monitoring client that missed the peer's leave notification would report a crash.
                 _events.Remove(joinEvent);
                 if (_events.Count(IsTransientDeparture) >= MaxTransientDepartures)
                     _events.RemoveAt(_events.FindIndex(IsTransientDeparture));
-                item = item with { Number = 1 };
+                item = item with { Number = TransientFlag };
             }
 
             if (!ShouldRecord(item))
@@ -66,10 +67,12 @@ internal sealed class NodeEventLog
             return _events.FindLast(item => IsLivenessEvent(item.Kind) && item.Peer == peer)?.Kind == NodeEventKind.Left;
     }
 
-    private static bool IsLivenessEvent(NodeEventKind kind) => kind <= NodeEventKind.Back; // Joined, Left, Forgotten (expired), Silent (down), Back (up)
+    // Joined, Left, Forgotten (the peer expired), Silent (it stopped responding) or Back (it responds again).
+    private static bool IsLivenessEvent(NodeEventKind kind) => kind <= NodeEventKind.Back;
 
     private static bool IsPathEvent(NodeEventKind kind) => kind is NodeEventKind.Relayed or NodeEventKind.Direct;
 
+    /// <summary>Liveness and path events are recorded only if they change the peer's state. Ongoing problems are rate limited.</summary>
     private bool ShouldRecord(NodeEvent item) => item.Kind switch
     {
         NodeEventKind.Left or NodeEventKind.Forgotten => FindLastRelated(item, IsLivenessEvent)?.Kind != NodeEventKind.Left,

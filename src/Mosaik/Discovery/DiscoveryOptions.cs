@@ -108,7 +108,7 @@ public sealed record DiscoveryOptions
 
     private const string NamePrefix = nameof(DiscoveryOptions) + ".";
 
-    /// <summary>Throws if an option is invalid. The limit passed to RequirePositiveUpTo is in days.</summary>
+    /// <summary>Throws if an option is invalid.</summary>
     /// <exception cref="MosaikConfigurationException">An option is invalid.</exception>
     internal void Validate()
     {

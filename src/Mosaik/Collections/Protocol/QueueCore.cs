@@ -10,6 +10,8 @@ namespace Mosaik.Collections.Protocol;
 /// </summary>
 internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer, ulong capacity) : CollectionCore
 {
+    private const int PriorityPart = 0, KeyPart = 1, ValuePart = 2, PartCount = 3;
+
     private readonly TreeEditor<StoredItem> _priorityIndex = new();
 
     /// <summary>The command tags, which are part of the wire format.</summary>
@@ -97,26 +99,26 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
 
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement)
     {
-        if (expected is not null && (replacement is null || expected.GetPart(0).SequenceEqual(replacement.GetPart(0))))
+        if (expected is not null && (replacement is null || expected.GetPart(PriorityPart).SequenceEqual(replacement.GetPart(PriorityPart))))
         {
             return CommandWriter.Encode((uint)Command.CompareExchangeValue, (expected, replacement), static (ref w, args) =>
             {
-                w.WritePart(args.expected, 1);
-                w.WritePart(args.expected, 2);
-                w.WriteOptionalPart(args.replacement, 2);
+                w.WritePart(args.expected, KeyPart);
+                w.WritePart(args.expected, ValuePart);
+                w.WriteOptionalPart(args.replacement, ValuePart);
             });
         }
 
         // Fall back to an unconditional write, because the compare-and-swap command can neither change a priority nor add a key.
         return CommandWriter.Encode((uint)Command.Set, replacement!, static (ref w, item) => // a null replacement was handled above
         {
-            w.WritePart(item, 0);
-            w.WritePart(item, 1);
-            w.WritePart(item, 2);
+            w.WritePart(item, PriorityPart);
+            w.WritePart(item, KeyPart);
+            w.WritePart(item, ValuePart);
         });
     }
 
-    // Also used to validate a command without applying it. ShouldApply is false in that case, and for a malformed command.
+    // Returns false for an unknown tag. ShouldApply is false if the command is malformed or is only being validated.
     protected override bool Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)
@@ -135,13 +137,13 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
                 var keyToReprioritize = command.ReadKey(keyCodec);
                 var priority = command.ReadKey(ordering.Codec);
                 if (command.ShouldApply && Find(keyToReprioritize) is { } existingItem)
-                    Set(CreateItem(ref command, CommandReader.NotContiguous, priority, keyToReprioritize, existingItem.GetPart(2)));
+                    Set(CreateItem(ref command, CommandReader.NotContiguous, priority, keyToReprioritize, existingItem.GetPart(ValuePart)));
                 return true;
             case Command.UpdateValue:
                 var keyToUpdate = command.ReadKey(keyCodec);
                 var value = command.ReadValue();
                 if (command.ShouldApply && Find(keyToUpdate) is { } oldItem)
-                    Set(CreateItem(ref command, CommandReader.NotContiguous, oldItem.GetPart(0), keyToUpdate, value));
+                    Set(CreateItem(ref command, CommandReader.NotContiguous, oldItem.GetPart(PriorityPart), keyToUpdate, value));
                 return true;
             case Command.CompareExchangeValue:
                 CompareExchange(ref command);
@@ -165,10 +167,11 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         }
     }
 
+    // start is the offset of the three parts in the command, or NotContiguous if they must be assembled.
     private QueueItem CreateItem(
         ref readonly CommandReader command, int start, ReadOnlySpan<byte> priority, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        var bytes = command.RetainBytes(start, 3, priority, key, value);
+        var bytes = command.RetainBytes(start, PartCount, priority, key, value);
         var tieBreaker = ordering.ComputeSortKey(priority, out var rank);
         return new QueueItem(bytes, KeyProbe.ComputeRank(key), rank, tieBreaker);
     }
@@ -235,7 +238,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         }
 
         if (hasReplacement)
-            Set(CreateItem(ref command, CommandReader.NotContiguous, item.GetPart(0), key, replacement));
+            Set(CreateItem(ref command, CommandReader.NotContiguous, item.GetPart(PriorityPart), key, replacement));
         else
             Remove(item);
     }

@@ -39,7 +39,8 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
             if (snapshotRequest is { } request && request.Requester != localPeer && (clock() - request.RequestedAt).Duration() <= maxRequestAge)
             {
                 var lastIncluded = new LogCursor(firstEntry.Term, new LogIndex(index));
-                _takenSnapshots.Add(new TakenSnapshot(request.Requester, lastIncluded, core.FreezeItems(), MergeHistory?.CausalHistory.ExtendTo(lastIncluded)));
+                _takenSnapshots.Add(
+                    new TakenSnapshot(request.Requester, lastIncluded, core.FreezeItems(), MergeHistory?.CausalHistory.ExtendTo(lastIncluded)));
             }
 
             results[i] = core.LastCommandSucceeded;

@@ -150,6 +150,7 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
     private static void Write(ref PostcardWriter writer, ulong value) =>
         BinaryPrimitives.WriteUInt64BigEndian(writer.Take(sizeof(ulong)), value);
 
+    // Flipping the sign bit makes negative numbers sort before positive ones.
     private static void Write(ref PostcardWriter writer, long value) => Write(ref writer, (ulong)(value ^ long.MinValue));
 
     private static void Write(ref PostcardWriter writer, ReadOnlySpan<byte> bytes)

@@ -84,7 +84,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         try
         {
             while (!IsListening && !TryListen())
-                await new Signal().WaitAsync(GracePeriod, _stopSource.Token).ConfigureAwait(false);
+                await new Signal().WaitAsync(GracePeriod, _stopSource.Token).ConfigureAwait(false); // never set: only a delay
             while (true)
             {
                 if (await TryAcceptAsync().ConfigureAwait(false) is not { } client)
@@ -187,13 +187,14 @@ internal sealed class HttpResponder : IAsyncDisposable
                 return null;
             length += bytesRead;
             var headerLength = buffer.AsSpan(0, length).IndexOf("\r\n\r\n"u8);
-            if (headerLength >= 0 && HttpExchange.Parse(buffer.AsSpan(0, headerLength), stream) is { } exchange)
+            if (headerLength < 0)
+                continue;
+            if (HttpExchange.Parse(buffer.AsSpan(0, headerLength), stream) is { } exchange)
                 return exchange;
-            if (headerLength >= 0)
-                break;
+            break;
         }
 
-        await new HttpExchange("GET", "", "", stream)
+        await new HttpExchange("GET", path: "", host: "", stream)
             .RespondAsync("400 Bad Request", "text/plain", Encoding.ASCII.GetBytes("Invalid HTTP request.\n"), "", cancellation.Token).ConfigureAwait(false);
         return null;
     }

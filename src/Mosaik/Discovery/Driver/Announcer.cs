@@ -167,7 +167,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         else if (departure is not null)
         {
             await FlushAsync().ConfigureAwait(false); // earlier entries must be applied before the departure
-            await HandleAsync(departure, received.DeliveredFrom).ConfigureAwait(false);
+            await HandleDepartureAsync(departure, received.DeliveredFrom).ConfigureAwait(false);
         }
         else if (entry is { } parsedEntry)
         {
@@ -189,7 +189,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             driver.RecordRejection(rejection.Value);
     }
 
-    private async ValueTask HandleAsync(Departure departure, PeerId sender)
+    private async ValueTask HandleDepartureAsync(Departure departure, PeerId sender)
     {
         if (!Announcement.IsWorthVerifying(departure, driver.State, driver.WallMs) || !driver.EntryVerifier.TryAcquireBudget(sender))
             return;
@@ -212,8 +212,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     private async ValueTask VerifyBatchAsync()
     {
         HashSet<PeerId>? invalidPeers = null;
-        var results =
-            await driver.EntryVerifier.VerifyEachAsync(_batch.Entries, _stopSource.Token).ConfigureAwait(false);
+        var results = await driver.EntryVerifier.VerifyEachAsync(_batch.Entries, _stopSource.Token).ConfigureAwait(false);
         for (var i = 0; i < results.Length; i++)
         {
             if (results[i].Entry is not null)

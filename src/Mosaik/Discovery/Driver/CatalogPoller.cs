@@ -50,7 +50,8 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
         {
             while (true)
             {
-                var interval = TimeSpan.FromTicks(Math.Min(Math.Max(MinPollInterval.Ticks, driver.State.SignedEntries.Count * PollIntervalPerEntry.Ticks), _maxPollInterval.Ticks));
+                var intervalForCatalogSize = TimeSpan.FromTicks(driver.State.SignedEntries.Count * PollIntervalPerEntry.Ticks);
+                var interval = TimeMath.Min(TimeMath.Max(MinPollInterval, intervalForCatalogSize), _maxPollInterval);
                 await timer.WaitAsync(interval, driver.Node.Termination).ConfigureAwait(false);
                 if (SelectNextPeer() is { } peer)
                     driver.StartBackgroundTask(() => PollAsync(peer));
@@ -65,14 +66,15 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
     /// <summary>Records a peer's downloaded catalog, and pings the nodes that the catalog no longer lists.</summary>
     public void OnCatalogDownloaded(PeerId owner, IReadOnlySet<PeerId> listedPeers)
     {
-        List<SignedPeerEntry> missingEntries;
+        var missingEntries = new List<SignedPeerEntry>();
         lock (_lock)
         {
-            missingEntries =
-            [
-                .. _catalogs.Update(new RemoteCatalog(owner, listedPeers, driver.Node.Now)).Select(driver.Catalog.GetSigned).OfType<SignedPeerEntry>()
-                    .Where(entry => entry.Id != driver.Node.Id && _pingingPeers.Count < MaxConcurrentOperations && _pingingPeers.Add(entry.Id)),
-            ];
+            var missingPeers = _catalogs.Update(new RemoteCatalog(owner, listedPeers, driver.Node.Now));
+            foreach (var entry in missingPeers.Select(driver.Catalog.GetSigned).OfType<SignedPeerEntry>())
+            {
+                if (entry.Id != driver.Node.Id && _pingingPeers.Count < MaxConcurrentOperations && _pingingPeers.Add(entry.Id))
+                    missingEntries.Add(entry);
+            }
         }
 
         foreach (var entry in missingEntries)
@@ -89,7 +91,7 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
             var idlePeers = knownPeers.Keys.Where(peer => !_syncingPeers.Contains(peer)).Order().ToList();
             if (idlePeers.Count == 0 || _syncingPeers.Count == MaxConcurrentOperations)
                 return null;
-            _lastPolledPeer = idlePeers[Math.Max(0, idlePeers.FindIndex(peer => peer > _lastPolledPeer))];
+            _lastPolledPeer = idlePeers.FirstOrDefault(peer => peer > _lastPolledPeer, defaultValue: idlePeers[0]);
             _syncingPeers.Add(_lastPolledPeer);
             return _lastPolledPeer;
         }

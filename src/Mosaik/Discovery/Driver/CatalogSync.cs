@@ -18,6 +18,8 @@ namespace Mosaik.Discovery.Driver;
 /// up to date when the initiator finishes.</para>
 /// <para>A sync is limited to 64 MiB per frame, 10 s without progress, and 60 s in total. Entries are accepted or rejected individually. If
 /// the entry list cannot be parsed, the whole snapshot is rejected and the link is closed with code 400.</para>
+/// <para>A <i>scan</i> parses a received snapshot and selects the entries whose signatures are worth verifying. The sender's network id and
+/// clock time are read from the sender's own entry.</para>
 /// </remarks>
 internal static class CatalogSync
 {
@@ -43,9 +45,11 @@ internal static class CatalogSync
             }
 
             // An observer (a read-only node) sends only its own entry. Sending its whole catalog could change which nodes the peer knows.
-            var snapshot = driver.Options.IsObserver ? CatalogSnapshot.FromSorted([driver.Local.SignAsObserver()]) : CreateSnapshot(driver, driver.Catalog, start.Peer);
+            var snapshot = driver.Options.IsObserver
+                ? CatalogSnapshot.FromSorted([driver.Local.SignAsObserver()])
+                : CreateSnapshot(driver, driver.Catalog, start.Peer);
             await link.SendAsync(snapshot, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
-            deadline.StartStep();
+            deadline.StartStep(); // restarts the stall timeout
             SnapshotScan scan;
             try
             {
@@ -53,7 +57,7 @@ internal static class CatalogSync
             }
             catch (LinkException e) when (e.RemoteCode == CloseCode.DifferentNetwork)
             {
-                throw ReportAndCreateDifferentNetworkError(driver, start.Peer, default);
+                throw ReportAndCreateDifferentNetworkError(driver, start.Peer, network: default); // the peer's network id is unknown
             }
             if (scan.SenderNetwork is { } network && network != driver.Node.NetworkId)
             {
@@ -67,11 +71,10 @@ internal static class CatalogSync
             DiscoveryLog.Synced(driver.Logger, start.Peer, changedCount, scan.UnchangedCount);
             await CloseAsync(link).ConfigureAwait(false);
             // A version contains the sender's wall clock time. If that suggests clock skew, confirm it with a measurement.
-            if (scan is { IsFromObserver: false, SenderVersion: { } version } && driver.ClockSkew.ExceedsTolerance(version)
-                && await driver.ClockSkew.MeasureAsync(start.Peer, cancellationToken).ConfigureAwait(false) is { } clockSkew)
-            {
+            if (scan is not { IsFromObserver: false, SenderVersion: { } version } || !driver.ClockSkew.ExceedsTolerance(version))
+                return;
+            if (await driver.ClockSkew.MeasureAsync(start.Peer, cancellationToken).ConfigureAwait(false) is { } clockSkew)
                 throw DiscoveryException.ClocksDiffer(start.Peer, clockSkew, driver.ClockSkew.Tolerance);
-            }
         }
     }
 
@@ -82,8 +85,8 @@ internal static class CatalogSync
         try
         {
             // A sync started by an observer is not reported as completed, because an observer is not a member of the network.
-            isCompleted = await RespondAsync(driver, link, termination).ConfigureAwait(false) is { } scan
-                && await WaitForCloseAsync(driver, link, termination).ConfigureAwait(false) && !scan.IsFromObserver;
+            if (await RespondAsync(driver, link, termination).ConfigureAwait(false) is { } scan)
+                isCompleted = await WaitForCloseAsync(driver, link, termination).ConfigureAwait(false) && !scan.IsFromObserver;
         }
         finally
         {
@@ -123,8 +126,7 @@ internal static class CatalogSync
     /// <summary>Waits for the peer to close the link after the last message. Returns false if the peer does not close it within 5 s.</summary>
     public static async ValueTask<bool> WaitForCloseAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
-        using var deadline = new Deadline(
-            driver.TimeProvider, CloseTimeout, "Closing the link", link.RemoteId, null, termination);
+        using var deadline = new Deadline(driver.TimeProvider, CloseTimeout, "Closing the link", link.RemoteId, stallTimeout: null, termination);
         try
         {
             await link.WaitClosedAsync(deadline.Token).ConfigureAwait(false);
@@ -147,14 +149,14 @@ internal static class CatalogSync
     private static CatalogSnapshot CreateSnapshot(DiscoveryDriver driver, Catalog catalog, PeerId recipient)
     {
         var localEntry = GetLocalEntry(driver, catalog);
-        return CatalogSnapshot.CreateWithinLimit(
-            [.. catalog.AllSigned.Where(e => !catalog.State.WasFutureDated(e) || e.Id == catalog.LocalId || e.Id == recipient).Select(e => e.Id == localEntry.Id ? localEntry : e)],
-            localEntry,
-            WireProtocol.Sync.MaxInboundPayload,
-            driver.Random);
+        var entries = catalog.AllSigned
+            .Where(e => !catalog.State.WasFutureDated(e) || e.Id == catalog.LocalId || e.Id == recipient)
+            .Select(e => e.Id == localEntry.Id ? localEntry : e);
+        return CatalogSnapshot.CreateWithinLimit([.. entries], localEntry, WireProtocol.Sync.MaxInboundPayload, driver.Random);
     }
 
-    private static SignedPeerEntry GetLocalEntry(DiscoveryDriver driver, Catalog catalog) => driver.Options.IsObserver ? driver.Local.SignAsObserver() : catalog.Local;
+    private static SignedPeerEntry GetLocalEntry(DiscoveryDriver driver, Catalog catalog) =>
+        driver.Options.IsObserver ? driver.Local.SignAsObserver() : catalog.Local;
 
     private static SnapshotScan ScanSnapshot(DiscoveryDriver driver, Link link, ReadOnlyMemory<byte> payload) =>
         SnapshotScan.TryScan(

@@ -9,23 +9,16 @@ namespace Mosaik.Discovery.Driver;
 
 /// <summary>Accumulates catalog changes for one watcher until it reads the next update.</summary>
 /// <remarks>Changes are recorded incrementally, so snapshots never need to be compared.</remarks>
-internal sealed class CatalogWatch
+internal sealed class CatalogWatch(CatalogState initialState, TaskScheduler scheduler)
 {
     private readonly Lock _lock = new();
-    private readonly Signal _signal;
-    private readonly CatalogState _initialState;
+    private readonly Signal _signal = new(scheduler);
+    private readonly CatalogState _initialState = initialState;
     private readonly Dictionary<PeerId, PeerChangeKind> _changes = [];
-    private CatalogState _state;
+    private CatalogState _state = initialState;
     private bool _hasLocalEntryChanged;
     private bool _isCompleted;
     private Exception? _failure;
-
-    /// <summary>Starts watching for changes made after <paramref name="initialState"/>.</summary>
-    public CatalogWatch(CatalogState initialState, TaskScheduler scheduler)
-    {
-        _initialState = _state = initialState;
-        _signal = new Signal(scheduler);
-    }
 
     /// <summary>Records changes, together with the state that includes them.</summary>
     public void Post(IReadOnlyList<PeerChange> changes, CatalogState state)
@@ -74,7 +67,7 @@ internal sealed class CatalogWatch
             if (TryTakeUpdate(toCatalog, out var update, out var isCompleted))
                 return update;
             if (isCompleted)
-                return _failure is null ? null : throw new NetworkClosedException(_failure); // no lock needed: _failure is written once, when the watch completes
+                return _failure is null ? null : throw new NetworkClosedException(_failure); // no lock needed: written only on completion
             await _signal.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
@@ -90,7 +83,9 @@ internal sealed class CatalogWatch
             if (!_hasLocalEntryChanged && _changes.Count == 0)
                 return false;
             state = _state;
-            (added, updated, removed) = (GetChangedPeers(PeerChangeKind.Added), GetChangedPeers(PeerChangeKind.Updated), GetChangedPeers(PeerChangeKind.Removed));
+            added = GetChangedPeers(PeerChangeKind.Added);
+            updated = GetChangedPeers(PeerChangeKind.Updated);
+            removed = GetChangedPeers(PeerChangeKind.Removed);
             _changes.Clear();
             _hasLocalEntryChanged = false;
         }

@@ -5,7 +5,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// This part of the driver handles gossip events, the size limit of announcements, and graceful shutdown.
+// This part of the driver passes gossip events to the discovery state machine (_core), and announces this node's departure on shutdown. It
+// also warns when this node's peer entry (its signed addresses, tags, streams and groups) grows too large for one gossip announcement.
 internal sealed partial class DiscoveryDriver
 {
     private bool _isEntryOversized;
@@ -65,9 +66,10 @@ internal sealed partial class DiscoveryDriver
             return;
         int length = Announcement.GetEncodedLength(_publishedEntry), limit = _announcer.MaxAnnouncementBytes;
         var isOversized = length > limit;
+        var hasJustExceededLimit = isOversized && _warnedLength <= limit;
         if (length < limit - Announcement.WarnMargin)
             _warnedLength = 0;
-        else if (contentChanged && (length >= 2 * _warnedLength || (isOversized && _warnedLength <= limit)))
+        else if (contentChanged && (length >= 2 * _warnedLength || hasJustExceededLimit))
             WarnAboutEntrySize(length, limit);
         if (isOversized != _isEntryOversized)
             _metrics.SetOversized(isOversized);

@@ -104,10 +104,9 @@ internal sealed partial class DiscoveryDriver
     private ImmutableArray<TransportAddress> GetCatalogAddresses(PeerId peer)
     {
         var state = State;
-        var entry = state.SignedEntries.TryGetValue(peer, out var signedEntry) ? signedEntry.Entry
-            : state.UnsignedEntries.TryGetValue(peer, out var unsignedEntry) ? unsignedEntry.Entry
-            : null;
-        return entry?.Address.Addresses ?? [];
+        if (state.SignedEntries.TryGetValue(peer, out var signedEntry))
+            return signedEntry.Entry.Address.Addresses;
+        return state.UnsignedEntries.TryGetValue(peer, out var unsignedEntry) ? unsignedEntry.Entry.Address.Addresses : [];
     }
 
     private void OnLocalEntryChanged()

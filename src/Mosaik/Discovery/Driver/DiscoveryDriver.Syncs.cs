@@ -9,8 +9,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-// This part of the driver runs catalog syncs and round-trip time probes. Concurrent requests to sync with the same peer can share a sync. A
-// background sync is started by the discovery protocol instead of by a caller.
+// This part of the driver runs round-trip time probes and catalog syncs, in which two nodes exchange their lists of known peers. Each sync
+// (a SyncRun) runs in its own task, while its bookkeeping stays on the driver's event loop. A caller (a SyncWaiter) starts a sync, shares a
+// running one, or waits for the next one. A background sync is started by the discovery protocol (_core) instead of by a caller. A fault is
+// a connection problem that the node's health status shows.
 internal sealed partial class DiscoveryDriver
 {
     /// <summary>
@@ -93,7 +95,8 @@ internal sealed partial class DiscoveryDriver
     private void OnPeerReached(PeerId peer)
     {
         var path = Node.PathTo(peer)?.ToString();
-        Node.Faults.RemoveResolved(fault => fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == path));
+        Node.Faults.RemoveResolved(fault =>
+            fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == path));
         Seeds.OnCatalogReceived(peer);
         InitialSync.OnCatalogReceived(peer);
     }
@@ -103,7 +106,9 @@ internal sealed partial class DiscoveryDriver
     /// </summary>
     private void ReportUnresponsivePeer(PeerId peer)
     {
-        if (_options.BootstrapPeers.FirstOrDefault(p => p.Id == peer) is not { } bootstrapPeer || Node.Faults.Current.Any(f => f.Peer == peer && f.Kind != ContactFaultKind.NoAnswer))
+        if (_options.BootstrapPeers.FirstOrDefault(p => p.Id == peer) is not { } bootstrapPeer)
+            return;
+        if (Node.Faults.Current.Any(f => f.Peer == peer && f.Kind != ContactFaultKind.NoAnswer))
             return;
         IEnumerable<TransportAddress> attemptedAddresses = bootstrapPeer.Addresses.IsEmpty ? Node.GetKnownAddresses(peer) : bootstrapPeer.Addresses;
         Node.Faults.Report(new ContactFault(ContactFaultKind.NoAnswer, $"{peer:S}@{string.Join(',', attemptedAddresses)}".TrimEnd('@')) { Peer = peer });
@@ -120,7 +125,8 @@ internal sealed partial class DiscoveryDriver
         if (start.IsNew)
             Run(start, isBackground: false);
         var run = _runningSyncs[start.SyncId];
-        waiter.RetriesOnFailure = waiter.Run is null && (run.IsBackground || TimeProvider.GetElapsedTime(run.StartedAt) >= SharedFailureWindow);
+        var isFirstAttempt = waiter.Run is null;
+        waiter.RetriesOnFailure = isFirstAttempt && (run.IsBackground || TimeProvider.GetElapsedTime(run.StartedAt) >= SharedFailureWindow);
         waiter.Run = run;
         run.Waiters.Add(waiter);
         return true;
@@ -189,19 +195,7 @@ internal sealed partial class DiscoveryDriver
             _ => SyncOutcome.Failed,
         };
         _core.OnSyncFinished(start, outcome, now);
-        if (outcome == SyncOutcome.Succeeded)
-            OnPeerReached(start.Peer);
-        else if (outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException)
-            ReportUnresponsivePeer(start.Peer);
-        if (error is not (OperationCanceledException or NetworkClosedException))
-            _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.Deferred);
-        var isFirstSync = _peersAwaitingFirstSync.Remove(start.Peer);
-        if (outcome == SyncOutcome.DifferentNetwork)
-            DiscoveryLog.DifferentNetwork(Logger, start.Peer);
-        else if (isFirstSync && outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException)
-            DiscoveryLog.ConfiguredPeerUnreachable(Logger, Local.Entry.Groups.IsEmpty ? LogLevel.Warning : Node.WaitingLogLevel, start.Peer, error.Message);
-        else if (error is not null && outcome != SyncOutcome.Succeeded)
-            DiscoveryLog.SyncFailed(Logger, start.Peer, error.Message);
+        ReportSyncOutcome(start.Peer, outcome, error);
         if (outcome == SyncOutcome.Failed && error is not NetworkClosedException)
             RequeueWaiters(start.Peer, run);
         run.Complete(error);
@@ -212,6 +206,28 @@ internal sealed partial class DiscoveryDriver
         ApplyEffects(now); // first start any follow-up sync, so that the waiters can join it
         foreach (var waiter in waiters)
             JoinOrStartSync(start.Peer, waiter);
+    }
+
+    /// <summary>Updates the faults and metrics, and logs a failure.</summary>
+    private void ReportSyncOutcome(PeerId peer, SyncOutcome outcome, Exception? error)
+    {
+        // Cancellation and this node's shutdown say nothing about the peer.
+        var peerError = outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException ? error : null;
+        if (outcome == SyncOutcome.Succeeded)
+            OnPeerReached(peer);
+        else if (peerError is not null)
+            ReportUnresponsivePeer(peer);
+        if (error is not (OperationCanceledException or NetworkClosedException))
+            _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.Deferred);
+
+        var isFirstSync = _peersAwaitingFirstSync.Remove(peer);
+        if (outcome == SyncOutcome.DifferentNetwork)
+            DiscoveryLog.DifferentNetwork(Logger, peer);
+        else if (isFirstSync && peerError is not null)
+            DiscoveryLog.ConfiguredPeerUnreachable(
+                Logger, Local.Entry.Groups.IsEmpty ? LogLevel.Warning : Node.WaitingLogLevel, peer, peerError.Message);
+        else if (error is not null && outcome != SyncOutcome.Succeeded)
+            DiscoveryLog.SyncFailed(Logger, peer, error.Message);
     }
 
     /// <summary>

@@ -18,6 +18,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
+/// Maintains the catalog: this node's list of peer entries, the signed self-descriptions that nodes spread by gossip and by pairwise syncs.
 /// Runs the <see cref="DiscoveryCore"/> state machine on a single event loop. The loop feeds inputs from a bounded mailbox to the core,
 /// manages the core's timer, and performs the actions (effects) that the core requests.
 /// </summary>
@@ -46,9 +47,9 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private readonly long _startTimestamp;
     private CatalogState _state;
     private SignedPeerEntry _publishedEntry;
-    private TimeSpan? _signingDeadline;
+    private TimeSpan? _signingDeadline; // when the pending changes to the local entry are signed
     private Task _loop = Task.CompletedTask;
-    private int _localEntryChanged;
+    private int _localEntryChanged; // an interlocked flag
 
     /// <summary>
     /// Creates the driver without starting it. The driver disposes <paramref name="gossip"/>. Without gossip, entries propagate only
@@ -239,7 +240,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>
     /// Updates the metrics for entries that a catalog sync rejected before they reached the core, and logs the invalid entries.
     /// </summary>
-    public void RecordRejectedEntries(PeerId sender, IReadOnlyList<(PeerId Id, UpsertResult Result)> rejections, IReadOnlyList<EntryFault> verificationFaults)
+    public void RecordRejectedEntries(
+        PeerId sender, IReadOnlyList<(PeerId Id, UpsertResult Result)> rejections, IReadOnlyList<EntryFault> verificationFaults)
     {
         // Before signature verification, an entry can be invalid only because of its size.
         var faults = verificationFaults.Concat(rejections.Where(static r => r.Result == UpsertResult.Invalid).Select(static _ => EntryFault.TooLarge));
@@ -325,8 +327,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private void SetAlarm(DiscoveryTime now)
     {
         var nextTimeout = _core.GetNextTimeout(now);
-        if (_signingDeadline is { } signingDeadline && !(nextTimeout < signingDeadline - now.Monotonic))
-            nextTimeout = signingDeadline > now.Monotonic ? signingDeadline - now.Monotonic : TimeSpan.Zero;
+        if (_signingDeadline - now.Monotonic is { } timeUntilSigning && (nextTimeout is null || timeUntilSigning <= nextTimeout))
+            nextTimeout = TimeMath.Max(timeUntilSigning, TimeSpan.Zero);
         if (nextTimeout is { } delay)
             _alarm.Set(now.Monotonic + delay, now.Monotonic);
     }

@@ -13,7 +13,8 @@ namespace Mosaik.Discovery.Driver;
 
 /// <summary>
 /// Discovers peers through DNS names that resolve to the addresses of all replicas (docs/protocol/discovery.md#by-a-shared-name). This
-/// class finds out which node id listens at each address, and then asks the discovery driver to connect to that peer.
+/// class resolves each name periodically, finds out which node id listens at each address (a probe), and then asks the discovery driver to
+/// connect to that peer. If no peer is found, the reason is reported as a fault, which the node's health status shows.
 /// </summary>
 internal sealed partial class DnsPeerSearch(
     DiscoveryDriver discovery, IReadOnlyList<DnsEndPoint> names, Func<string, CancellationToken, Task<IPAddress[]>> resolveHost) : ISubsystem
@@ -49,10 +50,11 @@ internal sealed partial class DnsPeerSearch(
 
     /// <summary>Returns the id of the node at an address and an empty string, or null and a description of the failure.</summary>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
-    public static async Task<(PeerId? Peer, string Problem)> IdentifyAsync(LocalNode node, IPEndPoint endPoint, TimeSpan timeout, CancellationToken cancellationToken)
+    public static async Task<(PeerId? Peer, string Problem)> IdentifyAsync(
+        LocalNode node, IPEndPoint endPoint, TimeSpan timeout, CancellationToken cancellationToken)
     {
         const string NoAnswer = "does not answer";
-        using var deadline = new Deadline(node.Links.TimeProvider, timeout, "Identifying the peer", null, null, cancellationToken);
+        using var deadline = new Deadline(node.Links.TimeProvider, timeout, "Identifying the peer", cancellationToken: cancellationToken);
         try
         {
             return (await node.Endpoint.IdentifyAsync(endPoint, WireProtocol.Ping.Alpn, deadline.Token).ConfigureAwait(false), "");
@@ -67,12 +69,15 @@ internal sealed partial class DnsPeerSearch(
         }
     }
 
-    private static string FormatTarget(DnsEndPoint name) => name.Host.Contains(':', StringComparison.Ordinal) ? $"dns:[{name.Host}]:{name.Port}" : $"dns:{name.Host}:{name.Port}";
+    private static string FormatTarget(DnsEndPoint name) =>
+        name.Host.Contains(':', StringComparison.Ordinal) ? $"dns:[{name.Host}]:{name.Port}" : $"dns:{name.Host}:{name.Port}";
 
     private async Task PollAsync(DnsEndPoint name, CancellationToken cancellationToken)
     {
         var timer = new Signal(discovery.Scheduler, discovery.TimeProvider);
-        var (delay, lastConnectedAt, hasWarned) = (InitialDelay, _node.Now, false);
+        var delay = InitialDelay;
+        var lastConnectedAt = _node.Now;
+        var hasWarned = false;
         var dialedPeers = new Dictionary<IPEndPoint, PeerId>();
         try
         {
@@ -84,12 +89,14 @@ internal sealed partial class DnsPeerSearch(
                     _node.Faults.Report(fault);
                 if (!IsIsolated)
                 {
-                    (lastConnectedAt, hasWarned) = (_node.Now, false);
+                    lastConnectedAt = _node.Now;
+                    hasWarned = false;
                 }
                 else if (fault is not null && !hasWarned && _node.Now - lastConnectedAt >= IsolationWarningDelay)
                 {
                     // Without groups, always log a warning: the health check reports missing peers only if a group needs them.
-                    LogNoPeerFound(discovery.Logger, discovery.Local.Entry.Groups.IsEmpty ? LogLevel.Warning : _node.WaitingLogLevel, name.Host, name.Port, fault.Detail);
+                    var level = discovery.Local.Entry.Groups.IsEmpty ? LogLevel.Warning : _node.WaitingLogLevel;
+                    LogNoPeerFound(discovery.Logger, level, name.Host, name.Port, fault.Detail);
                     hasWarned = true;
                 }
 
@@ -98,9 +105,9 @@ internal sealed partial class DnsPeerSearch(
                 // find isolated nodes.
                 var nextLookupAt = _node.Now + delay;
                 do
-                    await timer.WaitAsync(delay < MaxDelayWhileIsolated ? delay : MaxDelayWhileIsolated, cancellationToken).ConfigureAwait(false);
+                    await timer.WaitAsync(TimeMath.Min(delay, MaxDelayWhileIsolated), cancellationToken).ConfigureAwait(false);
                 while (_node.Now < nextLookupAt && !IsIsolated && !discovery.Options.IsObserver);
-                delay = 2 * delay < MaxDelay ? 2 * delay : MaxDelay;
+                delay = TimeMath.Min(2 * delay, MaxDelay);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or NetworkClosedException)
@@ -116,7 +123,9 @@ internal sealed partial class DnsPeerSearch(
         IPAddress[] result;
         try
         {
-            result = IPAddress.TryParse(name.Host, out var literal) ? [literal] : await resolveHost(name.Host, cancellationToken).WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
+            result = IPAddress.TryParse(name.Host, out var literal)
+                ? [literal]
+                : await resolveHost(name.Host, cancellationToken).WaitOrAbandonAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is SocketException or ArgumentException)
         {
@@ -130,18 +139,22 @@ internal sealed partial class DnsPeerSearch(
         discovery.Seeds.OnResolved(name, endPoints.FindAll(endPoint => !IsLocalEndPoint(endPoint)), includesLocalNode: endPoints.Exists(IsLocalEndPoint));
         foreach (var staleEndPoint in dialedPeers.Keys.Except(endPoints).ToList())
             dialedPeers.Remove(staleEndPoint);
+
+        // Probe a random sample of the unknown addresses. An isolated node treats all addresses as unknown.
         var known = IsIsolated ? [] : discovery.Catalog.SignedPeers.SelectMany(static p => p.Entry.Address.EndPoints).ToHashSet();
         var hasKnownPeer = endPoints.Exists(endPoint => !IsLocalEndPoint(endPoint) && known.Contains(endPoint));
         endPoints.RemoveAll(endPoint => IsLocalEndPoint(endPoint) || known.Contains(endPoint));
         while (endPoints.Count > MaxProbes)
             endPoints.RemoveAt(discovery.Random.NextBelow(endPoints.Count));
-        var problems = await Task.WhenAll(endPoints.Select(endPoint => ProbeAndDescribeFailureAsync(endPoint, dialedPeers, cancellationToken))).ConfigureAwait(false);
+        var probes = endPoints.Select(endPoint => ProbeAndDescribeFailureAsync(endPoint, dialedPeers, cancellationToken));
+        var problems = await Task.WhenAll(probes).ConfigureAwait(false); // null for a probe that found a peer
         return hasKnownPeer || problems.Length == 0 || problems.Contains(null)
             ? null
             : new ContactFault(ContactFaultKind.NoAnswer, FormatTarget(name)) { Detail = string.Join("; ", problems) };
     }
 
-    private async Task<string?> ProbeAndDescribeFailureAsync(IPEndPoint endPoint, Dictionary<IPEndPoint, PeerId> dialedPeers, CancellationToken cancellationToken)
+    private async Task<string?> ProbeAndDescribeFailureAsync(
+        IPEndPoint endPoint, Dictionary<IPEndPoint, PeerId> dialedPeers, CancellationToken cancellationToken)
     {
         var (result, problem) = await IdentifyAsync(_node, endPoint, IdentifyTimeout, cancellationToken).ConfigureAwait(false);
         if (result is not { } peer)
@@ -154,15 +167,22 @@ internal sealed partial class DnsPeerSearch(
         _node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Gossip, [new TransportAddress.Ip(endPoint)], now));
         bool isNew;
         lock (dialedPeers)
-            (isNew, dialedPeers[endPoint]) = (dialedPeers.GetValueOrDefault(endPoint) != peer, peer);
+        {
+            isNew = dialedPeers.GetValueOrDefault(endPoint) != peer;
+            dialedPeers[endPoint] = peer;
+        }
+
+        // Unlike the first dial, a redial logs no warning if it fails.
         if (IsIsolated || discovery.Catalog.GetSigned(peer) is null)
             await (isNew ? discovery.DialAsync([new EndpointAddress(peer)], cancellationToken) : discovery.RedialAsync(peer)).ConfigureAwait(false);
         return null;
     }
 
     private bool IsLocalEndPoint(IPEndPoint endPoint) => _node.Endpoint.LocalAddresses.Contains(endPoint)
-        || (IPAddress.IsLoopback(endPoint.Address) && _node.Endpoint.LocalEndPoints.Any(
-            localEndPoint => localEndPoint.Port == endPoint.Port && (localEndPoint.Address.Equals(IPAddress.Any) || localEndPoint.Address.Equals(IPAddress.IPv6Any))));
+        || (IPAddress.IsLoopback(endPoint.Address) && ListensOnAllInterfaces(endPoint.Port));
+
+    private bool ListensOnAllInterfaces(int port) => _node.Endpoint.LocalEndPoints.Any(
+        socket => socket.Port == port && (socket.Address.Equals(IPAddress.Any) || socket.Address.Equals(IPAddress.IPv6Any)));
 
     [LoggerMessage(EventId = 2041, Message = "No peer found at dns:{Host}:{Port}: {Problem}. This node keeps retrying.", EventName = "LogNobody")]
     private static partial void LogNoPeerFound(ILogger logger, LogLevel level, string host, int port, string problem);

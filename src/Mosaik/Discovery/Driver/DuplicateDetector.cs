@@ -57,7 +57,9 @@ internal sealed class DuplicateDetector(DiscoveryDriver driver)
             {
                 var remoteEndPoint = link.Connection.RemoteEndPoint;
                 var response = await Ping.ExchangeAsync(driver, link, driver.Node.Id, deadline).ConfigureAwait(false);
-                return IsOwnResponse(response.Entry) ? null : new DuplicateNode(remoteEndPoint.ToString(), response.Entry.Version.Start <= driver.Local.ProcessStartMs);
+                if (IsOwnResponse(response.Entry))
+                    return null;
+                return new DuplicateNode(remoteEndPoint.ToString(), StartedFirst: response.Entry.Version.Start <= driver.Local.ProcessStartMs);
             }
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)

@@ -65,7 +65,7 @@ internal sealed partial class HostNameSearch(
                 // minutes.
                 var isKnown = discovery.Catalog.Get(host.Peer) is not null;
                 await timer.WaitAsync(isKnown ? DelayWhileKnown : delay, shutdown).ConfigureAwait(false);
-                delay = isKnown ? InitialDelay : delay < MaxDelayWhileMissing ? delay * 2 : delay;
+                delay = isKnown ? InitialDelay : TimeMath.Min(delay * 2, MaxDelayWhileMissing);
             }
         }
         catch (Exception error) when (error is OperationCanceledException or NetworkClosedException)
@@ -98,7 +98,7 @@ internal sealed partial class HostNameSearch(
             node.Faults.Report(new ContactFault(ContactFaultKind.NameNotResolved, target) { Peer = host.Peer, Detail = problem.TrimEnd('.') });
         else
             node.Faults.RemoveResolved(fault => fault.Kind == ContactFaultKind.NameNotResolved && fault.Target == target);
-        if (addresses.Length == 0 && previousAddresses is not [])
+        if (addresses.Length == 0 && previousAddresses is not []) // log only the first of consecutive failures
             LogHostNotResolved(logger, host.EndPoint.Host, host.Peer, problem);
         return addresses.Except(previousAddresses ?? []).Any();
     }

@@ -13,9 +13,12 @@ internal sealed class InitialSyncTracker(TimeProvider time)
 
     private readonly Lock _lock = new();
     private readonly long _startTimestamp = time.GetTimestamp();
-    private readonly Dictionary<PeerId, TimeSpan> _peerDeadlines = [];
-    private TimeSpan _peerSearchDeadline;
-    private TimeSpan _firstSyncDeadline; // relative to _startTimestamp; zero if no peer was ever expected; MaxValue for no limit
+
+    // The period lasts until the latest of these deadlines, which are relative to _startTimestamp.
+    private readonly Dictionary<PeerId, TimeSpan> _peerDeadlines = []; // for each specified peer whose catalog has not arrived
+    private TimeSpan _peerSearchDeadline; // for automatic peer discovery
+    private TimeSpan _firstSyncDeadline; // applies until any catalog arrives; zero if no peer was ever expected; MaxValue for no limit
+
     private TimeSpan? _firstSyncAt;
     private bool _hasWaiter; // GetRemainingTime has reported a wait since Changed was last called
     private volatile bool _hasCatalogEverHadPeer;
@@ -57,11 +60,11 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         lock (_lock)
         {
             var now = Now;
-            var deadline = _firstSyncAt is not null || _firstSyncDeadline < _peerSearchDeadline ? _peerSearchDeadline : _firstSyncDeadline;
+            var deadline = _firstSyncAt is null ? TimeMath.Max(_peerSearchDeadline, _firstSyncDeadline) : _peerSearchDeadline;
             foreach (var peerDeadline in _peerDeadlines.Values)
-                deadline = peerDeadline > deadline ? peerDeadline : deadline;
+                deadline = TimeMath.Max(deadline, peerDeadline);
             _hasWaiter |= deadline > now;
-            return deadline == TimeSpan.MaxValue ? null : deadline > now ? deadline - now : TimeSpan.Zero;
+            return deadline == TimeSpan.MaxValue ? null : TimeMath.Max(deadline - now, TimeSpan.Zero);
         }
     }
 
@@ -95,7 +98,10 @@ internal sealed class InitialSyncTracker(TimeProvider time)
             }
 
             foreach (var peer in peers)
-                (_peerDeadlines[peer], _firstSyncDeadline) = (now + ResponseTimeout, TimeSpan.MaxValue);
+            {
+                _peerDeadlines[peer] = now + ResponseTimeout;
+                _firstSyncDeadline = TimeSpan.MaxValue;
+            }
         }
     }
 

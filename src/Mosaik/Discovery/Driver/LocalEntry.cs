@@ -5,7 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>This node's own peer entry. Any thread can change it. Changes are visible immediately, and are signed on demand.</summary>
+/// <summary>
+/// This node's own peer entry: the signed list of its addresses, tags, streams and groups that it publishes to other nodes. Any thread can
+/// change it. Changes are visible immediately, and are signed on demand.
+/// </summary>
 /// <remarks>
 /// <para>The state is one immutable object that is replaced by compare-and-swap. No lock is held while signing, so changes never wait for a
 /// signature.</para>
@@ -47,7 +50,9 @@ internal sealed class LocalEntry
         if (entry.Bytes.Length > MaxBytes)
             throw new EntryLimitException(entry);
         ProcessStartMs = firstVersion.Start;
-        _state = new Snapshot(entry, entry.Sign(secretKey), firstVersion, [firstVersion.Start], NeedsSigning: false, SignEvenIfUnchanged: false, IsVersionAssigned: false);
+        _state = new Snapshot(
+            entry, LastSigned: entry.Sign(secretKey), HighWaterMark: firstVersion, StartTimes: [firstVersion.Start],
+            NeedsSigning: false, SignEvenIfUnchanged: false, IsVersionAssigned: false);
     }
 
     /// <summary>Called after every content change, on the thread that made the change. Must not block or throw.</summary>

@@ -99,7 +99,8 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
     private MdnsAnnouncement CreateAnnouncement()
     {
         var address = _node.Address;
-        ImmutableArray<string> txtStrings = _discovery.Options.IsObserver ? [] : [$"{NetworkTxtKey}={_networkMarker}"]; // observers omit the marker so that peers do not contact them
+        // An observer (a read-only node) omits the marker, so that peers do not contact it.
+        ImmutableArray<string> txtStrings = _discovery.Options.IsObserver ? [] : [$"{NetworkTxtKey}={_networkMarker}"];
         if (address.Addresses.OfType<TransportAddress.Relay>().FirstOrDefault() is { } relay)
             txtStrings = txtStrings.Add($"{RelayTxtKey}={relay.Url}");
         return new MdnsAnnouncement(_serviceInstanceName, [.. address.EndPoints], txtStrings);

@@ -49,7 +49,7 @@ internal sealed class PeerEntryVerifier(
         var workerCount = Math.Min(Environment.ProcessorCount, scheduler.MaximumConcurrencyLevel);
         var batchSize = Math.Max(MinBatchSize, (candidates.Count + workerCount - 1) / workerCount);
         var tasks = new List<Task>();
-        for (var start = batchSize; start < candidates.Count; start += batchSize)
+        for (var start = batchSize; start < candidates.Count; start += batchSize) // the first batch runs on this thread, below
         {
             int from = start, to = Math.Min(start + batchSize, candidates.Count);
             tasks.Add(scheduler.Start(() =>

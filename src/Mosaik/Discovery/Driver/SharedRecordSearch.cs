@@ -12,7 +12,8 @@ namespace Mosaik.Discovery.Driver;
 
 /// <summary>
 /// DHT discovery through the <see cref="SharedRecord"/>, a single DHT item that lists some of the network's nodes. This class polls the
-/// record for peers, and periodically adds this node to it.
+/// record for peers, and periodically adds this node to it. A node is <i>isolated</i> while it has no gossip neighbor. An <i>observer</i> is
+/// a read-only node, which never publishes itself.
 /// </summary>
 internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discovery, DhtOptions options, ILogger logger)
     : DhtSearch(node, discovery, options, logger)
@@ -32,8 +33,9 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
 
     protected override async Task SearchAsync(DhtNode dht)
     {
-        // lastPublishedAt is MinValue until the first attempt to publish.
-        var (nextPollAt, nextPublishAt, lastPublishedAt) = (Node.Now, Node.Now + (MaxInitialDelay * Options.Random.NextDouble()), TimeSpan.MinValue);
+        var nextPollAt = Node.Now;
+        var nextPublishAt = Node.Now + (MaxInitialDelay * Options.Random.NextDouble());
+        var earliestRepublishAt = TimeSpan.MaxValue; // never, until the first attempt to publish
         var publishedAddresses = ImmutableArray<TransportAddress>.Empty;
         var wasIsolated = true;
         while (true)
@@ -41,21 +43,23 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
             if (IsIsolated && !wasIsolated)
                 nextPollAt = Node.Now; // poll immediately after losing the last neighbor
             wasIsolated = IsIsolated;
-            var addresses = Discovery.Options.IsObserver ? [] : DhtAddressCodec.SelectForPublishing(Node.Address); // an observer (read-only node) never publishes itself
-            if (!addresses.SequenceEqual(publishedAddresses) && lastPublishedAt != TimeSpan.MinValue)
-                nextPublishAt = Min(nextPublishAt, lastPublishedAt + MinPublishInterval);
+            var addresses = Discovery.Options.IsObserver ? [] : DhtAddressCodec.SelectForPublishing(Node.Address);
+            if (!addresses.SequenceEqual(publishedAddresses))
+                nextPublishAt = Min(nextPublishAt, earliestRepublishAt);
             if (Node.Now >= nextPollAt)
             {
                 var (entries, hasFoundPeer) = await PollAsync(dht).ConfigureAwait(false);
                 nextPollAt = Node.Now + _backoff.GetNextDelay(IsIsolated, hasFoundPeer);
-                if (lastPublishedAt != TimeSpan.MinValue && entries.All(e => e.Peer != Node.Id) && (IsIsolated || !_record.IsFull(entries)))
-                    nextPublishAt = Min(nextPublishAt, lastPublishedAt + MinPublishInterval); // another writer removed this node's entry
+                var wasRemovedByAnotherWriter = !publishedAddresses.IsEmpty && entries.All(e => e.Peer != Node.Id);
+                if (wasRemovedByAnotherWriter && (IsIsolated || !_record.IsFull(entries)))
+                    nextPublishAt = Min(nextPublishAt, earliestRepublishAt);
                 WarnIfUnreachable(dht);
             }
 
             if (Node.Now >= nextPublishAt && addresses.Length > 0)
             {
-                (lastPublishedAt, publishedAddresses) = (Node.Now, addresses);
+                earliestRepublishAt = Node.Now + MinPublishInterval;
+                publishedAddresses = addresses;
                 var hasSucceeded = await PublishAsync(dht, addresses).ConfigureAwait(false);
                 var interval = Discovery.Options.DhtPublishInterval;
                 nextPublishAt = Node.Now + DhtPollBackoff.AddJitter(hasSucceeded ? interval : Min(interval, FailureRetryDelay), Options.Random.NextDouble);
@@ -88,10 +92,12 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
                 return false;
             // Drop this node's entry and the expired entries. Sequence numbers are write times in microseconds, so they give the age.
             var otherEntries = SharedRecord.ReduceTimeToLive(entries, Node.Id, sequence, storedItem?.Sequence ?? sequence);
-            if (otherEntries.Count == entries.Count && _record.IsFull(otherEntries) && !IsIsolated && peerCount > LargeNetworkPeerCount
-                && Options.Random.NextDouble() < 1 - ((double)LargeNetworkPeerCount / peerCount))
-                return true; // the record already lists enough other nodes
+            var isFullOfOtherNodes = otherEntries.Count == entries.Count && _record.IsFull(otherEntries);
+            var maySkip = isFullOfOtherNodes && !IsIsolated && peerCount > LargeNetworkPeerCount;
+            if (maySkip && Options.Random.NextDouble() < 1 - ((double)LargeNetworkPeerCount / peerCount))
+                return true; // so only about LargeNetworkPeerCount nodes publish, however large the network is
 
+            // The record's size is limited, so Add chooses how many of the addresses to list, and may evict other entries.
             var mergedEntries = _record.Add(
                 otherEntries, count => RecordEntry.Create(Node.Id, TimeToLiveSeconds, peerCount, addresses.Take(count)), addresses.Length, Options.Random,
                 out var evictedEntries);

@@ -34,7 +34,8 @@ internal sealed record StreamPeerDelta(
 /// <param name="localId">This node.</param>
 /// <param name="signal">Set when a delta is available. The reader may share it with other event sources.</param>
 /// <param name="onDisposed">Called on disposal.</param>
-internal sealed class StreamPeerSubscription(IReadOnlyList<StreamId> streams, PeerId localId, Signal signal, Action<StreamPeerSubscription> onDisposed) : IDisposable
+internal sealed class StreamPeerSubscription(
+    IReadOnlyList<StreamId> streams, PeerId localId, Signal signal, Action<StreamPeerSubscription> onDisposed) : IDisposable
 {
     private readonly CoalescingQueue<StreamPeerDelta> _pendingDeltas = new(static (queuedDelta, delta) => delta with
     {

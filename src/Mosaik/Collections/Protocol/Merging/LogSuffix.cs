@@ -34,13 +34,15 @@ internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entrie
     {
         var reader = new PostcardReader(bytes);
         var maxCount = (int)Math.Min(MaxCount, lastIncluded.Index.Value);
-        var entries = reader.ReadList(maxCount, static (ref r) => new LogEntry(new Term(r.ReadUInt64()), r.ReadBytes(MaxBytes).ToArray()), minItemBytes: 2);
+        var entries = reader.ReadList(
+            maxCount, static (ref r) => new LogEntry(new Term(r.ReadUInt64()), r.ReadBytes(MaxBytes).ToArray()), minItemBytes: 2);
         var undoCommands = reader.IsAtEnd ? null : reader.ReadList(MaxCount, static (ref r) => r.ReadBytes(MaxBytes).ToArray());
         var isValid = reader.IsValid() && entries is [.., var last] && last.Term == lastIncluded.Term;
         return isValid ? new LogSuffix(lastIncluded.Index.Value - (ulong)entries.Length, entries) { UndoCommands = undoCommands } : null;
     }
 
-    public bool IsWellFormed(CollectionCore core) => Entries.All(e => core.IsWellFormed(e.Bytes.Span)) && (UndoCommands ?? []).All(c => core.IsWellFormed(c));
+    public bool IsWellFormed(CollectionCore core) =>
+        Entries.All(e => core.IsWellFormed(e.Bytes.Span)) && (UndoCommands ?? []).All(c => core.IsWellFormed(c));
 
     /// <summary>Returns the entries after an index, or null if the suffix does not reach back to that index.</summary>
     public LogSuffix? SliceAfter(ulong index) => index < ForkIndex ? null : new(index, [.. Entries.Where((_, i) => ForkIndex + (ulong)i >= index)]);
@@ -52,8 +54,19 @@ internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entrie
     public LogSuffix? WithUndo(CollectionCore core, Tree<StoredItem> snapshot, Tree<StoredItem> itemsAtFork)
     {
         long remainingBytes = MaxBytes - Entries.Sum(GetSize);
-        byte[][] undoCommands = ForkIndex == 0 ? [] : [.. core.EncodeDifference(snapshot, itemsAtFork, MaxCount).TakeWhile(c => (remainingBytes -= c.Length + EntryOverheadBytes) >= 0)];
-        return remainingBytes < 0 || (ForkIndex > 0 && core is OnceCore) ? null : this with { UndoCommands = undoCommands };
+        if (ForkIndex == 0)
+            return remainingBytes < 0 ? null : this with { UndoCommands = [] };
+
+        var undoCommands = new List<byte[]>();
+        foreach (var command in core.EncodeDifference(snapshot, itemsAtFork, MaxCount))
+        {
+            remainingBytes -= command.Length + EntryOverheadBytes;
+            if (remainingBytes < 0)
+                break;
+            undoCommands.Add(command);
+        }
+
+        return remainingBytes < 0 || core is OnceCore ? null : this with { UndoCommands = [.. undoCommands] };
     }
 
     public CollectionState RebuildStateAtFork(CollectionCore core, Tree<StoredItem> snapshot)

@@ -10,9 +10,12 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// ordinary commands until the winning log contains them.
 /// </summary>
 /// <remarks>
-/// Every member of the losing side creates a merge, but only one member proposes the changes. The members elect that proposer by appending
-/// <see cref="MergeMarker"/> entries: the first claim marker in the log wins. The other members drop their changes as they see them
-/// committed, and take over if the proposer stalls. The proposer finishes with a done marker.
+/// <para>Every member of the losing side creates a merge, but only one member, the <i>proposer</i>, proposes the changes. The members
+/// coordinate through <i>markers</i>, log entries that change no data. Each member appends a Claim marker, and the sender of the first one
+/// becomes the proposer. It proposes the changes in batches, and then a Done marker. The other members drop their changes as they see them
+/// committed, and replace a stalled proposer with a Takeover marker.</para>
+/// <para><c>scope</c> says which local entries the winning log lacks (<c>MissingEntries</c>). <c>replay</c> rebuilds past states of both
+/// logs. <c>core</c> is a private instance of the collection's state machine.</para>
 /// </remarks>
 internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
 {
@@ -29,8 +32,8 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     /// </summary>
     private static readonly TimeSpan TakeoverTimeout = TimeSpan.FromSeconds(3);
 
-    private bool _isClaimed = scope.IsClaimed;
-    private PeerId? _proposer;
+    private bool _isClaimed = scope.IsClaimed; // whether there is a proposer
+    private PeerId? _proposer; // null if there is none, or if this member has not seen the proposer's marker
     private TimeSpan? _takeoverAt;
     private bool _isLastProposalInDoubt;
     private bool _hasProposedDone;
@@ -60,10 +63,12 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     /// <summary>
     /// Creates a merge with the algorithm that suits the collection and the logs. The merge takes ownership of <paramref name="core"/>.
     /// </summary>
-    public static Merge Create(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) =>
-        core is VecCore ? new SequenceMerge(core, localPeer, scope, replay)
-        : scope.HasEntryIds ? new VersionedMerge(core, localPeer, scope, replay)
-        : new ValueMerge(core, localPeer, scope, replay);
+    public static Merge Create(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) => core switch
+    {
+        VecCore => new SequenceMerge(core, localPeer, scope, replay),
+        _ when scope.HasEntryIds => new VersionedMerge(core, localPeer, scope, replay),
+        _ => new ValueMerge(core, localPeer, scope, replay),
+    };
 
     /// <summary>
     /// Determines the changes to propose, including any that an earlier, unfinished merge has left pending. Yields the cost of each step,
@@ -74,10 +79,10 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
         CommittedItems = remote;
         foreach (var cost in FindChanges(local, unfinishedMerge))
             yield return cost;
-        Report.HasAllChanges &= replay.IsBaseExact;
+        Report.HasAllChanges &= replay.IsBaseExact; // false if the state from before the changes is no longer retained
 
-        // MissingEntries are the local log entries that the winning log lacks. They need a done marker even if they cancel each other out.
-        // Otherwise, a member that has only the earlier entries would merge them.
+        // The missing entries need a Done marker even if they cancel each other out. Otherwise, a member that has only the earlier entries
+        // would merge them.
         IsFinished = !HasPendingChanges && scope.MissingEntries.IsEmpty;
     }
 
@@ -88,7 +93,7 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     public void OnCommand(byte[] command, LogCursor cursor, Tree<StoredItem> items, bool isLedByRust)
     {
         var id = EntryId.Create(cursor.Term, cursor.Index.Value, scope.RemoteLineage);
-        var entry = new AppliedEntry(id, command, CommittedItems, items, MergeMarker.HasMergeTag(core, command), null);
+        var entry = new AppliedEntry(id, command, Before: CommittedItems, After: items, MergeMarker.HasMergeTag(core, command), Marker: null);
         CommittedItems = items;
         OnCommitted(entry, mayBeFromMerge: entry.IsMergeCommand || isLedByRust);
     }
@@ -98,18 +103,28 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     {
         switch (marker.Kind)
         {
-            case MergeMarkerKind.Versions when marker.Sender == _proposer: // key versions from the proposer prove progress
+            case MergeMarkerKind.Versions when marker.Sender == _proposer: // precedes a batch, so the proposer is making progress
                 PostponeTakeover();
                 break;
             case MergeMarkerKind.Done:
-                IsFinished |= DropMergedChanges(mergedEntries) && (mergedEntries.Covers(scope.MissingEntries) || (marker.Sender == localPeer && _hasProposedDone));
+                var mayFinish = DropMergedChanges(mergedEntries);
+                var isOwnDoneMarker = marker.Sender == localPeer && _hasProposedDone;
+                if (mayFinish && (mergedEntries.Covers(scope.MissingEntries) || isOwnDoneMarker))
+                    IsFinished = true;
                 if (_proposer is null || _proposer == marker.Sender)
-                    (_isClaimed, _proposer, MayOverlapOtherProposer) = (false, null, false);
+                {
+                    _isClaimed = false;
+                    _proposer = null;
+                    MayOverlapOtherProposer = false;
+                }
+
                 break;
             case MergeMarkerKind.Claim when !_isClaimed:
             case MergeMarkerKind.Takeover:
-                (_isClaimed, _proposer) = (true, marker.Sender);
-                MayOverlapOtherProposer = !IsProposer && (scope.MissingEntries.IsEmpty || marker.Entries.IsEmpty || marker.Entries.SharesTermWith(scope.EntriesToClaim));
+                _isClaimed = true;
+                _proposer = marker.Sender;
+                var areEntriesUnknown = scope.MissingEntries.IsEmpty || marker.Entries.IsEmpty;
+                MayOverlapOtherProposer = !IsProposer && (areEntriesUnknown || marker.Entries.SharesTermWith(scope.EntriesToClaim));
                 PostponeTakeover();
                 break;
         }
@@ -156,7 +171,11 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     public void PostponeTakeover() => _takeoverAt = null;
 
     /// <summary>Discards the remaining changes. Called when a command exceeds the message size limit.</summary>
-    public void Abandon() => (IsFinished, Report.HasAllChanges) = (true, false);
+    public void Abandon()
+    {
+        IsFinished = true;
+        Report.HasAllChanges = false;
+    }
 
     /// <summary>
     /// Stops this merge because the winning log has itself been replaced. The next merge's report includes this merge's results.
@@ -164,7 +183,8 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     public void SupersedeBy(Merge next)
     {
         next.Report.Include(Report);
-        (Report, IsFinished) = (new(), true);
+        Report = new();
+        IsFinished = true;
     }
 
     protected abstract IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge);
@@ -177,7 +197,8 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     /// <summary>Drops the changes that a done marker covers. Returns false if the merge must continue regardless of that marker.</summary>
     protected virtual bool DropMergedChanges(VersionVector mergedEntries) => true;
 
-    protected byte[] EncodeVersionsMarker(IReadOnlyList<KeyVersion> versions) => new MergeMarker(MergeMarkerKind.Versions, localPeer, new()) { Versions = versions }.Encode(core);
+    protected byte[] EncodeVersionsMarker(IReadOnlyList<KeyVersion> versions) =>
+        new MergeMarker(MergeMarkerKind.Versions, localPeer, Entries: new()) { Versions = versions }.Encode(core);
 
     private List<byte[]> EncodeMarker(MergeMarkerKind kind, VersionVector entries) => [new MergeMarker(kind, localPeer, entries).Encode(core)];
 }

@@ -12,8 +12,15 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// Keeps the information that a collection needs to merge changes after a network partition under <c>Safety.Available</c>. When a partition
 /// heals, one side's log wins and replaces the other side's log. If the local log loses, this class finds the fork point (the last entry
 /// that both logs share), and creates a <see cref="Merge"/> that proposes the rolled-back changes again. It also holds back new writes that
-/// could overtake those changes (docs/protocol/collections.md#merging). A legacy peer is a Rust member.
+/// could overtake those changes (docs/protocol/collections.md#merging).
 /// </summary>
+/// <remarks>
+/// <para><see cref="CausalHistory"/> summarizes the entries that the state reflects, so comparing two of them gives the fork point. That is
+/// unreliable once the group has had a Rust member (a "legacy peer"), so <see cref="Estimator"/> then estimates the fork point.
+/// <see cref="Checkpoints"/> retains past states and entries, from which a merge rebuilds the state at the fork point.</para>
+/// <para>The winning log arrives as a snapshot, optionally with a <i>suffix</i>: that log's entries after the fork point. The catch-up then
+/// calls <see cref="PrepareInstallation"/>, <see cref="OnSnapshotInstalling"/> and <see cref="OnSnapshotInstalled"/>, in this order.</para>
+/// </remarks>
 internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId localPeer, SnapshotSyncOptions options, Action<Merge> startMerge)
 {
     /// <summary>
@@ -55,7 +62,8 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         }
         else if (request is null && ActiveMerge is { } merge)
         {
-            merge.OnCommand(command.ToArray(), entry, core.FreezeItems(), isLedByRust: merge.Scope.HasRustMembers && !Estimator.IsUniqueTerm(entry.Term));
+            var isLedByRust = merge.Scope.HasRustMembers && !Estimator.IsUniqueTerm(entry.Term);
+            merge.OnCommand(command.ToArray(), entry, core.FreezeItems(), isLedByRust);
         }
     }
 
@@ -91,7 +99,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         if (!bond.HasDeparted)
             Checkpoints.OnUnreachable(bond.Peer, host.Now);
         Estimator.OnBondDown(host, bond);
-        (_merge as KeyedMerge)?.OnLeaderLost();
+        (_merge as KeyedMerge)?.OnLeaderLost(); // the lost connection (bond) may have been the one to the leader
     }
 
     /// <summary>
@@ -107,7 +115,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         if (ActiveMerge is not KeyedMerge merge)
             return true;
         if (merge.IsOutdatedBatch(command.Span))
-            return false;
+            return false; // a queued merge batch would undo a newer application write
         if (_lastSubmitTerm != host.Term)
             merge.OnLeaderLost();
         _lastSubmitTerm = host.Term;
@@ -120,45 +128,65 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     /// Returns the last entry that the local log shares with another member's log, or null if their term histories do not determine it.
     /// Logs with different lineage ids were bootstrapped separately, and share no entry.
     /// </summary>
-    public LogCursor? FindForkPoint(ISyncHost host, CausalHistory? remoteHistory, UniqueId? remoteLineage) =>
-        host.LineageToSend is { } localLineage && remoteLineage is not null && localLineage != remoteLineage ? LogCursor.Zero
-        : remoteHistory is null ? null
-        : CausalHistory.Terms.FindLastCommonEntry(remoteHistory.Terms);
+    public LogCursor? FindForkPoint(ISyncHost host, CausalHistory? remoteHistory, UniqueId? remoteLineage)
+    {
+        if (host.LineageToSend is { } localLineage && remoteLineage is not null && localLineage != remoteLineage)
+            return LogCursor.Zero;
+        return remoteHistory is null ? null
+            : CausalHistory.Terms.FindLastCommonEntry(remoteHistory.Terms);
+    }
 
     /// <summary>
     /// Returns the log entries to send with a snapshot offer: those after the requester's fork point. A joining member has no fork point,
     /// so it receives the entries since the oldest checkpoint (retained past state) that a future merge may need.
     /// </summary>
-    public LogSuffix? GetSuffixToSend(ISyncHost host, PeerId requester, LogIndex? fork, LogIndex lastIncluded, Tree<StoredItem> items) =>
-        fork is { } index ? Checkpoints.GetSuffix(index.Value, lastIncluded.Value, host.Log)
-        : !host.IsLeader || host.HasHadLegacyPeer ? null
-        : Checkpoints.GetStatesPinnedForOthers(requester, host.Now)
+    public LogSuffix? GetSuffixToSend(ISyncHost host, PeerId requester, LogIndex? fork, LogIndex lastIncluded, Tree<StoredItem> items)
+    {
+        if (fork is { } index)
+            return Checkpoints.GetSuffix(index.Value, lastIncluded.Value, host.Log);
+        if (!host.IsLeader || host.HasHadLegacyPeer)
+            return null;
+        return Checkpoints.GetStatesPinnedForOthers(requester, host.Now)
             .Select(state => Checkpoints.GetSuffix(state.Revision, lastIncluded.Value, host.Log)?.WithUndo(createCore(), items, state.Items))
             .FirstOrDefault(static suffix => suffix is not null);
+    }
 
     /// <summary>
     /// Plans the installation of a fetched snapshot, including any merge. <paramref name="forkUpperBound"/> is the leader's upper bound on the fork
     /// point.
     /// </summary>
-    public PendingSnapshotInstall PrepareInstallation(ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? remoteLineage, LogCursor? forkUpperBound)
+    public PendingSnapshotInstall PrepareInstallation(
+        ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? remoteLineage, LogCursor? forkUpperBound)
     {
+        // Find the fork point. rollbackIndex is null if the snapshot is not known to roll back any local entry.
         if (host.HasHadLegacyPeer)
             Estimator.OnSnapshotFetched(offer, CausalHistory, createCore());
         var remoteHistory = offer.CausalHistory;
         var forkFromTerms = FindForkPoint(host, remoteHistory, remoteLineage);
-        var (lastSharedEntry, isExact) = forkFromTerms is null || host.HasHadLegacyPeer ? Estimator.Estimate(host, CausalHistory, remoteHistory, forkFromTerms, forkUpperBound) : (forkFromTerms, true);
+        var (lastSharedEntry, isExact) = forkFromTerms is null || host.HasHadLegacyPeer
+            ? Estimator.Estimate(host, CausalHistory, remoteHistory, forkFromTerms, forkUpperBound)
+            : (forkFromTerms, true);
         var rollbackIndex = host.FindLastSurvivingEntry(offer.LastIncluded, remoteLineage, lastSharedEntry)?.Index;
         var fork = rollbackIndex ?? host.Committed.Index;
-        var suffix = host.Committed.Index.IsZero && offer.Suffix?.UndoCommands is not null ? offer.Suffix : offer.Suffix?.SliceAfter(fork.Value);
+
+        // A joining member keeps the whole suffix, whose undo commands roll the snapshot back to this member's first checkpoint.
+        var inheritsCheckpoint = host.Committed.Index.IsZero && offer.Suffix?.UndoCommands is not null;
+        var suffix = inheritsCheckpoint ? offer.Suffix : offer.Suffix?.SliceAfter(fork.Value);
+
+        // Create a merge for the rolled-back entries, and for the changes that an unfinished merge still holds.
         Merge? merge = null;
         if (rollbackIndex is not null || ActiveMerge is not null)
         {
             var historyWithEntryIds = Estimator.AreEntriesUnique(host, CausalHistory, fork.Next) ? remoteHistory : null;
-            var scope = new MergeScope(CausalHistory, host.LineageToSend, historyWithEntryIds, remoteLineage, fork, ActiveMerge?.Scope) { HasRustMembers = host.HasHadLegacyPeer };
+            var scope = new MergeScope(CausalHistory, host.LineageToSend, historyWithEntryIds, remoteLineage, fork, ActiveMerge?.Scope)
+            {
+                HasRustMembers = host.HasHadLegacyPeer,
+            };
             var replay = new MergeReplay(createCore(), scope, Checkpoints.GetRetainedRanges(fork.Value, host.Log, _state), suffix ?? offer.Suffix);
             merge = Merge.Create(createCore(), localPeer, scope, replay);
             merge.Report.HasAllChanges = isExact || rollbackIndex is null;
-            (merge as KeyedMerge)?.SupersededValues.UnionWith(fork < _lastValueMerge.SnapshotIndex ? _lastValueMerge.Superseded : []);
+            if (merge is KeyedMerge keyedMerge && fork < _lastValueMerge.SnapshotIndex)
+                keyedMerge.SupersededValues.UnionWith(_lastValueMerge.Superseded);
         }
 
         return new PendingSnapshotInstall(items, merge?.ComputeChanges(_state, items, ActiveMerge) ?? [])
@@ -170,6 +198,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         };
     }
 
+    /// <summary>Drops the checkpoints after the fork point or, on a joining member, stores the checkpoint that the leader has sent.</summary>
     public void OnSnapshotInstalling(ISyncHost host, LogCursor lastIncluded, PendingSnapshotInstall installation)
     {
         Invariant.Always(installation.Merge is not null || ActiveMerge is null, "a snapshot does not discard a merge in progress");
@@ -191,7 +220,8 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         {
             Invariant.Always(merge.Scope.LastIndex == _state.Revision, "a merge has compared every entry that is rolled back");
             ActiveMerge?.SupersedeBy(merge);
-            startMerge(_merge = merge);
+            _merge = merge;
+            startMerge(merge);
         }
 
         return SetState(state);
@@ -200,7 +230,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
     private CollectionState SetState(CollectionState state)
     {
         _state = state;
-        _merge = ActiveMerge;
+        _merge = ActiveMerge; // releases a finished merge
         return _merge is KeyedMerge merge ? merge.GetPreview(state.Revision) : state;
     }
 }

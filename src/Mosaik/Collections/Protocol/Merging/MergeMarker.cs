@@ -25,7 +25,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionV
         if (seconds is < 0 or > (long)MergeMarkerKind.Versions)
             return null;
         var fields = new CommandReader(command, validateOnly: true);
-        _ = fields.ReadVarint();
+        _ = fields.ReadVarint(); // skip the command tag and the request, to find where the payload starts
         _ = fields.ReadSnapshotRequest();
 
         // Treat a missing or malformed payload as empty. The payload is stored in the command's trailing bytes, which are not validated,
@@ -48,7 +48,8 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionV
     public byte[] Encode(CollectionCore core)
     {
         var request = core.Encode(new SnapshotRequest(Sender, DateTimeOffset.FromUnixTimeSeconds((long)Kind)));
-        var writer = new PostcardWriter(new byte[VersionVector.MaxEncodedLength + (EntryId.MaxEncodedLength * (1 + Versions.Sum(static v => 1 + v.Writes.Length)))]);
+        var maxVersionsBytes = EntryId.MaxEncodedLength * (1 + Versions.Sum(static v => 1 + v.Writes.Length));
+        var writer = new PostcardWriter(new byte[VersionVector.MaxEncodedLength + maxVersionsBytes]);
         if (!Entries.IsEmpty)
         {
             writer.WriteUInt64(EntriesPayloadType);

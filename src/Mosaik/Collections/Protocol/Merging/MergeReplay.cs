@@ -6,7 +6,9 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// Replays the local and remote logs on a scratch state machine after a network partition, to find out what each entry changed. Normal
-/// writes do not record this, because only merges need it. A lineage id distinguishes logs that were bootstrapped separately.
+/// writes do not record this, because only merges need it. The local log is the one that is rolled back. Each of <c>localRanges</c> is a
+/// past state with the entries that follow it, and there can be gaps between the ranges. <c>remoteSuffix</c> is the end of the winning log.
+/// A state's revision is its log index. A lineage id distinguishes logs that were bootstrapped separately.
 /// </summary>
 internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<RetainedRange> localRanges, LogSuffix? remoteSuffix)
 {
@@ -32,7 +34,8 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
     public bool HasBothLogs => HasRemoteLog && ContiguousAfterIndex <= scope.ForkIndex;
 
     /// <summary>The index after which the local log is retained without a gap.</summary>
-    public ulong ContiguousAfterIndex { get; } = localRanges.Where((range, i) => i == 0 || localRanges[i - 1].EndIndex != range.State.Revision).Last().State.Revision;
+    public ulong ContiguousAfterIndex { get; } =
+        localRanges.Where((range, i) => i == 0 || localRanges[i - 1].EndIndex != range.State.Revision).Last().State.Revision;
 
     /// <summary>
     /// Whether the remote entries and the state at the fork point are both available. If false, the changes that <see cref="ReplayRemoteLog"/>
@@ -69,7 +72,8 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
         var before = core.FreezeItems();
         // A marker (an entry that coordinates a merge) is encoded as a snapshot request, which Apply returns.
         var marker = core.Apply(command) is { } request ? MergeMarker.FromSnapshotRequest(request, command) : null;
-        return new AppliedEntry(EntryId.Create(entry.Term, index, lineage), command, before, core.FreezeItems(), MergeMarker.HasMergeTag(core, command), marker);
+        var id = EntryId.Create(entry.Term, index, lineage);
+        return new AppliedEntry(id, command, before, After: core.FreezeItems(), MergeMarker.HasMergeTag(core, command), marker);
     }
 
     private void CaptureForkAndBase(ulong index)

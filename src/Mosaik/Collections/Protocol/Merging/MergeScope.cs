@@ -6,17 +6,22 @@ namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
 /// Determines which log entries must be merged after a network partition, and whether other merges cover some of the same entries. It
-/// compares the causal histories of the rolled-back local log and the winning remote log. A member claims the entries that it starts to
-/// merge by appending a <see cref="MergeMarker"/>. A lineage id distinguishes logs that were bootstrapped separately.
+/// compares the causal histories of the rolled-back local log and the winning remote log.
 /// </summary>
+/// <remarks>
+/// A causal history lists a log's own entries, and the entries of other logs that a member has started to merge into it (<i>claimed</i>) or
+/// finished merging (<i>merged</i>). Members record both steps in log entries called <i>markers</i>. For example, the logs share entries 1
+/// to 10, the local log ends at 20, and another member has merged 11 to 14. The fork point is then 10, the merge base is 14, and 15 to 20
+/// are missing. A lineage id distinguishes logs that were bootstrapped separately.
+/// </remarks>
 internal sealed class MergeScope
 {
     /// <summary>
-    /// Compares the two histories (summaries of the entries that each state reflects). <paramref name="remote"/> is null if Rust members
-    /// make it impossible to identify entries by term and index. <paramref name="unfinishedScope"/> belongs to an earlier merge that is
-    /// still in progress on this node.
+    /// <paramref name="remote"/> is null if Rust members make it impossible to identify entries by term and index.
+    /// <paramref name="unfinishedScope"/> belongs to an earlier merge that is still in progress on this node, whose entries this one inherits.
     /// </summary>
-    public MergeScope(CausalHistory local, UniqueId? localLineage, CausalHistory? remote, UniqueId? remoteLineage, LogIndex fork, MergeScope? unfinishedScope)
+    public MergeScope(
+        CausalHistory local, UniqueId? localLineage, CausalHistory? remote, UniqueId? remoteLineage, LogIndex fork, MergeScope? unfinishedScope)
     {
         (LocalLineage, RemoteLineage) = (localLineage, remoteLineage);
         ForkIndex = fork.Value;
@@ -26,20 +31,24 @@ internal sealed class MergeScope
         if (remote is null)
             return;
 
+        // A VersionVector is a set of entries. GetTermEndsAfter returns a log's own entries after an index; after the default, all of them.
         HasEntryIds = true;
         var inheritedEntries = unfinishedScope?.MissingEntries ?? new();
         RemoteEntries = VersionVector.Union(remote.MergedEntries, remote.GetTermEndsAfter(default, remoteLineage));
         LocalEntries = VersionVector.Union(local.MergedEntries, local.GetTermEndsAfter(default, localLineage), inheritedEntries);
-        MissingEntries = VersionVector.Union(local.MergedEntries, inheritedEntries, local.GetTermEndsAfter(fork, localLineage)).Except(RemoteEntries);
-        var openClaims = local.ClaimedEntries.Except(local.MergedEntries);
+        var rolledBackEntries = local.GetTermEndsAfter(fork, localLineage);
+        MissingEntries = VersionVector.Union(local.MergedEntries, inheritedEntries, rolledBackEntries).Except(RemoteEntries);
+        var openClaims = local.ClaimedEntries.Except(local.MergedEntries); // merges into the local log that never finished
         EntriesToClaim = VersionVector.Union(openClaims.Except(RemoteEntries), MissingEntries);
         IsClaimed = remote.ClaimedEntries.Except(remote.MergedEntries).SharesTermWith(MissingEntries);
 
-        // A merge that was in progress when the logs diverged continues in both logs, even if no later marker shows it.
+        // Imported entries came from a third log since the fork point, so the remote log may have received them too. A merge that was in
+        // progress when the logs diverged continues in both logs, even if no later marker shows it.
         var claimedEntries = local.LastMarkerIndex > fork.Value ? local.ClaimedEntries : openClaims;
         var importedEntries = VersionVector.Union(claimedEntries, inheritedEntries);
         OverlapsOtherMerge = IsClaimed || importedEntries.SharesTermWith(RemoteEntries) || importedEntries.SharesTermWith(remote.ClaimedEntries);
-        NeedsVersions = unfinishedScope is not null || (!MissingEntries.IsEmpty && (OverlapsOtherMerge || Math.Max(local.LastMarkerIndex, remote.LastMarkerIndex) > ForkIndex));
+        NeedsVersions = unfinishedScope is not null
+            || (!MissingEntries.IsEmpty && (OverlapsOtherMerge || Math.Max(local.LastMarkerIndex, remote.LastMarkerIndex) > ForkIndex));
     }
 
     public UniqueId? LocalLineage { get; }

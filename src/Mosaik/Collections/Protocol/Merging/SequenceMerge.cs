@@ -6,16 +6,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Merges a <c>Vec</c> after a network partition, by appending the elements from the rolled-back local log to the winning (remote) log.
-/// Appends are not idempotent, so only one member at a time may act as the proposer, which submits the appends. Members claim that role
-/// with <see cref="MergeMarker"/> log entries. The scope says which entries need merging, and the replay rebuilds past states of both logs.
-/// Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.
+/// Merges a replicated list (<c>Vec</c>) after a network partition. If the list was [a], the rolled-back local log made it [a, b], and the
+/// winning remote log made it [a, c], this class appends b again, which gives [a, c, b].
 /// </summary>
-internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
+/// <remarks>
+/// Appends are not idempotent, so only one member at a time, the <i>proposer</i>, submits them. Members acquire, seize and release that role
+/// with Claim, Takeover and Done <i>markers</i>, log entries that change no data. Every merging member crosses off its pending elements as
+/// it sees them committed. <c>Scope</c> says which entries need merging, and <c>Replay</c> rebuilds past states of both logs. Iterators of
+/// <c>int</c> yield the cost of each step, so that the work can run in slices.
+/// </remarks>
+internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
+    : Merge(core, localPeer, scope, replay)
 {
+    // The elements to append, in order. The dictionaries count, by content hash, how many of them are still pending and how many are
+    // committed but not dequeued yet. Among equal elements, the earliest are treated as committed.
     private readonly Queue<StoredItem> _elements = new();
-
-    // Element counts by content hash. Among equal elements, the earliest are treated as committed.
     private readonly Dictionary<UInt128, int> _pendingCounts = [];
     private readonly Dictionary<UInt128, int> _committedCounts = [];
     private bool _needsBarrier;
@@ -35,22 +40,31 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
 
     protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge)
     {
-        foreach (var cost in Replay.ReplayLocalLog().TakeWhile(entry => entry.Id.Index <= Scope.BaseIndex).Select(static entry => entry.ReplayCost).Concat(DetectActiveProposer()))
+        // Rebuild the base: the list where the logs diverged (the fork), plus any local entries that another member has already merged.
+        foreach (var entry in Replay.ReplayLocalLog().TakeWhile(entry => entry.Id.Index <= Scope.BaseIndex))
+            yield return entry.ReplayCost;
+        foreach (var cost in DetectActiveProposer())
             yield return cost;
-        var baseItems = Replay.BaseItems; // the list at the fork point, plus any local entries that are already merged
-        var firstAppendedIndex = FindFirstDifference(baseItems, local.Items);
+        var baseItems = Replay.BaseItems;
+
         // Only appends can be merged. Report the local state if existing elements were changed or removed.
+        var firstAppendedIndex = FindFirstDifference(baseItems, local.Items);
         if (firstAppendedIndex < baseItems.Count || FindFirstDifference(Replay.ForkItems, baseItems) < Replay.ForkItems.Count)
             Report.UnmergeableVecState = local;
+
+        // The appended elements are those after the last element that the base also has.
         foreach (var (position, isNew) in EnumerateTail(baseItems, local.Items))
         {
-            firstAppendedIndex = isNew ? firstAppendedIndex : position + 1;
+            if (!isNew)
+                firstAppendedIndex = position + 1;
             yield return 1;
         }
 
-        // Take over the elements of an earlier, unfinished merge, unless the remote log already has that merge's entries.
-        var inheritedElements = unfinishedMerge is SequenceMerge earlierMerge && !Scope.RemoteEntries.Covers(earlierMerge.Scope.MissingEntries) ? earlierMerge.GetUncommittedElements() : [];
-        foreach (var element in inheritedElements.Concat(Enumerable.Range(firstAppendedIndex, local.Items.Count - firstAppendedIndex).Select(i => local.Items[i])))
+        // Queue them behind the elements of an earlier, unfinished merge, unless the remote log already has that merge's entries.
+        var elements = Enumerable.Range(firstAppendedIndex, local.Items.Count - firstAppendedIndex).Select(i => local.Items[i]);
+        if (unfinishedMerge is SequenceMerge earlierMerge && !Scope.RemoteEntries.Covers(earlierMerge.Scope.MissingEntries))
+            elements = earlierMerge.GetUncommittedElements().Concat(elements);
+        foreach (var element in elements)
         {
             _elements.Enqueue(element);
             IncrementCount(_pendingCounts, element);
@@ -58,7 +72,11 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         }
 
         Report.MergedCount = _elements.Count + Math.Max(0, baseItems.Count - Replay.ForkItems.Count);
-        foreach (var (position, isNew) in Scope.MayOverlapOtherMerge && HasPendingChanges ? EnumerateTail(baseItems, CommittedItems) : [])
+        if (!Scope.MayOverlapOtherMerge || !HasPendingChanges)
+            yield break;
+
+        // Cross off the elements that another merge has already appended to the remote list.
+        foreach (var (position, isNew) in EnumerateTail(baseItems, CommittedItems))
         {
             if (isNew)
                 OnAppended(CommittedItems[position]);
@@ -68,7 +86,8 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
 
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
-        if (!mayBeFromMerge || !(MayOverlapOtherProposer || IsProposer || _mayReceiveLateBatch) || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
+        var mayAppendLocalElements = MayOverlapOtherProposer || IsProposer || _mayReceiveLateBatch;
+        if (!mayBeFromMerge || !mayAppendLocalElements || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
             return;
         foreach (var element in entry.After.GetRange(entry.Before.Count, entry.After.Count - entry.Before.Count))
             OnAppended(element);
@@ -90,8 +109,10 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         // A batch stops at an element that was committed out of order. The next batch skips it.
         var batch = new List<StoredItem>();
         var bytes = 0L;
-        foreach (var element in _elements.Take(MaxBatchCount).TakeWhile(element => bytes < MaxBatchBytes && !_committedCounts.ContainsKey(HashElement(element))))
+        foreach (var element in _elements.Take(MaxBatchCount))
         {
+            if (bytes >= MaxBatchBytes || _committedCounts.ContainsKey(HashElement(element)))
+                break;
             batch.Add(element);
             bytes += element.Bytes.Length;
         }
@@ -150,7 +171,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         }
 
         if (claim is not null && claim.Sender != LocalPeer)
-            OnMarker(claim with { Kind = MergeMarkerKind.Claim }, new());
+            OnMarker(claim with { Kind = MergeMarkerKind.Claim }, mergedEntries: new());
     }
 
     private void OnAppended(StoredItem element)

@@ -7,7 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// An immutable set of log entries, represented by the last entry of each term. It keeps the 256 most recently advanced terms.
+/// An immutable set of log entries, represented by the last entry of each term: (term 5, index 20) stands for all entries of term 5 up to
+/// index 20. Merges after a network partition use it to compare logs. It keeps the 256 most recently advanced terms.
 /// </summary>
 internal sealed class VersionVector
 {
@@ -21,7 +22,8 @@ internal sealed class VersionVector
     {
         foreach (var entry in entries.Where(entry => !Contains(entry)))
         {
-            if (_termEnds.RemoveAll(end => end.Term == entry.Term) == 0 && _termEnds.Count == MaxTerms)
+            _termEnds.RemoveAll(end => end.Term == entry.Term);
+            if (_termEnds.Count == MaxTerms)
                 _termEnds.RemoveAt(0);
             _termEnds.Add(entry);
         }
@@ -67,8 +69,13 @@ internal readonly record struct EntryId(ulong Term, ulong Index)
     /// Creates an entry id. Term 1 is not unique, because every bootstrapped log starts with it. It is therefore replaced by a number
     /// derived from the log's lineage (the id of its bootstrap), or by 0 if the lineage is unknown.
     /// </summary>
-    public static EntryId Create(Term term, ulong index, UniqueId? lineage) =>
-        new(term.Value != 1 ? term.Value : lineage is { } id ? BinaryPrimitives.ReadUInt64LittleEndian(id.AsSpan()) | (1UL << 63) : 0, index);
+    public static EntryId Create(Term term, ulong index, UniqueId? lineage)
+    {
+        const ulong TopBit = 1UL << 63;
+        if (term.Value != 1)
+            return new(term.Value, index);
+        return new(lineage is { } id ? BinaryPrimitives.ReadUInt64LittleEndian(id.AsSpan()) | TopBit : 0, index);
+    }
 
     public static EntryId[] ReadList(scoped ref PostcardReader reader, int maxCount) =>
         reader.ReadList(maxCount, static (ref r) => new EntryId(r.ReadUInt64(), r.ReadUInt64()), minItemBytes: 2);

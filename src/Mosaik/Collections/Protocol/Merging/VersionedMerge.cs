@@ -3,17 +3,24 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The exact merge after a network partition. It uses <see cref="KeyVersions"/> to determine whether a key's value is newer in the
-/// rolled-back local log or in the winning remote log. An overwritten value never reappears, and a write is discarded only in favor of a
-/// concurrent write. If the required log entries are no longer retained, the values are treated as concurrent, and the merge is reported as
-/// incomplete. A version's origin is the write that produced the value. Members announce versions to each other in
-/// <see cref="MergeMarker"/> log entries. Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.
+/// Merges a keyed collection after a network partition, by deciding for each key whether the rolled-back local log or the winning remote log
+/// has the newer value. An overwritten value never reappears, and a write is discarded only in favor of a concurrent write. If the required
+/// log entries are no longer retained, the values are treated as concurrent, and the merge is reported as incomplete.
 /// </summary>
-internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : KeyedMerge(core, localPeer, scope, replay)
+/// <remarks>
+/// <para>A write is identified by its term and index. A key's <i>version</i> consists of the write that produced its value (the
+/// <i>origin</i>) and the last write of each term that the log has seen. A version <i>covers</i> those writes and the earlier ones of their
+/// terms. A value is newer if its log has seen the other value's origin. Members <i>announce</i> versions in <i>markers</i> (log entries
+/// that change no data), so that a value keeps its version when a merge copies it to another log.</para>
+/// <para><see cref="FindChanges"/> replays both logs to compute the versions, and <see cref="Resolve"/> picks each key's value. The results
+/// form the <i>preview</i> in <c>Core</c>: the committed state plus the pending changes, which the base class then proposes in batches.
+/// <c>Scope.LocalEntries</c> and <c>Scope.RemoteEntries</c> are the writes that each side's state included when the merge began. A key is
+/// passed as any stored item with that key. Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.</para>
+/// </remarks>
+internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
+    : KeyedMerge(core, localPeer, scope, replay)
 {
-    // Initially, the key versions of the local log. Once a key is resolved, this holds its version in the preview (the committed state plus
-    // the pending changes). A version's SeenWrites are the key's last write in each term that the log has seen. Its StaleChange is a
-    // delayed merge command's overwrite of a newer value. Throughout this class, a key is passed as any stored item with that key.
+    // Initially, the key versions of the local log. Once a key is resolved, this holds its version in the preview.
     private readonly KeyVersions _versions = new();
     private readonly KeyVersions _remoteVersions = new();
 
@@ -30,15 +37,15 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     {
         foreach (var (keyHash, writes) in marker.Versions)
         {
-            var state = _versions[keyHash];
-            if (state.GetWritesSince(state.Origin).All(write => write.IsCoveredBy(writes)))
-                _unannouncedKeyHashes.Remove(keyHash);
+            var version = _versions[keyHash];
+            if (version.GetWritesSince(version.Origin).All(write => write.IsCoveredBy(writes)))
+                _unannouncedKeyHashes.Remove(keyHash); // the marker announces everything that this member would
 
             // The marker's sender knows a newer write, and will propose it if necessary. Drop the local pending change.
-            if (state.ItemWithKey is { } key && state.IsOlderThan(writes) && IsPending(key))
+            if (version.ItemWithKey is { } key && version.IsOlderThan(writes) && IsPending(key))
             {
                 Core.Put(key, Core.Find(CommittedItems, key));
-                state.SetOrigin(default);
+                version.SetOrigin(default);
             }
         }
 
@@ -57,28 +64,32 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
 
     protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinishedMerge)
     {
-        foreach (var cost in ReplayLocal(unfinishedMerge, entry => entry.Id.Index > Replay.ContiguousAfterIndex ? TrackVersions(_versions, entry) : []))
+        // Compute the local versions, including those of an earlier merge that this merge has interrupted.
+        foreach (var cost in ReplayLocal(unfinishedMerge, TrackLocal))
             yield return cost;
-        foreach (var (keyHash, inheritedState) in (unfinishedMerge as VersionedMerge)?._versions.All ?? [])
+        foreach (var (keyHash, inheritedVersion) in (unfinishedMerge as VersionedMerge)?._versions.All ?? [])
         {
-            var state = _versions[keyHash];
-            state.ItemWithKey ??= inheritedState.ItemWithKey;
-            state.StaleOverwrite = null;
-            state.AddSeenWrites(inheritedState.SeenWrites);
-            if (inheritedState.Origin != default)
-                state.SetOrigin(inheritedState.Origin);
+            var version = _versions[keyHash];
+            version.ItemWithKey ??= inheritedVersion.ItemWithKey;
+            version.StaleOverwrite = null;
+            version.AddSeenWrites(inheritedVersion.SeenWrites);
+            if (inheritedVersion.Origin != default)
+                version.SetOrigin(inheritedVersion.Origin);
             yield return 1;
         }
 
+        // Compute the remote versions.
         foreach (var cost in Replay.ReplayRemoteLog().SelectMany(entry => TrackRemote(entry).Append(entry.ReplayCost)))
             yield return cost;
         Report.IsWriteOrderKnown = Replay.HasBothLogs || !Scope.NeedsVersions;
+
+        // Resolve every key that has a local version. If only the key's hash is known, from a marker, just pass its version on.
         var keys = new List<StoredItem>();
-        foreach (var (keyHash, state) in _versions.All)
+        foreach (var (keyHash, version) in _versions.All)
         {
-            if ((state.ItemWithKey ?? _remoteVersions.Find(keyHash)?.ItemWithKey) is { } key)
+            if ((version.ItemWithKey ?? _remoteVersions.Find(keyHash)?.ItemWithKey) is { } key)
                 keys.Add(key);
-            else if (!Array.TrueForAll(state.SeenWrites, Scope.RemoteEntries.Contains))
+            else if (!Array.TrueForAll(version.SeenWrites, Scope.RemoteEntries.Contains))
                 _unannouncedKeyHashes.Add(keyHash);
             yield return 1;
         }
@@ -90,46 +101,69 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     protected override StoredItem? Resolve(StoredItem key, StoredItem? local, StoredItem? remote)
     {
         var keyHash = HashKey(key);
-        var (localVersion, remoteVersion) = (_versions[keyHash], _remoteVersions.Find(keyHash) ?? new KeyState());
+        var localVersion = _versions[keyHash];
+        var remoteVersion = _remoteVersions.Find(keyHash) ?? new KeyState();
+
+        // A delayed merge command may have overwritten a newer value (a stale overwrite). Compare the values from before that command.
         var storedValue = remote;
         local = localVersion.GetOriginValue(local);
         remote = remoteVersion.GetOriginValue(remote);
 
         // A fallback for missing versions: the local log changed the key and then reverted it, but another member has merged only the first
         // change. The revert must then be merged too.
-        var wasRevertedLocally = Scope.OverlapsOtherMerge && !remoteVersion.IsFromApplication && SupersededValues.Contains(HashKeyAndValue(key, remote));
-        var isValueFromLocalLog = (IsLocalNewer(localVersion, remoteVersion) ?? (wasRevertedLocally || ShouldLocalValueWin(key, local, remote))) && Core.CanReplace(remote);
+        var wasRevertedLocally = Scope.OverlapsOtherMerge && !remoteVersion.IsFromApplication
+            && SupersededValues.Contains(HashKeyAndValue(key, remote));
+
+        // The newer value wins. For concurrent values (null), the fallback and the base class's conflict rule decide.
+        var prefersLocal = IsLocalNewer(localVersion, remoteVersion) ?? (wasRevertedLocally || ShouldLocalValueWin(key, local, remote));
+        var isValueFromLocalLog = prefersLocal && Core.CanReplace(remote);
         var result = isValueFromLocalLog ? local : remote;
+
+        // Decide when to announce the local version. It normally accompanies the key's command, but there is none if the local value lost
+        // (a conflict) or the result is already stored. The merge base, the state before the local changes, is inexact if not retained.
         var isConflict = ReportOutcome(key, local, result, wasMerged: localVersion.Origin.IsCoveredBy(remoteVersion.SeenWrites));
         if (isConflict && !Replay.IsBaseExact)
             localVersion.ClearSeenWrites(); // a member with the exact merge base may find no conflict; do not treat its command as stale
         else if (isConflict && Array.TrueForAll(localVersion.SeenWrites, Scope.LocalEntries.Contains))
             _conflictingKeyHashes.Add(keyHash); // the marker that ends the merge (Done) covers these writes, so do not announce yet
-        else if (isConflict || (StoredItem.AreEqual(result, storedValue) && !localVersion.SeenWrites.All(write => Scope.RemoteEntries.Contains(write) || write.IsCoveredBy(remoteVersion.SeenWrites))))
+        else if (isConflict || (StoredItem.AreEqual(result, storedValue)
+            && !localVersion.SeenWrites.All(write => Scope.RemoteEntries.Contains(write) || write.IsCoveredBy(remoteVersion.SeenWrites))))
             _unannouncedKeyHashes.Add(keyHash);
 
-        (localVersion.ItemWithKey, localVersion.IsFromApplication) = (key, false);
-        if (!isValueFromLocalLog || localVersion.SeenWrites.Length > 0)
+        // Turn the local version into the version of the result.
+        localVersion.ItemWithKey = key;
+        localVersion.IsFromApplication = false;
+        var origin = remoteVersion.Origin;
+        if (isValueFromLocalLog)
         {
-            var origin = !isValueFromLocalLog ? remoteVersion.Origin : localVersion.Origin == default ? localVersion.SeenWrites[^1] : localVersion.Origin;
-            localVersion.AddSeenWrites(remoteVersion.SeenWrites);
-            localVersion.SetOrigin(origin);
+            if (localVersion.SeenWrites is not [.., var lastSeenWrite])
+                return result; // the local value's version is unknown
+            origin = localVersion.Origin == default ? lastSeenWrite : localVersion.Origin;
         }
 
+        localVersion.AddSeenWrites(remoteVersion.SeenWrites);
+        localVersion.SetOrigin(origin);
         return result;
     }
 
+    /// <summary>Whether a committed merge command has overwritten a newer value, which must then be proposed again.</summary>
     protected override bool IsStale(AppliedEntry entry, StoredItem key, StoredItem? value)
     {
         if (_versions.FindAnnouncedVersion(entry, HashKey(key)) is not var (writes, isStale))
             return base.IsStale(entry, key, value);
 
-        // An application write made during the merge wins over concurrent values. It also wins over all values from the local log, even if
-        // the sender has seen the write. The reason is that a local caller may have written the same value again, which the versions do not
-        // record.
-        var (state, isValueFromLocalLog) = (_versions[HashKey(key)], Scope.LocalEntries.Contains(writes[^1])); // the last write is the origin
+        var state = _versions[HashKey(key)]; // the preview's version
+        var isValueFromLocalLog = Scope.LocalEntries.Contains(writes[^1]); // the last announced write is the origin of the command's value
         var isConcurrent = state.IsFromApplication && !Array.Exists(writes, state.Origin.MayPrecede);
-        return isStale || (state.IsFromApplication && isValueFromLocalLog) || ((isConcurrent || isValueFromLocalLog) && !state.Origin.IsCoveredBy(writes) && !Scope.RemoteEntries.Contains(state.Origin));
+
+        // The command is stale in three cases:
+        // 1. Its version was already outdated when it was announced.
+        // 2. The application wrote the key during the merge, and the command's value is from the local log. This holds even if the sender has
+        //    seen that write, because a local caller may have written the same value again, which the versions do not record.
+        // 3. Its value is concurrent or from the local log, and neither the sender nor the remote side had seen the preview's origin.
+        return isStale
+            || (state.IsFromApplication && isValueFromLocalLog)
+            || ((isConcurrent || isValueFromLocalLog) && !state.Origin.IsCoveredBy(writes) && !Scope.RemoteEntries.Contains(state.Origin));
     }
 
     protected override void ApplyToPreview(AppliedEntry entry, StoredItem key, StoredItem? value)
@@ -138,18 +172,24 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         if (!StoredItem.AreEqual(Core.Find(key), value) && StoredItem.AreEqual(Core.Find(entry.Before, key), value))
             _unannouncedKeyHashes.Add(HashKey(key));
         else if (!entry.IsMergeCommand && !StoredItem.AreEqual(Core.Find(entry.Before, key), Core.Find(key)))
-            _conflictingKeyHashes.Add(HashKey(key));
+            _conflictingKeyHashes.Add(HashKey(key)); // an application write has replaced a pending change
         _versions.OnWritten(entry, HashKey(key), key);
         base.ApplyToPreview(entry, key, value);
     }
 
-    protected override bool DropMergedChanges(VersionVector mergedEntries) => base.DropMergedChanges(mergedEntries) && _unannouncedKeyHashes.Count == 0;
+    protected override bool DropMergedChanges(VersionVector mergedEntries) =>
+        base.DropMergedChanges(mergedEntries) && _unannouncedKeyHashes.Count == 0;
 
     // If both logs are available, the versions already show which writes another member has merged. That member's done marker then matters
     // only for keys that conflict with a remote application write.
-    protected override bool IsResolvedByOtherMerge(StoredItem key, VersionVector mergedEntries) => _versions[HashKey(key)].Origin is var origin && Replay.HasBothLogs
-        ? mergedEntries.Contains(origin) && !Scope.RemoteEntries.Contains(origin) && _remoteVersions[HashKey(key)] is { IsFromApplication: true } remoteVersion && !Scope.LocalEntries.Contains(remoteVersion.Origin)
-        : mergedEntries.Covers(Scope.MissingEntries) || (origin.Index > 0 && mergedEntries.Contains(origin));
+    protected override bool IsResolvedByOtherMerge(StoredItem key, VersionVector mergedEntries)
+    {
+        var origin = _versions[HashKey(key)].Origin;
+        return Replay.HasBothLogs
+            ? mergedEntries.Contains(origin) && !Scope.RemoteEntries.Contains(origin)
+                && _remoteVersions[HashKey(key)] is { IsFromApplication: true } remoteVersion && !Scope.LocalEntries.Contains(remoteVersion.Origin)
+            : mergedEntries.Covers(Scope.MissingEntries) || (origin.Index > 0 && mergedEntries.Contains(origin));
+    }
 
     protected override List<byte[]> BuildNextBatch()
     {
@@ -164,7 +204,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     {
         var keyHash = HashKey(key);
         var hasCommand = base.TryAddToBatch(batch, key);
-        if ((hasCommand || _unannouncedKeyHashes.Contains(keyHash) || _conflictingKeyHashes.Contains(keyHash)) && _versions[keyHash].SeenWrites.Length > 0)
+        var mustAnnounce = hasCommand || _unannouncedKeyHashes.Contains(keyHash) || _conflictingKeyHashes.Contains(keyHash);
+        if (mustAnnounce && _versions[keyHash].SeenWrites.Length > 0)
             batch.Versions.Add(GetVersion(keyHash));
         return hasCommand;
     }
@@ -180,22 +221,29 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         return (HasLocalSeen(remoteVersion.Origin), HasRemoteSeen(localVersion.Origin)) switch
         {
             (false, false) => null,
+            (true, false) => true,
+            (false, true) => false,
 
             // Each log has seen the other's write, which is possible because a version can be announced without its value. The newer value
             // belongs to the log that has seen further writes since then.
-            (true, true) => !hasUnseenRemoteWrites && !(Scope.RemoteEntries.Contains(localVersion.Origin) && localVersion.GetWritesSince(remoteVersion.Origin).All(HasRemoteSeen)),
-            var (isNewer, _) => isNewer,
+            (true, true) => !hasUnseenRemoteWrites && !HasRemoteCaughtUp(),
         };
 
+        bool HasRemoteCaughtUp() =>
+            Scope.RemoteEntries.Contains(localVersion.Origin) && localVersion.GetWritesSince(remoteVersion.Origin).All(HasRemoteSeen);
         bool HasLocalSeen(EntryId write) => Scope.LocalEntries.Contains(write) || write.IsCoveredBy(localVersion.SeenWrites);
         bool HasRemoteSeen(EntryId write) => Scope.RemoteEntries.Contains(write) || write.IsCoveredBy(remoteVersion.SeenWrites);
     }
 
     private KeyVersion GetVersion(ulong keyHash) => new(keyHash, _versions[keyHash].GetWritesEndingWith(_versions[keyHash].Origin));
 
-    // Without the state at the fork point, the effects of remote commands are unknown. Track only the markers in that case, which still
-    // show what has been merged.
-    private IEnumerable<int> TrackRemote(AppliedEntry entry) => Replay.HasRemoteLog || entry.Marker is not null ? TrackVersions(_remoteVersions, entry) : [];
+    // Only the entries after the last gap in the retained local log are tracked.
+    private IEnumerable<int> TrackLocal(AppliedEntry entry) => entry.Id.Index > Replay.ContiguousAfterIndex ? TrackVersions(_versions, entry) : [];
+
+    // Without the state from which the logs diverged, the effects of remote commands are unknown. Track only the markers in that case,
+    // which still show what has been merged.
+    private IEnumerable<int> TrackRemote(AppliedEntry entry) =>
+        Replay.HasRemoteLog || entry.Marker is not null ? TrackVersions(_remoteVersions, entry) : [];
 
     private IEnumerable<int> TrackVersions(KeyVersions versions, AppliedEntry entry)
     {

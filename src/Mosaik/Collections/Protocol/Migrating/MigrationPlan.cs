@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Collections.Protocol.Migrating;
 
-/// <summary>Describes how a migration encodes its writes for one kind of collection.</summary>
+/// <summary>A migration converts a collection's items and copies them to a target collection. The plan encodes the target's writes.</summary>
 /// <param name="ItemType">The type of the collection's items.</param>
 /// <param name="EncodeItems">Turns a sequence of such items, each with its expiration time, into one command per item.</param>
 /// <param name="EncodeClear">The command that removes all items; null if the kind has none.</param>
@@ -12,11 +12,19 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
     /// <summary>Whether duplicate items can be dropped without losing data, as in a set.</summary>
     public bool IgnoresDuplicates { get; init; }
 
-    public static MigrationPlan Create<TItem>(Func<TItem, byte[]> encodeAdd, Func<Groups.Unit, byte[]>? encodeClear, Func<TItem, DateTimeOffset, byte[]>? encodeAddWithExpiry = null) => new(
-        typeof(TItem),
-        items => ((IEnumerable<(TItem Item, DateTimeOffset? ExpiresAt)>)items).Select(row => row.ExpiresAt is not { } expiresAt ? encodeAdd(row.Item)
-            : encodeAddWithExpiry?.Invoke(row.Item, expiresAt) ?? throw new InvalidOperationException("A row has a time to live, which only a table can keep.")),
-        encodeClear);
+    public static MigrationPlan Create<TItem>(
+        Func<TItem, byte[]> encodeAdd, Func<Groups.Unit, byte[]>? encodeClear, Func<TItem, DateTimeOffset, byte[]>? encodeAddWithExpiry = null)
+    {
+        return new(typeof(TItem), items => ((IEnumerable<(TItem Item, DateTimeOffset? ExpiresAt)>)items).Select(EncodeRow), encodeClear);
+
+        byte[] EncodeRow((TItem Item, DateTimeOffset? ExpiresAt) row)
+        {
+            if (row.ExpiresAt is not { } expiresAt)
+                return encodeAdd(row.Item);
+            return encodeAddWithExpiry?.Invoke(row.Item, expiresAt)
+                ?? throw new InvalidOperationException("A row has a time to live, which only a table can keep.");
+        }
+    }
 
     /// <summary>
     /// Hashes a collection's items, to detect changes. The revision is unsuitable for that, because a leader election also changes it.

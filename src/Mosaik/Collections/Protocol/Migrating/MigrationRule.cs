@@ -1,6 +1,10 @@
 namespace Mosaik.Collections.Protocol.Migrating;
 
-/// <summary>A node's next step in migrating a source collection to a target collection (docs/protocol/migrations.md).</summary>
+/// <summary>
+/// A node's next step in a migration, which copies a source collection to a target collection during a rolling update. Once all replicas run
+/// the new release, the target's leader seals the source (makes it read-only) if required, and copies the items. A replicated register
+/// records the progress (docs/protocol/migrations.md).
+/// </summary>
 internal enum MigrationStep
 {
     /// <summary>The source is not online, or its local replica is not yet confirmed to be up to date.</summary>
@@ -86,7 +90,8 @@ internal sealed record MigrationRule
 
     // Seal the source only if items will be copied. If the target already has items and no copy is in progress, the copy step either fails
     // or accepts the target unchanged.
-    private MigrationStep CopyStep => MustSealSource && (IsTargetEmpty || Progress is { IsComplete: false }) ? MigrationStep.Seal : MigrationStep.Copy;
+    private MigrationStep SealOrCopy =>
+        MustSealSource && (IsTargetEmpty || Progress is { IsComplete: false }) ? MigrationStep.Seal : MigrationStep.Copy;
 
     public MigrationStep GetNextStep()
     {
@@ -95,16 +100,20 @@ internal sealed record MigrationRule
 
         // The target is in use, but the progress register has no quorum. This happens when a later release, which no longer declares the
         // migration, is being rolled back to this release.
-        if (!IsProgressRegisterOnline && IsTargetUsedByUnawareReplicas && IsTargetOnline && !IsTargetEmpty)
+        var isTargetInUse = IsTargetUsedByUnawareReplicas && IsTargetOnline && !IsTargetEmpty;
+        if (isTargetInUse && !IsProgressRegisterOnline)
             return MigrationStep.Open;
         if (Progress is null && IsRestoredWithoutSource && !IsTargetEmpty)
             return MigrationStep.Open;
-        return !IsSourceOnline ? MigrationStep.AwaitSource
-            : HasUnawareSourceWriters || HasUnawareTargetWriters ? MigrationStep.AwaitRollout
-            : !IsProgressRegisterOnline ? MigrationStep.AwaitRegister
-            : !IsTargetOnline ? MigrationStep.AwaitTarget
-            : IsTargetLeader ? CopyStep
-            : MigrationStep.AwaitLeader;
+        if (!IsSourceOnline)
+            return MigrationStep.AwaitSource;
+        if (HasUnawareSourceWriters || HasUnawareTargetWriters)
+            return MigrationStep.AwaitRollout;
+        if (!IsProgressRegisterOnline)
+            return MigrationStep.AwaitRegister;
+        if (!IsTargetOnline)
+            return MigrationStep.AwaitTarget;
+        return IsTargetLeader ? SealOrCopy : MigrationStep.AwaitLeader;
     }
 
     private MigrationStep GetStepAfterCopy(MigrationRecord record)
@@ -114,15 +123,19 @@ internal sealed record MigrationRule
 
         // The target lacks the copied items. If this node is nevertheless the leader, the target's data directories were deleted and its
         // group was recreated, so copy again.
+        var isSourceReady = IsSourceOnline && !HasUnawareSourceWriters;
         if (TargetRevision < record.TargetRevision || IsCopyDiscarded)
-            return IsTargetLeader && IsTargetOnline && IsSourceOnline && !HasUnawareSourceWriters ? CopyStep : MigrationStep.AwaitTarget;
+            return IsTargetLeader && IsTargetOnline && isSourceReady ? SealOrCopy : MigrationStep.AwaitTarget;
+
+        if (IsTargetUsedByUnawareReplicas || IsRestoredWithoutSource)
+            return MigrationStep.Open;
+        if (HasLateWrites is null)
+            return MigrationStep.AwaitSource;
 
         // Rolling back the application may have unsealed the source. Seal it again only when the target is online, so that the old release
         // can write to the source until the target is usable.
-        return IsTargetUsedByUnawareReplicas || IsRestoredWithoutSource ? MigrationStep.Open
-            : HasLateWrites is null ? MigrationStep.AwaitSource
-            : !(record.KeepsSourceSealed && MustSealSource) ? MigrationStep.Open
-            : IsTargetOnline ? MigrationStep.Seal
-            : MigrationStep.AwaitTarget;
+        if (record.KeepsSourceSealed && MustSealSource)
+            return IsTargetOnline ? MigrationStep.Seal : MigrationStep.AwaitTarget;
+        return MigrationStep.Open;
     }
 }

@@ -6,8 +6,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-// Fetches a snapshot in chunks from its sources (the members that have offered it), and assembles the chunks in order. TryHandleChunk
-// returns false only for invalid data; an ignored chunk returns true.
+// The download phase of a lagging member's catch-up. The member has selected an offer: a snapshot that one or more other members (its
+// sources) can serve. This part requests ranges of items from the sources in parallel, adds the responses (chunks) to a tree in item order,
+// and then starts the installation. TryHandleChunk returns false only for invalid data; an ignored chunk returns true.
 internal sealed partial class SnapshotCatchUp
 {
     private const int MaxRanges = 32;
@@ -32,14 +33,16 @@ internal sealed partial class SnapshotCatchUp
     {
         SnapshotBytes = 0;
         _ranges.Restart(0, (ulong)(_selectedOffer?.ItemCount ?? 0));
-        _treeBuilder = _selectedOffer is { IsFromRust: true } && _replica.Core.IsKeyed ? new RustSnapshotBuilder(_replica.Core) : new OrderedSnapshotBuilder(_replica.Core);
+        var needsSorting = _selectedOffer is { IsFromRust: true } && _replica.Core.IsKeyed; // Rust members order keys differently
+        _treeBuilder = needsSorting ? new RustSnapshotBuilder(_replica.Core) : new OrderedSnapshotBuilder(_replica.Core);
     }
 
     private void SendFetchRequests()
     {
-        while (!IsDone && _selectedOffer is { } offer && _ranges.Count < MaxRanges && _ranges.TryFindGap(out var start, out var end)
-            && ChooseSource(offer) is { } peer)
+        while (!IsDone && _selectedOffer is { } offer && _ranges.Count < MaxRanges)
         {
+            if (!_ranges.TryFindGap(out var start, out var end) || ChooseSource(offer) is not { } peer)
+                return;
             end = start + Math.Min(end - start, (ulong)_ranges.GetOrAddSource(peer).BatchSize);
             _ranges.AddRequest(peer, start, end, Host.Now);
             Host.Send(peer, SnapshotMessage.CreateFetchFrame(offer.LastIncluded, (int)start, (int)end)); // bounded by the item count
@@ -81,7 +84,8 @@ internal sealed partial class SnapshotCatchUp
 
         // A Rust member that has discarded its snapshot sends no error, so treat a timeout without any data as a discarded snapshot.
         var hasReceivedNothing = _selectedOffer is { IsFromRust: true } && _treeBuilder.Count == 0 && _ranges.InFlightCount == _ranges.Count;
-        var hasResponsiveSource = timedOutSources.Length > 0 && _selectedOffer?.Sources.Any(s => _ranges.GetOrAddSource(s).BackoffUntil <= now) == true;
+        var hasResponsiveSource = timedOutSources.Length > 0 && _selectedOffer is not null
+            && _selectedOffer.Sources.Any(s => _ranges.GetOrAddSource(s).BackoffUntil <= now);
         foreach (var peer in timedOutSources)
         {
             if (_ranges.GetOrAddSource(peer).IsUnresponsive || hasReceivedNothing)
@@ -94,14 +98,21 @@ internal sealed partial class SnapshotCatchUp
     private bool TryHandleChunk(BondView sender, SnapshotMessage.Chunk chunk)
     {
         var range = _ranges.FindInFlight(sender.Peer, p => p.Start == chunk.Offset);
-        if (_selectedOffer?.LastIncluded != chunk.LastIncluded || range is null || chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
+        if (range is null || _selectedOffer?.LastIncluded != chunk.LastIncluded)
             return true; // late or unsolicited
+        if (chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
+            return true;
+
+        // The chunk that is next in item order is read in place below. Any other chunk is copied, and waits for its turn.
         var requestedCount = (int)(range.End - range.Start);
-        range.Complete(range.Start == _ranges.NextPosition ? default : CopyToPooledArray(chunk.Items.Span), range.Start + (ulong)chunk.Count);
+        var isNextInOrder = range.Start == _ranges.NextPosition;
+        range.Complete(isNextInOrder ? default : CopyToPooledArray(chunk.Items.Span), range.Start + (ulong)chunk.Count);
         _ranges.GetOrAddSource(sender.Peer).OnResponse(requestedCount, chunk.Count, chunk.Items.Length, Host.Now - range.RequestedAt, Host.Now);
         _largestResponseBytes = Math.Max(_largestResponseBytes, chunk.Items.Length);
         SnapshotBytes += (ulong)chunk.Items.Length;
         _replica.Observer?.OnChunkReceived(chunk.Items.Length);
+
+        // Add the chunks to the tree, up to the first one that has not arrived.
         while (_ranges.TryDequeue(out var nextRange))
         {
             var reader = new CommandReader(nextRange == range ? chunk.Items.Span : nextRange.Content, validateOnly: false);

@@ -15,9 +15,11 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// buffers new log entries in the meantime.
 /// </summary>
 /// <remarks>
-/// The item order is verified, so that chunks of different snapshots are not combined. If the entry buffer overflows, a second catch-up
-/// fetches the entries that follow the snapshot from the leader. Only .NET members support the protocol extensions; Rust members do not.
-/// The <c>Try</c> methods return false only for invalid data, and true if a message is ignored or work remains.
+/// <para>The members that offer a snapshot are its <i>sources</i>. A bond is the connection to a member, and <c>SupportsExtensions</c> means
+/// that the member runs .NET instead of Rust. If the entry buffer overflows, a second catch-up fetches the entries after the snapshot.</para>
+/// <para>After a network partition, the snapshot may roll back local writes. <c>MergeHistory</c>, if enabled, merges them again, for which it
+/// needs the <i>fork point</i>: the last entry that the local log shares with the leader's log.</para>
+/// <para>The <c>Try</c> methods return false only for invalid data, and true if a message is ignored or work remains.</para>
 /// </remarks>
 internal sealed partial class SnapshotCatchUp : CatchUp
 {
@@ -30,7 +32,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private readonly TimeSpan _startedAt;
     private readonly LogIndex _lastMissingIndexAtStart;
 
-    // An upper bound on the last entry that the local log shares with the leader's log, if the leader has reported that the logs diverge.
+    // An upper bound on the fork point, if the leader has reported that the logs diverge.
     private LogCursor? _forkUpperBound;
     private TimeSpan _nextRequestAt;
     private TimeSpan _retryDelay = InitialRetryDelay;
@@ -54,12 +56,21 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         // A Rust leader reports only the end of its log. Its later entries have its own term, so the local log cannot share them.
         if (!leader.SupportsExtensions)
             _forkUpperBound = firstMessage.Previous;
-        _isAwaitingOfferWithHistory = replica.MergeHistory is not null && (leader.SupportsExtensions || (!host.Committed.Index.IsZero && MayLearnForkPoint()));
+        if (replica.MergeHistory is not null)
+            _isAwaitingOfferWithHistory = leader.SupportsExtensions || (!host.Committed.Index.IsZero && MayLearnForkPoint());
         SnapshotBytes = 0;
         _lastMissingIndexAtStart = MessageBuffer.Target.Index; // the entry just before the first buffered entry
     }
 
-    public override TimeSpan NextDeadline => _pendingInstall is not null ? Host.Now : _selectedOffer is null ? _nextRequestAt : _ranges.GetNextDeadline(Host.Now);
+    public override TimeSpan NextDeadline
+    {
+        get
+        {
+            if (_pendingInstall is not null)
+                return Host.Now; // the comparison runs in slices, so continue immediately
+            return _selectedOffer is null ? _nextRequestAt : _ranges.GetNextDeadline(Host.Now);
+        }
+    }
 
     public override void BufferMessage(in AppendEntries message)
     {
@@ -99,7 +110,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             // The request can be lost in a leader change, so retry it with backoff.
             Host.Send(Leader.Peer, CreateRequestFrame());
             _nextRequestAt = now + _retryDelay;
-            _retryDelay = _retryDelay * 2 < _options.SnapshotRequestTimeout ? _retryDelay * 2 : _options.SnapshotRequestTimeout;
+            _retryDelay = TimeMath.Min(_retryDelay * 2, _options.SnapshotRequestTimeout);
         }
 
         SendFetchRequests();
@@ -126,7 +137,9 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// </summary>
     private SharedFrame CreateRequestFrame()
     {
-        var canResumeFromLog = _retryDelay == InitialRetryDelay && Leader.SupportsExtensions && !Host.Committed.Index.IsZero && !Host.IsUnloaded;
+        var isFirstRequest = _retryDelay == InitialRetryDelay;
+        var hasState = !Host.Committed.Index.IsZero && !Host.IsUnloaded;
+        var canResumeFromLog = isFirstRequest && hasState && Leader.SupportsExtensions;
 
         // A member that has unloaded its state to free memory needs a snapshot at or after its own commit index. If the leader's commit
         // index is lower, send the local commit index so that the leader can adopt it.
@@ -152,24 +165,45 @@ internal sealed partial class SnapshotCatchUp : CatchUp
 
     private bool TryHandleOffer(BondView sender, SnapshotMessage.Offer offer)
     {
-        if (offer.Suffix?.IsWellFormed(_replica.Core) == false)
+        if (offer.Suffix is { } logEntries && !logEntries.IsWellFormed(_replica.Core))
             return false;
         var isFromCurrentLog = offer.LastIncluded.Term == Host.Term || sender.Peer == Leader.Peer;
-        if (!isFromCurrentLog || !IsSnapshotUsable(offer.LastIncluded) || (Host.IsUnloaded && offer.LastIncluded.Index < Host.Committed.Index)
-            || (Host.Settings.IsMajorityMode && offer.VoterSet?.Decode(Host.Settings.InitialVoterCount) is null))
+        if (!isFromCurrentLog || !IsSnapshotUsable(offer.LastIncluded))
             return true;
-        var trackedOffer = _offers.Find(o => o.LastIncluded == offer.LastIncluded && (sender.SupportsExtensions ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
+        if (Host.IsUnloaded && offer.LastIncluded.Index < Host.Committed.Index)
+            return true; // older than the state that this member has unloaded
+        if (Host.Settings.IsMajorityMode && offer.VoterSet?.Decode(Host.Settings.InitialVoterCount) is null)
+            return true; // the voter set is missing or invalid
+
+        // All .NET members that offer the same snapshot share one tracked offer. Each Rust member's offer is tracked separately.
+        var trackedOffer = _offers.Find(
+            o => o.LastIncluded == offer.LastIncluded && (sender.SupportsExtensions ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
         if (trackedOffer is null)
-            _offers.Add(trackedOffer = new SnapshotOffer(offer.LastIncluded, offer.Count, offer.VoterSet, isFromRust: !sender.SupportsExtensions));
+        {
+            trackedOffer = new SnapshotOffer(offer.LastIncluded, offer.Count, offer.VoterSet, isFromRust: !sender.SupportsExtensions);
+            _offers.Add(trackedOffer);
+        }
         else if (trackedOffer.ItemCount != offer.Count || !SnapshotVoters.AreEqual(trackedOffer.VoterSet, offer.VoterSet))
+        {
             return true; // it conflicts with an earlier offer for the same log entry, so ignore it
+        }
+
         trackedOffer.Sources.Add(sender.Peer);
         trackedOffer.CausalHistory ??= offer.CausalHistory;
         trackedOffer.Suffix ??= offer.Suffix;
-        _isAwaitingOfferWithHistory &= Leader.SupportsExtensions ? sender.Peer != Leader.Peer : !sender.SupportsExtensions;
-        if (!_isAwaitingOfferWithHistory && (_selectedOffer is null || (_selectedOffer.IsFromRust && sender.SupportsExtensions)))
-            SelectOffer(trackedOffer); // prefer .NET members, whose snapshot can be verified and fetched in parallel
-        return _selectedOffer != trackedOffer || trackedOffer.ItemCount > 0 || TryStartInstall();
+
+        // The history comes from a .NET leader or, under a Rust leader, from any .NET member.
+        var providesHistory = Leader.SupportsExtensions ? sender.Peer == Leader.Peer : sender.SupportsExtensions;
+        if (providesHistory)
+            _isAwaitingOfferWithHistory = false;
+
+        // Prefer .NET members, whose snapshot can be verified and fetched in parallel.
+        var isBetterOffer = _selectedOffer is null || (_selectedOffer.IsFromRust && sender.SupportsExtensions);
+        if (isBetterOffer && !_isAwaitingOfferWithHistory)
+            SelectOffer(trackedOffer);
+        if (_selectedOffer == trackedOffer && trackedOffer.ItemCount == 0)
+            return TryStartInstall(); // there is nothing to fetch
+        return true;
     }
 
     private bool TryHandleUnavailable(BondView sender, SnapshotMessage.Unavailable unavailable)
@@ -177,6 +211,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         var offers = _offers.FindAll(o => o.LastIncluded == unavailable.LastIncluded);
         foreach (var offer in offers)
             offer.Sources.Remove(sender.Peer);
+
+        // The leader also uses this message to report that the logs diverge. LastIncluded is then the last entry that they may share.
         if (offers.Count == 0 && sender.Peer == Leader.Peer && unavailable.LastIncluded.Index <= Host.Committed.Index)
             _forkUpperBound = unavailable.LastIncluded;
         if (_selectedOffer?.LastIncluded == unavailable.LastIncluded)
@@ -193,18 +229,21 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>
     /// Whether the entries that follow a snapshot are buffered or can be requested again. A Rust leader never resends entries.
     /// </summary>
-    private bool IsSnapshotUsable(LogCursor lastIncluded) => AreLaterEntriesBuffered(lastIncluded) || (Leader.SupportsExtensions && lastIncluded.Index >= _lastMissingIndexAtStart);
+    private bool IsSnapshotUsable(LogCursor lastIncluded) =>
+        AreLaterEntriesBuffered(lastIncluded) || (Leader.SupportsExtensions && lastIncluded.Index >= _lastMissingIndexAtStart);
 
     private void SelectOffer(SnapshotOffer? offer)
     {
-        (_selectedOffer, _pendingInstall) = (offer, null);
+        _selectedOffer = offer;
+        _pendingInstall = null;
         RestartFetching();
     }
 
     /// <summary>Switches to the best remaining offer, or schedules a new request after about half the retry delay, with jitter.</summary>
     private void SelectNextOffer()
     {
-        _offers.RemoveAll(o => o.Sources.Count == 0 || o.ItemCount == 0 || !IsSnapshotUsable(o.LastIncluded)); // an empty offer is installed on arrival
+        // An empty snapshot is installed only when its offer arrives, so it cannot be selected here.
+        _offers.RemoveAll(o => o.Sources.Count == 0 || o.ItemCount == 0 || !IsSnapshotUsable(o.LastIncluded));
         var bestOffer = _offers.MaxBy(static o => (!o.IsFromRust, o.LastIncluded.Index));
         if (bestOffer is null)
             _nextRequestAt = Host.Now + (_retryDelay * (0.4 + (0.2 * Host.Random.NextDouble())));
@@ -240,10 +279,12 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         // The lineage identifies the bootstrap that started a log. A Rust leader does not send it, but in term 1 it can be derived from the
         // leader, because that leader bootstrapped the group.
         var lineage = LeaderLineage ?? (!Leader.SupportsExtensions && Host.Term == Term.One ? Lineage.Compute(Leader.Member) : null);
-        _pendingInstall = _replica.MergeHistory?.PrepareInstallation(Host, state, offer, lineage, _forkUpperBound) ?? new PendingSnapshotInstall(state, []) { ForkUpperBound = _forkUpperBound };
+        _pendingInstall = _replica.MergeHistory?.PrepareInstallation(Host, state, offer, lineage, _forkUpperBound)
+            ?? new PendingSnapshotInstall(state, stepCosts: []) { ForkUpperBound = _forkUpperBound };
         return TryContinueInstall();
     }
 
+    /// <summary>Runs one slice of the merge's comparison. After the last slice, installs the snapshot and the buffered entries.</summary>
     private bool TryContinueInstall()
     {
         if (_selectedOffer is not { } offer || _pendingInstall is not { } pendingInstall || !pendingInstall.TryFinish())
@@ -251,7 +292,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         _replica.MergeHistory?.OnSnapshotInstalling(Host, offer.LastIncluded, pendingInstall);
         _replica.Install(pendingInstall.Items, offer.LastIncluded, pendingInstall);
         _replica.Observer?.OnSnapshotInstalled(Host.Now - _startedAt, offer.ItemCount);
-        Host.InstallSnapshot(Leader, offer.LastIncluded, LeaderLineage, offer.VoterSet?.Decode(Host.Settings.InitialVoterCount), pendingInstall.ForkUpperBound);
+        var voters = offer.VoterSet?.Decode(Host.Settings.InitialVoterCount);
+        Host.InstallSnapshot(Leader, offer.LastIncluded, LeaderLineage, voters, pendingInstall.ForkUpperBound);
         var laterMessages = AreLaterEntriesBuffered(offer.LastIncluded) ? MessageBuffer.Messages.Where(m => m.EndIndex > offer.LastIncluded.Index) : [];
         return TryComplete(offer.LastIncluded.Index, laterMessages);
     }

@@ -11,7 +11,9 @@ namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>
 /// The messages with which a lagging member of a collection requests and fetches a snapshot. A snapshot is identified by the last log entry
-/// that it includes (the "anchor" in docs/protocol/collections.md).
+/// that it includes. The member sends a <see cref="Request"/>, receives an <see cref="Offer"/> from each member that can serve it, and then
+/// sends a <see cref="Fetch"/> for each <see cref="Chunk"/>. .NET members append optional type-length-value (TLV) fields, the extensions,
+/// which Rust members do not support. The records at the end of the file describe the fields.
 /// </summary>
 internal abstract record SnapshotMessage
 {
@@ -42,7 +44,7 @@ internal abstract record SnapshotMessage
         SnapshotMessage? value = (Kind)kind switch
         {
             Kind.Request => ReadRequest(ref reader, supportsExtensions),
-            Kind.Offer => new Offer(reader.ReadCursor(), (int)reader.ReadUInt64(int.MaxValue), null),
+            Kind.Offer => new Offer(reader.ReadCursor(), (int)reader.ReadUInt64(int.MaxValue), VoterSet: null),
             Kind.Fetch => new Fetch(reader.ReadCursor(), reader.ReadUInt64(), reader.ReadUInt64()),
             Kind.Chunk => new Chunk(reader.ReadCursor(), reader.ReadUInt64(), reader.ReadCount(int.MaxValue), message[reader.Position..]),
             Kind.Unavailable => new Unavailable(reader.ReadCursor()),
@@ -67,7 +69,8 @@ internal abstract record SnapshotMessage
         return RaftFrames.EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame CreateOfferFrame(LogCursor lastIncluded, int count, SnapshotVoters? voters, CausalHistory? history = null, LogSuffix? suffix = null)
+    public static SharedFrame CreateOfferFrame(
+        LogCursor lastIncluded, int count, SnapshotVoters? voters, CausalHistory? history = null, LogSuffix? suffix = null)
     {
         var votersBytes = voters?.Encode() ?? default;
         var historyBytes = history?.Encode() ?? default;
@@ -129,9 +132,9 @@ internal abstract record SnapshotMessage
     private static Request? ReadRequest(scoped ref PostcardReader reader, bool supportsExtensions)
     {
         if (!supportsExtensions || reader.IsAtEnd)
-            return new Request(null, null);
+            return new Request(LastCommitted: null, Lineage: null);
         var lastCommitted = reader.ReadCursor();
-        var historyBytes = TermHistory.FindField(reader);
+        var historyBytes = TermHistory.FindField(reader); // searches a copy of the reader
         var history = historyBytes.IsEmpty ? null : CausalHistory.Read(historyBytes);
         return MessageTail.TryRead(ref reader, supportsExtensions, out var tail) && (historyBytes.IsEmpty || history is not null)
             ? new Request(lastCommitted, tail.Lineage, history)
@@ -145,6 +148,8 @@ internal abstract record SnapshotMessage
         {
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value))
                 return null;
+
+            // A known field must appear only once and must decode. The history must end at the snapshot. Unknown fields are skipped.
             var isValid = type switch
             {
                 VotersTlvType => voters is null && SnapshotVoters.TryRead(value, out voters),
@@ -169,7 +174,8 @@ internal abstract record SnapshotMessage
     /// Announces a snapshot of <c>Count</c> items. For merging after a partition, <c>CausalHistory</c> summarizes the log entries that the
     /// snapshot reflects, and <c>Suffix</c> holds the sender's entries since the two logs diverged.
     /// </summary>
-    internal sealed record Offer(LogCursor LastIncluded, int Count, SnapshotVoters? VoterSet, CausalHistory? CausalHistory = null, LogSuffix? Suffix = null) : SnapshotMessage;
+    internal sealed record Offer(
+        LogCursor LastIncluded, int Count, SnapshotVoters? VoterSet, CausalHistory? CausalHistory = null, LogSuffix? Suffix = null) : SnapshotMessage;
 
     /// <summary>Requests a range of items. The end is exclusive.</summary>
     internal sealed record Fetch(LogCursor LastIncluded, ulong Start, ulong End) : SnapshotMessage;

@@ -42,7 +42,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         {
             var next = _fetches.NextDeadline;
             foreach (var snapshot in _retainedSnapshots)
-                next = snapshot.ExpiresAt < next ? snapshot.ExpiresAt : next;
+                next = TimeMath.Min(snapshot.ExpiresAt, next);
             return next;
         }
     }
@@ -66,6 +66,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         }
     }
 
+    /// <summary>Offers each snapshot that the replica took while it applied the committed requests.</summary>
     public override void OnCommitted(LogCursor committed)
     {
         base.OnCommitted(committed);
@@ -83,7 +84,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             if (!bond.SupportsExtensions && !CanServeRust(snapshot, bond))
                 continue;
             snapshot.WasOfferedToRust |= !bond.SupportsExtensions;
-            var entriesSinceFork = replica.MergeHistory?.GetSuffixToSend(host, requester, _forkIndexByPeer.Remove(requester, out var fork) ? fork : null, lastIncluded.Index, items);
+            LogIndex? forkIndex = _forkIndexByPeer.Remove(requester, out var fork) ? fork : null;
+            var entriesSinceFork = replica.MergeHistory?.GetSuffixToSend(host, requester, forkIndex, lastIncluded.Index, items);
             SendOffer(requester, snapshot, voters, bond.SupportsExtensions ? causalHistory : null, entriesSinceFork);
         }
     }
@@ -113,6 +115,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         replica.MergeHistory?.Estimator.OnCatchUpServing(sender);
         if (request.CausalHistory is not null && replica.MergeHistory?.FindForkPoint(host, request.CausalHistory, request.Lineage) is { } fork)
             _forkIndexByPeer[sender.Peer] = fork.Index;
+
+        // No snapshot is needed if the local log still has the requester's last committed entry.
         if (request.LastCommitted is { } lastCommitted && lastCommitted.Index >= host.Log.Available.Start)
         {
             if (host.IsSameEntry(lastCommitted, sender, request.Lineage))
@@ -128,6 +132,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                 host.Send(sender.Peer, SnapshotMessage.CreateUnavailableFrame(lastSharedEntry));
         }
 
+        // The peer has asked before, and that request has not been committed yet.
         if (_requestedAt.TryGetValue(sender.Peer, out var requestedAt))
         {
             if (host.Now < requestedAt + MinRequestInterval)
@@ -154,9 +159,11 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     }
 
     private void SendOffer(
-        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters, CausalHistory? causalHistory = null, LogSuffix? entriesSinceFork = null)
+        PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters,
+        CausalHistory? causalHistory = null, LogSuffix? entriesSinceFork = null)
     {
-        host.Send(requester, SnapshotMessage.CreateOfferFrame(snapshot.LastIncluded, snapshot.Count, SnapshotVoters.FromConfig(voters), causalHistory, entriesSinceFork));
+        var voterSet = SnapshotVoters.FromConfig(voters);
+        host.Send(requester, SnapshotMessage.CreateOfferFrame(snapshot.LastIncluded, snapshot.Count, voterSet, causalHistory, entriesSinceFork));
         replica.Observer?.OnSnapshotOffered();
     }
 
@@ -167,10 +174,11 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     private bool CanServeRust(RetainedSnapshot snapshot, BondView requester)
     {
         if (replica.Core.KeyCodec is not { } keyCodec)
-            return true;
+            return true; // items without keys have only one order
         if (keyCodec.RustHashInput is not { } writeHashInput)
-            return false;
-        if (snapshot.SortForRustAndCheckTies(new RustKeyOrder(writeHashInput), options.FetchBatchSize))
+            return false; // Rust orders keys by a hash that cannot be computed for this key type
+        var isOrderUnambiguous = snapshot.SortForRustAndCheckTies(new RustKeyOrder(writeHashInput), options.FetchBatchSize);
+        if (isOrderUnambiguous)
             return true;
 
         // Keys with equal hashes make the order ambiguous. That is harmless if all other members run .NET, because they break ties the same
@@ -190,8 +198,10 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         if (snapshot is null)
             _retainedSnapshots.Add(snapshot = new RetainedSnapshot(lastIncluded, items));
         ExtendExpiry(snapshot);
+
+        // Evict the least recently used other snapshot. Those offered to Rust members are evicted last.
         if (_retainedSnapshots.Count > options.MaxRetainedSnapshots)
-            _retainedSnapshots.Remove(_retainedSnapshots.Where(s => s != snapshot).MinBy(static s => (s.WasOfferedToRust, s.ExpiresAt))!); // the list has other snapshots
+            _retainedSnapshots.Remove(_retainedSnapshots.Where(s => s != snapshot).MinBy(static s => (s.WasOfferedToRust, s.ExpiresAt))!); // not empty
         return snapshot;
     }
 

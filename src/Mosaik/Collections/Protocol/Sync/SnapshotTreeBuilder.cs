@@ -22,8 +22,9 @@ internal abstract class SnapshotTreeBuilder
 }
 
 /// <summary>
-/// Builds the tree from items that arrive in tree order, and verifies the order of keyed items. Small items can be packed: they stay
-/// serialized, in one block per leaf.
+/// Builds the tree from items that arrive in tree order, and verifies the order of keyed items. Memory is saved in two ways. A small item can
+/// be <i>packed</i>: it gets no object, its slot in the leaf is null, and its bytes are stored in one block per leaf. Any other item is
+/// <i>reused</i> if the replica's current state (<c>core</c>) has an equal item.
 /// </summary>
 internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPack = true) : SnapshotTreeBuilder
 {
@@ -36,7 +37,8 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
     private readonly CanonicalCodec? _keyCodec = core.KeyCodec;
     private readonly int _packedPartCount = core.PackedPartCount; // the parts (such as key and value) per item; 0 if items cannot be packed
     private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength];
-    private int _blockLength, _packedSlotMask;
+    private int _blockLength;
+    private int _packedSlotMask; // one bit for each packed slot of the current leaf
 
     // The previous item. If it was packed, Item is null, and its bytes start at offset Start in _block.
     private (ulong Rank, StoredItem? Item, int Start) _previousItem;
@@ -54,11 +56,15 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
         var rank = reader.ReadParts(_keyCodec, _packedPartCount, out var first, out var second);
         if (!reader.IsValid)
             return false;
-        var bytes = shouldPack && core.Count < MinItemCountForReuse ? reader.GetSmallItemBytes(start, _packedPartCount, first, second) : default;
-        if (!TryAddSlot(rank, first, bytes.IsEmpty ? ReuseExistingItem(reader.CreateItem(start, _packedPartCount, first, second)) : null))
+
+        // packedBytes is empty if the item is not packed. In a keyed collection, the first part is the key.
+        var mayPack = shouldPack && core.Count < MinItemCountForReuse;
+        var packedBytes = mayPack ? reader.GetSmallItemBytes(start, _packedPartCount, first, second) : default;
+        var unpackedItem = packedBytes.IsEmpty ? ReuseExistingItem(reader.CreateItem(start, _packedPartCount, first, second)) : null;
+        if (!TryAddSlot(rank, first, unpackedItem))
             return false;
-        bytes.CopyTo(_block.AsSpan(_blockLength));
-        _blockLength += bytes.Length;
+        packedBytes.CopyTo(_block.AsSpan(_blockLength));
+        _blockLength += packedBytes.Length;
         return true;
     }
 
@@ -74,10 +80,12 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private bool TryAddSlot(ulong rank, ReadOnlySpan<byte> key, StoredItem? item)
     {
-        if (_keyCodec is not null && rank <= _previousItem.Rank && Count > 0 && (rank < _previousItem.Rank || key.SequenceCompareTo(LastKey) <= 0))
+        // Keyed items must ascend by rank, and by key if their ranks are equal.
+        var mayBeOutOfOrder = _keyCodec is not null && rank <= _previousItem.Rank && Count > 0;
+        if (mayBeOutOfOrder && (rank < _previousItem.Rank || key.SequenceCompareTo(LastKey) <= 0))
             return false;
         if (Count % TreeNode.Capacity == 0)
-            FlushBlock();
+            FlushBlock(); // this item starts a new leaf
         if (item is null)
             _packedSlotMask |= 1 << (Count % TreeNode.Capacity);
         _items.Add(rank, item);

@@ -11,9 +11,10 @@ namespace Mosaik.Discovery.Driver.Readiness;
 /// from "other nodes may be running but are unreachable". Thread-safe.
 /// </summary>
 /// <remarks>
-/// An address that times out is "unresponsive": it may still have a running node, because firewalls drop packets silently. An address whose
-/// port is reported as closed is assumed to have no node. A firewall can also report a port as closed, and the <c>ClusterId</c> option
-/// protects against that case.
+/// A seed is <i>unmatched</i> if it belongs to neither this node nor a peer in the catalog (the list of known peers). The port of an
+/// unmatched seed is probed. If the host reports the port as closed, no node is assumed to run there. Otherwise the seed is
+/// <i>unresponsive</i>: it may still have a running node, because firewalls drop packets silently. A firewall can also report a port as
+/// closed, and the <c>ClusterId</c> option protects against that case.
 /// </remarks>
 internal sealed class SeedTracker(DiscoveryDriver discovery)
 {
@@ -55,12 +56,13 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     {
         lock (_lock)
         {
-            var known = _dnsSeeds.First(n => n.EndPoint.Equals(name));
+            var dnsSeed = _dnsSeeds.First(n => n.EndPoint.Equals(name));
 
             // Ignore addresses of an IP version that this node cannot use, unless the name has no other addresses. A dual-stack name lists
             // the same hosts under both IP versions.
-            known.Seeds = UpdateSeeds(known.Seeds, includesLocalNode || remoteSeeds.Exists(CanSendTo) ? remoteSeeds.Where(CanSendTo) : remoteSeeds);
-            known.IncludesLocalNode = includesLocalNode;
+            var hasUsableAddress = includesLocalNode || remoteSeeds.Exists(CanSendTo);
+            dnsSeed.Seeds = UpdateSeeds(dnsSeed.Seeds, hasUsableAddress ? remoteSeeds.Where(CanSendTo) : remoteSeeds);
+            dnsSeed.IncludesLocalNode = includesLocalNode;
         }
     }
 
@@ -70,7 +72,10 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         lock (_lock)
         {
             foreach (var seed in _dnsSeeds.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.EndPoint.Equals(endPoint)))
-                (seed.Peer, seed.PortClosedUntil) = (peer, TimeSpan.Zero);
+            {
+                seed.Peer = peer;
+                seed.PortClosedUntil = TimeSpan.Zero;
+            }
         }
     }
 
@@ -84,18 +89,22 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     /// <param name="isUnconfirmed">Returns true if a peer must be treated as unresponsive even though it is in the catalog.</param>
     public string? DescribeUnresponsivePeers(Func<PeerId, bool> isUnconfirmed)
     {
-        List<PeerEntry> confirmedPeers = [.. discovery.State.SignedEntries.Values.Select(static peer => peer.Entry).Where(entry => !isUnconfirmed(entry.Id))];
+        var confirmedPeers = discovery.State.SignedEntries.Values.Select(static p => p.Entry).Where(entry => !isUnconfirmed(entry.Id)).ToList();
         lock (_lock)
         {
-            List<string> unresponsiveSeeds = [.. _dnsSeeds.Where(static n => n.Seeds is null).Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}")];
+            var unresolvedNames = _dnsSeeds.Where(static n => n.Seeds is null);
+            var unresponsiveSeeds = unresolvedNames.Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}").ToList();
 
             // Exclude addresses that lead back to this node, which can happen behind NAT or a load balancer.
             var remoteSeeds = _dnsSeeds.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
             unresponsiveSeeds.AddRange(ProbeUnmatchedSeeds(remoteSeeds, confirmedPeers).Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
+
+            // A peer that was configured by id is unresponsive if all its addresses are, or if it has no known address.
             foreach (var peer in _seedsByUnsyncedPeer.Keys.Except(confirmedPeers.Select(static entry => entry.Id)).ToList())
             {
                 var addresses = discovery.Node.GetKnownAddresses(peer).OfType<TransportAddress.Ip>().Select(static ip => new IPEndPoint(ip.Address, ip.Port));
-                var seeds = _seedsByUnsyncedPeer[peer] = UpdateSeeds(_seedsByUnsyncedPeer[peer], addresses);
+                var seeds = UpdateSeeds(_seedsByUnsyncedPeer[peer], addresses);
+                _seedsByUnsyncedPeer[peer] = seeds;
                 if (ProbeUnmatchedSeeds(seeds, confirmedPeers).Count(IsUnresponsive) == seeds.Count)
                     unresponsiveSeeds.Add($"{peer:S}@{FormatList(seeds)}".TrimEnd('@'));
             }
@@ -112,38 +121,53 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     /// <summary>Returns the node-wide readiness state, and starts probing the seeds at which no node is known.</summary>
     public ReadinessContext GetReadinessContext()
     {
-        var (catalog, faults, timeSinceFirstSync) = (discovery.Catalog, discovery.Node.Faults.Current, discovery.InitialSync.TimeSinceFirstSync);
+        var catalog = discovery.Catalog;
+        var faults = discovery.Node.Faults.Current;
+        var timeSinceFirstSync = discovery.InitialSync.TimeSinceFirstSync;
         var (coverage, problem) = EvaluateCoverage(catalog, hasSynced: timeSinceFirstSync is not null);
         return new ReadinessContext(coverage, Now)
         {
             TimeSinceFirstSync = timeSinceFirstSync,
             CoverageProblem = problem,
-            HasNetworkMismatch = faults.Any(static f => f is { IsKeyFault: true, Kind: not ContactFaultKind.CallerRefused } or { Kind: ContactFaultKind.DifferentNetwork }),
+            // A peer has another network key or name. A refused incoming connection does not count, because anyone could have made it.
+            HasNetworkMismatch = faults.Any(
+                static f => f is { IsKeyFault: true, Kind: not ContactFaultKind.CallerRefused } or { Kind: ContactFaultKind.DifferentNetwork }),
         };
     }
 
-    /// <summary>Determines whether every configured seed is accounted for (the coverage) and, if not, explains why.</summary>
+    /// <summary>
+    /// Determines whether every seed is accounted for (the coverage) and, if not, explains why. Incomplete means that a configured peer may
+    /// be running but has not been reached. Unverified means that no such peer exists, but the configuration may not list all replicas.
+    /// </summary>
     private (PeerCoverage, string?) EvaluateCoverage(Catalog catalog, bool hasSynced)
     {
-        // Null if peers are configured but none has sent its catalog yet.
-        var remainingSyncWait = discovery.InitialSync.GetRemainingTime();
+        var isAwaitingFirstAnswer = discovery.InitialSync.GetRemainingTime() is null;
         lock (_lock)
         {
-            var unmatchedSeeds = _dnsSeeds.Count == 0 ? [] : ProbeUnmatchedSeeds(_dnsSeeds.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
+            var unmatchedSeeds = _dnsSeeds.Count == 0
+                ? []
+                : ProbeUnmatchedSeeds(_dnsSeeds.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
             var includesLocalNode = _dnsSeeds.Exists(static n => n.IncludesLocalNode);
             if (_dnsSeeds.Find(static n => n.Seeds is null) is { } unresolvedName)
                 return (PeerCoverage.Incomplete, $"The peer name {unresolvedName.EndPoint.Host} has not resolved yet.");
-            if (unmatchedSeeds.Select(seed => DescribeAddressFamilyMismatch(seed.EndPoint)).OfType<string>().FirstOrDefault() is { } problem && (!includesLocalNode || unmatchedSeeds.Exists(IsUnresponsive)))
-                return (unmatchedSeeds.Exists(IsUnresponsive) ? PeerCoverage.Incomplete : PeerCoverage.Unverified, $"The peer {problem}.");
+
+            // If the coverage cannot be complete, a wrong IP version is the most specific explanation.
+            var familyMismatch = unmatchedSeeds.Select(seed => DescribeAddressFamilyMismatch(seed.EndPoint)).OfType<string>().FirstOrDefault();
+            if (familyMismatch is not null && (!includesLocalNode || unmatchedSeeds.Exists(IsUnresponsive)))
+                return (unmatchedSeeds.Exists(IsUnresponsive) ? PeerCoverage.Incomplete : PeerCoverage.Unverified, $"The peer {familyMismatch}.");
             if (unmatchedSeeds.FindAll(IsUnresponsive) is [_, ..] unresponsiveSeeds)
-                return (PeerCoverage.Incomplete, $"This node has not reached {FormatList(unresponsiveSeeds)}. Check that UDP is allowed between the replicas.");
-            if (remainingSyncWait is null && _dnsSeeds.Count == 0)
+                return (PeerCoverage.Incomplete,
+                    $"This node has not reached {FormatList(unresponsiveSeeds)}. Check that UDP is allowed between the replicas.");
+            if (isAwaitingFirstAnswer && _dnsSeeds.Count == 0)
                 return (PeerCoverage.Incomplete, "None of the configured peers has answered.");
             if (unmatchedSeeds.Count > 0 && !includesLocalNode)
-                return (PeerCoverage.Unverified, $"No node runs at {FormatList(unmatchedSeeds)}, and the peer names do not include this node. Check the name and the port in Mosaik:Peers.");
-            return hasSynced || includesLocalNode ? (PeerCoverage.Complete, null)
-                : UsesMdnsOrDht ? (PeerCoverage.Searching, "Peer discovery has not found any peers yet.")
-                : (PeerCoverage.Unverified, "This node has no peers. Set Mosaik:Peers, unless the other replicas connect to this one.");
+                return (PeerCoverage.Unverified, $"No node runs at {FormatList(unmatchedSeeds)}, and the peer names do not include this node. "
+                    + "Check the name and the port in Mosaik:Peers.");
+            if (hasSynced || includesLocalNode)
+                return (PeerCoverage.Complete, null);
+            if (UsesMdnsOrDht)
+                return (PeerCoverage.Searching, "Peer discovery has not found any peers yet.");
+            return (PeerCoverage.Unverified, "This node has no peers. Set Mosaik:Peers, unless the other replicas connect to this one.");
         }
     }
 
@@ -156,8 +180,13 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     /// <summary>A seed at which no node is known counts as unresponsive, unless a recent probe found its port closed.</summary>
     private bool IsUnresponsive(Seed seed) => seed.PortClosedUntil <= Now;
 
-    private bool CanSendTo(IPEndPoint endPoint) => discovery.Node.Endpoint.LocalEndPoints is var sockets && (sockets.Count == 0
-        || endPoint.Address.IsIPv4MappedToIPv6 || sockets.Any(localEndPoint => localEndPoint.AddressFamily == endPoint.AddressFamily || localEndPoint.Address.Equals(IPAddress.IPv6Any)));
+    private bool CanSendTo(IPEndPoint endPoint)
+    {
+        var sockets = discovery.Node.Endpoint.LocalEndPoints;
+        if (sockets.Count == 0 || endPoint.Address.IsIPv4MappedToIPv6)
+            return true;
+        return sockets.Any(socket => socket.AddressFamily == endPoint.AddressFamily || socket.Address.Equals(IPAddress.IPv6Any));
+    }
 
     /// <summary>Probes and returns the addresses that belong to neither this node nor a known peer. The caller must hold the lock.</summary>
     private List<Seed> ProbeUnmatchedSeeds(IEnumerable<Seed> seeds, List<PeerEntry> peers)
@@ -171,14 +200,21 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     /// <summary>Checks in the background whether a seed's port is closed. The caller must hold the lock.</summary>
     private void StartPortProbe(Seed seed)
     {
-        if (IsPortClosed is not { } isClosed || seed.NextProbeAt > Now || _runningProbeCount == MaxConcurrentProbes || discovery.Node.Termination.IsCancellationRequested)
+        if (IsPortClosed is not { } probe || seed.NextProbeAt > Now)
             return;
-        (_runningProbeCount, seed.NextProbeAt) = (_runningProbeCount + 1, TimeSpan.MaxValue);
+        if (_runningProbeCount == MaxConcurrentProbes || discovery.Node.Termination.IsCancellationRequested)
+            return;
+        _runningProbeCount++;
+        seed.NextProbeAt = TimeSpan.MaxValue; // no second probe while this one runs
         discovery.StartBackgroundTask(async () =>
         {
-            var result = await isClosed(seed.EndPoint, discovery.Node.Termination).ConfigureAwait(false);
+            var isClosed = await probe(seed.EndPoint, discovery.Node.Termination).ConfigureAwait(false);
             lock (_lock)
-                (_runningProbeCount, seed.NextProbeAt, seed.PortClosedUntil) = (_runningProbeCount - 1, Now + ProbeInterval, result ? Now + ClosedResultLifetime : TimeSpan.Zero);
+            {
+                _runningProbeCount--;
+                seed.NextProbeAt = Now + ProbeInterval;
+                seed.PortClosedUntil = isClosed ? Now + ClosedResultLifetime : TimeSpan.Zero;
+            }
         });
     }
 

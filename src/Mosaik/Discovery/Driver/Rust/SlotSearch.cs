@@ -35,17 +35,20 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
         {
             var (claimableSlots, isPublished, hasFoundPeer) = await ScanAsync(dht).ConfigureAwait(false);
             WarnIfUnreachable(dht);
-            var mayPublish = !isPublished && !Discovery.Options.IsObserver && (_lastPublication is not { } lastPublication || Node.Now - lastPublication.PublishedAt >= RecordLifetime);
+            var mayPublish = !isPublished && !Discovery.Options.IsObserver && !HasRecentPublication(); // an observer is read-only
             var delay = _backoff.GetNextDelay(IsIsolated, hasFoundPeer);
-            if (mayPublish && claimableSlots.Count > 0 && !Node.Address.Addresses.IsEmpty
-                && await PublishAsync(dht, claimableSlots[Options.Random.NextBelow(claimableSlots.Count)]).ConfigureAwait(false) is { } rescanDelay)
+            if (mayPublish && claimableSlots.Count > 0 && !Node.Address.Addresses.IsEmpty)
             {
-                delay = rescanDelay * (1 + (2 * Options.Random.NextDouble()));
+                var slot = claimableSlots[Options.Random.NextBelow(claimableSlots.Count)];
+                if (await PublishAsync(dht, slot).ConfigureAwait(false) is { } rescanDelay)
+                    delay = rescanDelay * (1 + (2 * Options.Random.NextDouble())); // with jitter
             }
 
             await PauseAsync(delay).ConfigureAwait(false);
         }
     }
+
+    private bool HasRecentPublication() => _lastPublication is { } publication && Node.Now - publication.PublishedAt < RecordLifetime;
 
     /// <summary>Reads all slots and pings the nodes in them.</summary>
     /// <returns>
@@ -55,24 +58,26 @@ internal sealed class SlotSearch(LocalNode node, DiscoveryDriver discovery, DhtO
     private async ValueTask<(List<SlotState> Claimable, bool IsPublished, bool HasFound)> ScanAsync(DhtNode dht)
     {
         var slots = await Task.WhenAll(_slots.Select(s => ReadAsync(dht, s).AsTask())).ConfigureAwait(false);
-        if (_lastPublication is { } lastPublication && Array.Exists(slots, s => s?.Slot == lastPublication.Slot && s.Item?.Sequence > lastPublication.Sequence))
+        if (_lastPublication is { } written && Array.Exists(slots, s => s?.Slot == written.Slot && s.Item?.Sequence > written.Sequence))
             _lastPublication = null; // another node has overwritten this node's slot
         if (slots.FirstOrDefault(s => s?.ListedAddress?.Id == Node.Id) is { } localSlot)
         {
-            var isCurrent = localSlot.Slot.Write(Node.Address).AsSpan().SequenceEqual(localSlot.Item!.Value.Span); // not null: the node was parsed from this item
+            var listedBytes = localSlot.Item!.Value; // not null: the address was parsed from this item
+            var isCurrent = localSlot.Slot.Write(Node.Address).AsSpan().SequenceEqual(listedBytes.Span);
             if (!isCurrent)
                 _lastPublication = null;
             await ContactAllAsync(slots).ConfigureAwait(false);
-            return (isCurrent ? [] : [localSlot], isCurrent, false);
+            return (Claimable: isCurrent ? [] : [localSlot], IsPublished: isCurrent, HasFound: false);
         }
 
         var livePeers = await ContactAllAsync(slots).ConfigureAwait(false);
-        return ([.. slots.OfType<SlotState>().Where(s => s.ListedAddress is null || !livePeers.Contains(s.ListedAddress.Id))], false, livePeers.Count > 0);
+        var claimableSlots = slots.OfType<SlotState>().Where(s => s.ListedAddress is null || !livePeers.Contains(s.ListedAddress.Id)).ToList();
+        return (claimableSlots, IsPublished: false, HasFound: livePeers.Count > 0);
     }
 
     private async ValueTask<SlotState?> ReadAsync(DhtNode dht, SlotRecord slot)
     {
-        using var deadline = new Deadline(Options.TimeProvider, ReadTimeout, "Reading a DHT slot", null, null, ShutdownToken);
+        using var deadline = new Deadline(Options.TimeProvider, ReadTimeout, "Reading a DHT slot", cancellationToken: ShutdownToken);
         try
         {
             var item = await dht.GetMostRecentAsync(slot.Key.PeerId.ToByteArray(), deadline.Token).ConfigureAwait(false);

@@ -8,7 +8,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// This part of the connection reads the peer's streams. Each stream has its own task, so a stalled stream does not block other streams.
+// This part of the connection reads the peer's QUIC streams. A stream starts with a header that names its gossip topic, followed by
+// length-prefixed messages, which are posted to the driver's inbox. Each stream has its own task, so a stalled stream blocks no other.
 internal sealed partial class GossipConnection
 {
     /// <summary>The maximum number of inbound streams whose header has not arrived yet. Accepting streams pauses at this limit.</summary>

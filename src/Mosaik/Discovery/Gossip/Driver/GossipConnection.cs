@@ -72,7 +72,8 @@ internal sealed partial class GossipConnection(ITransportConnection transport, G
         }
         finally
         {
-            await inbox.PostAsync(new InboundGossip(this, default, null)).ConfigureAwait(false); // always report the close, or the peer stays a neighbor
+            // A null message reports the close. Without it, the peer would stay a neighbor.
+            await inbox.PostAsync(new InboundGossip(this, Topic: default, Message: null)).ConfigureAwait(false);
         }
     }
 
@@ -93,13 +94,15 @@ internal sealed partial class GossipConnection(ITransportConnection transport, G
         {
             while (await SendQueue.DequeueBatchAsync(items).ConfigureAwait(false))
             {
-                for (int start = 0, count; start < items.Count; start += Math.Max(1, count))
+                // An item is either a message or a finish marker, which asks to close all outbound streams.
+                for (var start = 0; start < items.Count;)
                 {
-                    count = CountBatch(items, start);
-                    if (count > 0)
-                        await SendAsync(items, start, count).ConfigureAwait(false);
+                    var messageCount = CountBatch(items, start);
+                    if (messageCount > 0)
+                        await SendBatchAsync(items, start, messageCount).ConfigureAwait(false);
                     else
                         await FinishStreamsAsync(items[start]).ConfigureAwait(false);
+                    start += Math.Max(1, messageCount);
                 }
 
                 items.Clear();
@@ -118,7 +121,7 @@ internal sealed partial class GossipConnection(ITransportConnection transport, G
 
     /// <summary>
     /// Counts the consecutive messages that can be sent in one write. A batch has a single topic, and ends after a Disconnect message.
-    /// Returns 0 if the first item is a finish marker, which asks to close all outbound streams.
+    /// Returns 0 if the first item is a finish marker.
     /// </summary>
     private static int CountBatch(List<GossipSendQueue.Item> items, int start)
     {
@@ -135,7 +138,7 @@ internal sealed partial class GossipConnection(ITransportConnection transport, G
     }
 
     /// <summary>Sends messages in one write. If the peer has stopped the stream, the next message opens a new stream.</summary>
-    private async ValueTask SendAsync(List<GossipSendQueue.Item> items, int start, int count)
+    private async ValueTask SendBatchAsync(List<GossipSendQueue.Item> items, int start, int count)
     {
         var lastMessage = items[start + count - 1].Message!; // not null: a batch contains only messages
         var endsStream = lastMessage.Kind == GossipMessageKind.Disconnect;

@@ -5,7 +5,8 @@ using Lane = Mosaik.Discovery.Gossip.Driver.GossipInbox.Lane;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// Dials peers by id. Attempts beyond the concurrency limit are queued.
+// Opens outbound gossip connections (dials). Each attempt runs in a background task and posts its result to the driver's event loop.
+// Attempts beyond the concurrency limit are queued. If a dial fails and the peer has not connected either, its pending messages are dropped.
 internal sealed partial class GossipDriver
 {
     internal const int MaxConcurrentDials = 16;
@@ -81,7 +82,8 @@ internal sealed partial class GossipDriver
         }
 
         dial.Dispose();
-        _context.Metrics.OnDial(connection is not null ? "success" : dial.IsCancellationRequested ? "cancelled" : "failure");
+        var failureKind = dial.IsCancellationRequested ? "cancelled" : "failure";
+        _context.Metrics.OnDial(connection is not null ? "success" : failureKind);
         if (!_peers.TryGetValue(dial.Peer, out var peer) || peer.Dial != dial)
         {
             connection?.Abort(CloseCode.None, ""); // the dial is no longer needed

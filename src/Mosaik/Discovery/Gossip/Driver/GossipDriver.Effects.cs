@@ -97,7 +97,10 @@ internal sealed partial class GossipDriver
     private void OnMessageRejected(GossipFault reason)
     {
         _context.Metrics.OnDropped(reason == GossipFault.BadId ? "bad-id" : "bad-peer-data");
-        if (reason == GossipFault.BadId && _receivingConnection is { } connection && ++connection.InvalidMessageIdCount == MaxInvalidMessageIds)
+        if (reason != GossipFault.BadId || _receivingConnection is not { } connection)
+            return;
+        connection.InvalidMessageIdCount++;
+        if (connection.InvalidMessageIdCount == MaxInvalidMessageIds)
             connection.AbortForViolation("the peer sent payloads that do not match their message ids");
     }
 

@@ -5,7 +5,7 @@ using Lane = Mosaik.Discovery.Gossip.Driver.GossipInbox.Lane;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// Graceful shutdown.
+// Graceful shutdown: leaves all gossip topics, waits until the peers have acknowledged the last messages, and closes the connections.
 internal sealed partial class GossipDriver
 {
     private const int StallRoundTrips = 8;
@@ -23,8 +23,7 @@ internal sealed partial class GossipDriver
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
         var waitFinished = new Completion(_context.Scheduler);
-        using var deadline = new Deadline(
-            _context.TimeProvider, LeaveTimeout, "Leaving gossip", null, null, cancellationToken);
+        using var deadline = new Deadline(_context.TimeProvider, LeaveTimeout, "Leaving gossip", cancellationToken: cancellationToken);
         try
         {
             if (!await _inbox.PostAsync(Lane.Lifecycle, () => BeginLeaving(waitFinished), deadline.Token).ConfigureAwait(false))
@@ -41,14 +40,14 @@ internal sealed partial class GossipDriver
 
     /// <summary>
     /// Leaves all topics, and makes each connection finish its streams after the queued messages. A background task then waits for each
-    /// connection's <c>Mark</c>, which completes when the peer has acknowledged all data or the connection has closed.
+    /// connection's <c>Ack</c>, which completes when the peer has acknowledged all data or the connection has closed.
     /// </summary>
     private void BeginLeaving(Completion waitFinished)
     {
         _isLeaving = true;
         foreach (var topic in _topics.Values.ToArray())
             LeaveTopic(topic);
-        List<(GossipConnection Connection, Completion Mark)> pendingAcks = [];
+        List<(GossipConnection Connection, Completion Ack)> pendingAcks = [];
         foreach (var peer in _peers.Values.ToArray())
         {
             CancelDial(peer);
@@ -70,8 +69,7 @@ internal sealed partial class GossipDriver
     /// Waits until all peers have acknowledged the sent data, or until no connection makes progress. The stall check is needed because the
     /// transport takes up to 30 s to detect a dead peer, which is too long for shutdown.
     /// </summary>
-    private async Task WaitForAcknowledgementsAsync(
-        List<(GossipConnection Connection, Completion Mark)> pendingAcks, Completion waitFinished)
+    private async Task WaitForAcknowledgementsAsync(List<(GossipConnection Connection, Completion Ack)> pendingAcks, Completion waitFinished)
     {
         var progress = new Signal(_context.Scheduler, _context.TimeProvider);
         foreach ((_, var ack) in pendingAcks)
@@ -85,24 +83,22 @@ internal sealed partial class GossipDriver
 
         while (true)
         {
-            pendingAcks.RemoveAll(static w => w.Mark.IsCompleted);
+            pendingAcks.RemoveAll(static w => w.Ack.IsCompleted);
             if (pendingAcks.Count == 0)
                 break;
             var dequeuedCount = pendingAcks.Sum(static w => w.Connection.SendQueue.DequeuedCount);
-            if (await progress.WaitAsync(GetStallTimeout(pendingAcks)).ConfigureAwait(false)
-                || pendingAcks.Sum(static w => w.Connection.SendQueue.DequeuedCount) != dequeuedCount)
+            var hasNewAck = await progress.WaitAsync(GetStallTimeout(pendingAcks)).ConfigureAwait(false);
+            if (!hasNewAck && pendingAcks.Sum(static w => w.Connection.SendQueue.DequeuedCount) == dequeuedCount)
             {
-                continue;
+                GossipLog.NotAcknowledged(_context.Logger, pendingAcks.Count);
+                break;
             }
-
-            GossipLog.NotAcknowledged(_context.Logger, pendingAcks.Count);
-            break;
         }
 
         waitFinished.TrySetResult();
     }
 
-    private static TimeSpan GetStallTimeout(List<(GossipConnection Connection, Completion Mark)> pendingAcks)
+    private static TimeSpan GetStallTimeout(List<(GossipConnection Connection, Completion Ack)> pendingAcks)
     {
         var timeout = pendingAcks.Max(static w => w.Connection.Transport.Rtt ?? TimeSpan.Zero) * StallRoundTrips;
         return timeout > MinStallTimeout ? timeout : MinStallTimeout;

@@ -7,7 +7,8 @@ using Use = Mosaik.Discovery.Gossip.Driver.GossipConnection.Use;
 namespace Mosaik.Discovery.Gossip.Driver;
 
 // This part of the driver manages each peer's connections and pending messages. At most one connection per peer is used for sending. A
-// superseded connection only receives. A lingering connection is no longer needed, and closes after a short idle timeout.
+// superseded connection only receives. When no topic needs a peer anymore, the gossip state machine (the core) releases the peer. Its
+// connections then linger: they close after a short idle timeout, unless a new message reuses one.
 internal sealed partial class GossipDriver
 {
     internal const int MaxConnectionsPerPeer = 4;
@@ -70,8 +71,13 @@ internal sealed partial class GossipDriver
         }
 
         peer.PendingMessages.Enqueue(message);
-        if (peer.PendingMessages.Count < _context.Options.SendQueueCapacity)
-            return;
+        if (peer.PendingMessages.Count >= _context.Options.SendQueueCapacity)
+            AbandonDial(peer);
+    }
+
+    /// <summary>Cancels the dial, drops the messages that wait for it, and reports the peer to the core as disconnected.</summary>
+    private void AbandonDial(GossipPeer peer)
+    {
         CancelDial(peer);
         RemoveIfEmpty(peer);
         _disconnectsToReport.Enqueue(peer.Id);
@@ -88,11 +94,8 @@ internal sealed partial class GossipDriver
         peer.PendingMessages.Clear();
         foreach (var message in remainingMessages)
             peer.PendingMessages.Enqueue(message);
-        if (remainingMessages.Length > 0)
-            return;
-        CancelDial(peer);
-        RemoveIfEmpty(peer);
-        _disconnectsToReport.Enqueue(id);
+        if (remainingMessages.Length == 0)
+            AbandonDial(peer);
     }
 
     private void Enqueue(GossipConnection connection, OutboundGossip message)
@@ -149,12 +152,14 @@ internal sealed partial class GossipDriver
         SetSendingConnection(peer, connection);
         while (peer.PendingMessages.TryDequeue(out var pendingMessage))
             Enqueue(connection, pendingMessage);
+
+        // A peer that was released during the dial needed the connection only for its pending messages.
         if (peer.WasReleasedWhileDialing && (isOutbound || peer.Dial is not null))
             StartLingering(peer);
         if (peer.Dial is null)
             peer.WasReleasedWhileDialing = false;
         if (peer.ReceiveOnlyConnections.Count + (peer.SendingConnection is null ? 0 : 1) > MaxConnectionsPerPeer)
-            peer.ReceiveOnlyConnections[0].Transport.Abort(CloseCode.None, DisconnectReason);
+            peer.ReceiveOnlyConnections[0].Transport.Abort(CloseCode.None, DisconnectReason); // the oldest
     }
 
     private void OnConnectionClosed(GossipConnection connection)
@@ -230,7 +235,7 @@ internal sealed partial class GossipDriver
     /// <summary>Schedules an idle check, unless an earlier check is pending.</summary>
     private void ScheduleIdleCheck(GossipConnection connection, TimeSpan dueAt)
     {
-        if (connection.IdleCheckAt <= dueAt || connection.Transport.CloseInfo is not null)
+        if ((connection.IdleCheckAt is { } pendingCheckAt && pendingCheckAt <= dueAt) || connection.Transport.CloseInfo is not null)
             return;
         connection.IdleCheckAt = dueAt;
         SetTimer(connection.Transport.Id, dueAt, connection =>
