@@ -55,7 +55,15 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     /// as a breakpoint. All other leases expire immediately, because they belong to earlier runs of this process. Once another
     /// process has been a member, the other leases expire normally, because that process may be disconnected and still rely on its lease.
     /// </summary>
-    internal ulong? SoleHolder { get; set => (field, _hasHadPeers) = (value, _hasHadPeers || value is null); }
+    internal ulong? SoleHolder
+    {
+        get;
+        set
+        {
+            field = value;
+            _hasHadPeers |= value is null;
+        }
+    }
 
     /// <summary>
     /// Records a renewal that the state machine has applied or loaded from a snapshot. A duplicate renewal does not extend the lease.
@@ -71,7 +79,7 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
 
         // Track the local session's expiration too, because the state machine may still contain requests that this process has abandoned.
         if (!_leases.TryGetValue(holder, out var trackedLease) || trackedLease.Renewal != renewal)
-            _leases[holder] = (renewal, now + (length < MaxDuration ? length : MaxDuration));
+            _leases[holder] = (renewal, now + TimeMath.Min(length, MaxDuration));
     }
 
     /// <summary>Stops tracking a lease that the state machine has removed.</summary>
@@ -87,6 +95,11 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     public IEnumerable<(ulong Holder, TimeSpan Renewal)> GetExpired(TimeSpan now) =>
         _leases.Where(lease => GetExpiration(lease.Key) <= now).Select(static lease => (lease.Key, lease.Value.Renewal));
 
-    internal TimeSpan GetExpiration(ulong holder) =>
-        holder == SoleHolder ? TimeSpan.MaxValue : SoleHolder is null || _hasHadPeers ? _leases[holder].ExpiresAt : TimeSpan.Zero;
+    internal TimeSpan GetExpiration(ulong holder)
+    {
+        if (holder == SoleHolder)
+            return TimeSpan.MaxValue;
+        var isFromEarlierRun = SoleHolder is not null && !_hasHadPeers;
+        return isFromEarlierRun ? TimeSpan.Zero : _leases[holder].ExpiresAt;
+    }
 }

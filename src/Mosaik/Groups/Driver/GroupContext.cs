@@ -136,8 +136,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     }
 
     /// <summary>Creates a new incarnation, because the next Raft core does not inherit the previous core's votes and log.</summary>
-    public void ResetIncarnation() => _localMemberIds = (null, Incarnation.Random(Random));
+    public void ResetIncarnation() => _localMemberIds = (StartId: null, Incarnation.Random(Random));
 
     /// <summary>Adopts the stored incarnation before any bond exists. The random one that it replaces becomes <see cref="StartId"/>.</summary>
-    public void RestoreIncarnation(Incarnation incarnation) => _localMemberIds = (Incarnation, incarnation);
+    public void RestoreIncarnation(Incarnation incarnation) => _localMemberIds = (StartId: Incarnation, Incarnation: incarnation);
 }

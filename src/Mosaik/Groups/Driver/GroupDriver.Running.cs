@@ -10,11 +10,17 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// The lifecycle of the group's event loop. The loop starts a member (a Raft core together with its storage directory), runs steps (loop
-// iterations) until the member stops, and then persists the pending writes. In rare cases LocalMemberManager requests a new member, and the
-// cycle repeats.
+// The lifecycle of the group's event loop. The loop starts a member (a Raft core together with its journal, the write-ahead log on disk),
+// runs steps (loop iterations) until the member stops, and then persists the pending writes. In rare cases LocalMemberManager requests a new
+// member, and the cycle repeats. One such case concerns histories: each bootstrap or restore starts an independent Raft log, called a
+// history. The HistoryGate hides members with another history from the core, and may decide that the local history must be discarded.
 internal sealed partial class GroupDriver
 {
+    public GroupStatistics Statistics => _context.Statistics;
+
+    /// <summary>The size of the log in bytes, or 0 if the log is not in memory.</summary>
+    public long LogBytes => (_components.Log as InMemoryLogStore)?.Size ?? 0;
+
     /// <summary>The member's disk statistics, or null if it has no directory.</summary>
     public DiskTotals? DiskTotals => Journal?.Totals;
 
@@ -27,16 +33,16 @@ internal sealed partial class GroupDriver
 
     private JournalDriver? Journal => _localMember.Journal;
 
+    /// <summary>Whether the state machine is one of the library's data types, such as a map, rather than application code.</summary>
+    private bool IsBuiltInMachine => _components.Machine.LargeState is not null;
+
     /// <summary>Whether input processing is paused until pending disk writes complete.</summary>
     private bool IsWaitingForDisk => Journal is { Outage: null } journal && (_isAwaitingFsync || journal.IsBacklogged);
 
-    /// <summary>
-    /// Compacts the journal to free the disk space of removed data. Does nothing for an application-defined state machine (which has no
-    /// <c>LargeState</c>), because its snapshot size is unknown.
-    /// </summary>
+    /// <summary>Compacts the journal to free disk space. Skips an application's state machine, whose snapshot size is unknown.</summary>
     public void ReclaimDisk()
     {
-        if (_components.Machine.LargeState is not null)
+        if (IsBuiltInMachine)
             _ = _loop.PostAsync(() => Journal?.RequestCompaction()).AsTask(); // a stopped loop returns false
     }
 
@@ -47,7 +53,7 @@ internal sealed partial class GroupDriver
         {
             do
             {
-                await _localMember.CloseAsync(null).ConfigureAwait(false);
+                await _localMember.CloseAsync(cause: null).ConfigureAwait(false); // the previous member, if there is one
                 var (settings, openedJournal) = await _localMember.StartAsync(_components).ConfigureAwait(false);
                 StartMember(settings, openedJournal);
                 await RunStepsAsync().ConfigureAwait(false);
@@ -78,8 +84,11 @@ internal sealed partial class GroupDriver
     {
         while (!_shutdown.ShouldStopLoop)
         {
-            ContinuationChain.QueueSuccessor(); // moves a caller that the last step completed to the thread pool, so it need not wait
-            ContinuationChain.HasRunBuiltInStep = _components.Machine.LargeState is not null; // built-in types may hold a receive thread longer
+            // A caller whose call the last step completed may be waiting to run next on this thread. Move that caller to the thread pool.
+            ContinuationChain.QueueSuccessor();
+
+            // The step may run on a network receive thread, which grants library code more time than application code.
+            ContinuationChain.HasRunBuiltInStep = IsBuiltInMachine;
             var effects = Step(); // null while the term and vote are being persisted
             var hasWork = effects is null ? _loop.HasItems : FinishStep(effects);
             if (effects is not null && _localMember.MustRestart)
@@ -107,10 +116,12 @@ internal sealed partial class GroupDriver
                 _core.Start(_context.Now, _effects.Current);
             else
                 _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _effects.Current);
-            // The gate hides members with an independent log (history) from Raft. Members describe their histories in claims.
-            _localMember.Gate = settings.IsMajorityMode ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History) : null;
+
+            _localMember.Gate = settings.IsMajorityMode
+                ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History)
+                : null;
             Gate?.SkipDiscardedNumbers(_context.Now, _effects.Current); // after a restore, avoids reusing log indexes and revisions
-            Gate?.RefreshClaim(_context.Now, _effects.Current);
+            Gate?.RefreshClaim(_context.Now, _effects.Current); // the claim describes the local history to the other members
 
             // A node does not participate until its own tickets (credentials) have been validated.
             if (_context.Options.Tickets.Count > 0)
@@ -143,8 +154,9 @@ internal sealed partial class GroupDriver
             _core.Retire(_context.Now, _effects.Current);
     }
 
-    private void UpdateQuota() =>
-        Quota.Update(_core, LogBytes, _components.Sync is { RetainsFullLog: false }, Journal?.StoredBytes ?? 0, Journal?.IsSavingSnapshot == true);
+    private void UpdateQuota() => Quota.Update(
+        _core, LogBytes, isCompactionEnabled: _components.Sync is { RetainsFullLog: false },
+        diskBytes: Journal?.StoredBytes ?? 0, isSavingSnapshot: Journal is { IsSavingSnapshot: true });
 
     private bool TryDrain(JournalDriver journal)
     {
@@ -158,9 +170,4 @@ internal sealed partial class GroupDriver
             _loop.Exit();
         }
     }
-
-    public GroupStatistics Statistics => _context.Statistics;
-
-    /// <summary>The size of the log in bytes, or 0 if the log is not in memory.</summary>
-    public long LogBytes => (_components.Log as InMemoryLogStore)?.Size ?? 0;
 }

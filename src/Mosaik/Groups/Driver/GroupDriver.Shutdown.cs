@@ -5,17 +5,19 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// Shutdown: leaving the group, and stopping after a failure.
+// Leaves the group, or stops it after a failure. A graceful leave has four phases, each with a timeout:
+// 1. Drain: reject new calls, and let the calls in flight complete.
+// 2. Hand over the vote: wait until a standby (a member that could vote, but is not in the voter set) has replaced this voter.
+// 3. Transfer leadership.
+// 4. Depart: notify the other members, and close the bonds (connections) to them.
+// The group's event loop then stops. Terminate fails everything that still waits, also after a failure.
 internal sealed partial class GroupDriver
 {
     private static readonly TimeSpan DepartureTimeout = TimeSpan.FromMilliseconds(500);
-
     private static readonly TimeSpan AvailableModeTransferTimeout = TimeSpan.FromMilliseconds(250);
-
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(500);
 
-    // A leaving voter waits for a standby member to replace it (the vote handover). During this final part of the handover timeout, the
-    // leader shrinks the voter set instead if no standby is available.
+    // During this final part of the vote handover's timeout, the leader shrinks the voter set if no standby is available.
     private static readonly TimeSpan UrgentHandoverPeriod = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan StepDownTimeout = TimeSpan.FromSeconds(1);
@@ -31,10 +33,7 @@ internal sealed partial class GroupDriver
         return leaveTask;
     }
 
-    /// <summary>
-    /// The first phase of a graceful leave. Rejects new calls, completes the calls in flight, and waits until the group no longer needs
-    /// this member's vote. Later calls wait for the same operation.
-    /// </summary>
+    /// <summary>Runs phases 1 and 2 of a graceful leave. Later calls wait for the same operation.</summary>
     /// <param name="timeout">The maximum time to wait for a standby voter.</param>
     public Task HandOverVoteAsync(TimeSpan timeout)
     {
@@ -57,17 +56,17 @@ internal sealed partial class GroupDriver
     {
         if (isGraceful)
             await HandOverVoteAsync(_context.NodeContext.VoteHandoverTimeout).ConfigureAwait(false);
-        CallQueue.Close(outcome => CreateTerminatedException(null, outcome));
+        CallQueue.Close(outcome => CreateTerminatedException(cause: null, outcome));
         if (isGraceful)
         {
             await TransferLeadershipAsync().ConfigureAwait(false);
             using var deadline = new Deadline(_context.TimeProvider, DepartureTimeout, "Leaving a group");
-            Task? departureTask = null;
-            if (await _loop.InvokeAsync(() => (departureTask = _bonds.DepartAsync(deadline.Token)) is not null).ConfigureAwait(false))
-                await departureTask!.ConfigureAwait(false); // InvokeAsync returned true, so the callback above has run
+            var departureTask = Task.CompletedTask;
+            await InvokeOnLoopAsync(() => departureTask = _bonds.DepartAsync(deadline.Token)).ConfigureAwait(false);
+            await departureTask.ConfigureAwait(false);
         }
 
-        // The loop keeps running until every bond (connection to another member) has reported that it is closed.
+        // The loop keeps running until every bond has reported that it is closed.
         await _loop.PostAsync(_bonds.Close).ConfigureAwait(false);
         await _bonds.WhenStoppedAsync().ConfigureAwait(false);
         if (isGraceful && Backup is { } backup)
@@ -81,12 +80,13 @@ internal sealed partial class GroupDriver
 
     private async Task DrainAndHandOverVoteAsync(TimeSpan timeout)
     {
-        if (_context.Options.QuorumHoldTime < timeout)
-            timeout = _context.Options.QuorumHoldTime.Value;
-        using var deadline = new Deadline(_context.TimeProvider, timeout, "Replacing a voter", null, null, _context.NodeContext.Termination);
-        using var standbyDeadline = new Deadline(
-            _context.TimeProvider, timeout - TimeMath.Min(timeout / 4, UrgentHandoverPeriod), "Waiting for a standby", null, null, deadline.Token);
-        CallQueue.RejectNewCalls(outcome => CreateTerminatedException(null, outcome));
+        if (_context.Options.QuorumHoldTime is { } holdTime)
+            timeout = TimeMath.Min(holdTime, timeout);
+        var termination = _context.NodeContext.Termination;
+        var standbyTimeout = timeout - TimeMath.Min(timeout / 4, UrgentHandoverPeriod);
+        using var deadline = new Deadline(_context.TimeProvider, timeout, "Replacing a voter", cancellationToken: termination);
+        using var standbyDeadline = new Deadline(_context.TimeProvider, standbyTimeout, "Waiting for a standby", cancellationToken: deadline.Token);
+        CallQueue.RejectNewCalls(outcome => CreateTerminatedException(cause: null, outcome));
         if (!await TryDrainAsync(deadline.Token).ConfigureAwait(false))
             return;
         try
@@ -96,7 +96,8 @@ internal sealed partial class GroupDriver
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
-            if (error is OperationCanceledException && _context.RequiresQuorum && Status.Current.IsVoter && !_context.NodeContext.Termination.IsCancellationRequested)
+            var hasTimedOut = error is OperationCanceledException && !termination.IsCancellationRequested;
+            if (hasTimedOut && _context.RequiresQuorum && Status.Current.IsVoter)
                 GroupsLog.VoteNotHandedOver(_context.Logger, GroupId, timeout);
             await _loop.PostAsync(() => _core.FinishLeaving(_context.Now, _effects.Current)).ConfigureAwait(false);
         }
@@ -115,17 +116,20 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>
-    /// Waits briefly for in-flight calls to complete. Returns false if the loop has stopped or is blocked by the state machine.
-    /// </summary>
+    /// <summary>Waits briefly for in-flight calls to complete. Returns false if the loop has stopped or is blocked by the state machine.</summary>
     private async Task<bool> TryDrainAsync(CancellationToken cancellationToken)
     {
         Completion? drainCompletion = null;
         try
         {
-            using (var loopDeadline = new Deadline(_context.TimeProvider, _context.NodeContext.VoteHandoverTimeout, "Reaching a group", null, null, cancellationToken))
-                await _loop.InvokeAsync(() => (drainCompletion = _calls.GetDrainCompletion()) is not null).AsTask().WaitAsync(loopDeadline.Token).ConfigureAwait(false);
-            using var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining calls", null, null, cancellationToken);
+            var loopTimeout = _context.NodeContext.VoteHandoverTimeout;
+            using (var loopDeadline = new Deadline(_context.TimeProvider, loopTimeout, "Reaching a group", cancellationToken: cancellationToken))
+            {
+                var request = InvokeOnLoopAsync(() => drainCompletion = _calls.GetDrainCompletion()).AsTask();
+                await request.WaitAsync(loopDeadline.Token).ConfigureAwait(false);
+            }
+
+            using var deadline = new Deadline(_context.TimeProvider, DrainTimeout, "Draining calls", cancellationToken: cancellationToken);
             if (drainCompletion is not null)
                 await drainCompletion.WaitAsync(deadline.Token).ConfigureAwait(false);
         }
@@ -136,6 +140,13 @@ internal sealed partial class GroupDriver
 
         return drainCompletion is not null;
     }
+
+    // Runs an action on the loop and waits for it. Returns false if the loop has stopped.
+    private ValueTask<bool> InvokeOnLoopAsync(Action action) => _loop.InvokeAsync(() =>
+    {
+        action();
+        return true;
+    });
 
     /// <summary>
     /// Transfers leadership if this node is the leader, and waits for the election because the successor may need this node's vote.
@@ -192,7 +203,7 @@ internal sealed partial class GroupDriver
         _context.Metrics.RecordLeft();
         GroupsLog.GroupLeft(_context.Logger, GroupId);
         _shutdown.Complete(cause is null ? null : error);
-        _loop.Exit();
+        _loop.Exit(); // entered by Terminate
         if (cause is not null)
             _onFailed(this);
     }

@@ -27,8 +27,10 @@ namespace Mosaik.Groups.Driver;
 /// <para>Each iteration of the loop, called a step, handles a bounded amount of every kind of input: posted work, peer catalog changes,
 /// received messages, and application calls. The step then runs the timers, flushes the Raft core once, passes pending writes to the
 /// on-disk journal, and applies the core's output, called effects (<see cref="ApplyEffects"/>). The loop never waits for a peer, and runs
-/// user code only to apply commands and answer queries.</para> <para>A failure stops only this group. The loop keeps running until all
-/// bonds are closed, because each bond reports its closure to the loop.</para>
+/// user code only to apply commands and answer queries.</para>
+/// <para>Each bootstrap or restore of a quorum-based group starts an independent Raft log, called a history. Members name their history in
+/// a message called a claim. The <see cref="Gate"/> sits between the bonds and the core, and hides members with another history.</para>
+/// <para>A failure stops only this group. The loop keeps running until each bond has reported that it is closed.</para>
 /// </remarks>
 internal sealed partial class GroupDriver : IBondObserver
 {
@@ -55,15 +57,20 @@ internal sealed partial class GroupDriver : IBondObserver
     // Whether the effects of the last step are held back until the term and the vote are durable.
     private bool _isAwaitingFsync;
 
-    public GroupDriver(GroupContext context, RaftCoreComponents components, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory, Action<GroupDriver> onFailed)
+    public GroupDriver(
+        GroupContext context, RaftCoreComponents components, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory,
+        Action<GroupDriver> onFailed)
     {
-        var (settings, log, machine, sync) = _components = components;
+        var (settings, log, machine, sync) = components;
+        _components = components;
         _context = context;
         _shutdown = new GroupShutdown(context.Scheduler);
         _localMember = new LocalMemberManager(context, registration, dataDirectory, () => _shutdown.IsLeaving)
         {
             Quota = new(context, machine.LargeState),
-            Backup = context.NodeContext.Backup is { } backup && GroupBackup.GetExclusionReason(context) is null ? new GroupBackup(backup, context, components) : null,
+            Backup = context.NodeContext.Backup is { } backup && GroupBackup.GetExclusionReason(context) is null
+                ? new GroupBackup(backup, context, components)
+                : null,
         };
         _loop = context.Loop;
         _retainedLogBudget = new(context.NodeContext.Memory, _loop);
@@ -108,10 +115,11 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>The tracing spans of applied commands. Only the loop uses them.</summary>
     public GroupTraces Traces { get; }
 
-    BondTraits IBondObserver.Traits => _core.BootstrapTraits;
-
     /// <summary>The type layouts (serialization schemas) that the connected members have announced. Read only on the loop.</summary>
     public IEnumerable<Layout> PeerLayouts => _bonds.All.ToArray().Select(static bond => bond.Extension?.Layouts?.Data).OfType<Layout>();
+
+    // The bond manager reads the next five properties to describe this member in handshakes, and to check its peers.
+    BondTraits IBondObserver.Traits => _core.BootstrapTraits;
 
     MemberProfile IBondObserver.Profile => _core.Profile;
 
@@ -148,11 +156,11 @@ internal sealed partial class GroupDriver : IBondObserver
         Invariant.Holds(_loop.IsCurrent);
         _context.ClockSampler?.OnBondUp(bond);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.AllowsVoter(bond.PeerId);
-        // The gate hides members with a different history (an independent Raft log) from the core. Members announce theirs in claims.
-        if (Gate?.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _effects.Current) == false)
+        if (Gate is { } gate && !gate.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _effects.Current))
             return;
         var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.SharedHeartbeat is null ? BondTraits.None : BondTraits.SharedHeartbeat);
-        _core.OnBondUp(bond.Number, bond.Member, bond.SupportsExtensions, isVoter, _context.Now, _effects.Current, traits, bond.Extension?.Profile ?? default);
+        var profile = bond.Extension?.Profile ?? default;
+        _core.OnBondUp(bond.Number, bond.Member, bond.SupportsExtensions, isVoter, _context.Now, _effects.Current, traits, profile);
     }
 
     void IBondObserver.OnBondDown(BondConnection bond)
@@ -174,14 +182,13 @@ internal sealed partial class GroupDriver : IBondObserver
 
     void IBondObserver.OnExclusionChanged(bool isExcluded) => _core.SetIsolatedByConnectionLimit(isExcluded, _context.Now, _effects.Current);
 
-    /// <summary>
-    /// Runs one step and returns its effects. Returns null if the effects must wait until the term and the vote have been persisted.
-    /// </summary>
+    /// <summary>Runs one step and returns its effects, or null if they must wait until the term and the vote have been persisted.</summary>
     private RaftEffects? Step()
     {
         _loop.Enter();
         try
         {
+            // 1. Pass the inputs to the core. Its timeouts are extended while many groups start at once, or while votes are slow to persist.
             _core.SetTimeoutExtension(_loop.TimeoutExtension + (Journal?.VoteBackoff.Extension ?? TimeSpan.Zero));
             PollSharedHeartbeats();
             if (Journal?.Advance() is { } durableState)
@@ -193,21 +200,28 @@ internal sealed partial class GroupDriver : IBondObserver
                 _bonds.Advance();
             else
                 ProcessInputs();
+
+            // 2. Let the core append and replicate the new commands as one batch.
             var previousLastIndex = _core.LogPosition.Index;
             _core.Flush(_context.Now, _effects.Current, hasMoreCommands: CallQueue.HasPendingCommand);
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)
                 _calls.OnBatchAppended(_core.LogPosition.Index);
             UpdateHistory();
             _retainedLogBudget.Enforce(_core);
-            Journal?.RecordVoters(_core.VoterRecords);
 
-            // This is the only disk write that can delay the effects.
+            // 3. Start the disk writes. Only Persist can delay the effects.
+            Journal?.RecordVoters(_core.VoterRecords);
             Journal?.Persist(_effects.Current.Write);
             UpdateQuota();
             SuspendOrRetireIfNeeded();
-            _isAwaitingFsync = Journal?.MustSync == true;
+            _isAwaitingFsync = Journal is { MustSync: true };
             Journal?.VoteBackoff.Update(_isAwaitingFsync, hasCommittedInTerm: _core.Committed.Term == _core.Term, _context.Now);
-            return _isAwaitingFsync ? null : _effects.Complete(_bonds.WithFeatureLevelSuspension(_localMember.AnnounceAndGetStatus(_core)));
+            if (_isAwaitingFsync)
+                return null;
+
+            // 4. Attach the status to publish. It shows the node as suspended if the group needs a later release (feature level).
+            var status = _localMember.AnnounceAndGetStatus(_core);
+            return _effects.Complete(_bonds.WithFeatureLevelSuspension(status));
         }
         finally
         {
@@ -227,7 +241,8 @@ internal sealed partial class GroupDriver : IBondObserver
 
         CallQueue.SetPeerCount(_bonds.All.Length);
         _calls.StartCalls(this, _calls.MustPauseCommands(_core, _promotion), _effects.Current);
-        // A migration seals a group (makes it read-only). Request unsealing when no migration on this node holds the seal.
+
+        // A data migration makes the group read-only (sealed). Ask to make the group writable again if this node runs no such migration.
         if (SealHolders.UnsealCoordinator.TryStartRequest(_core.IsSealed, SealHolders.HasHolders, _context.Now))
             RequestSeal(isSealed: false);
         PollLeaderActivity();
@@ -235,7 +250,10 @@ internal sealed partial class GroupDriver : IBondObserver
         if (Gate is { } gate)
             Backup?.Restore.CompleteIfLoaded(gate, _effects.Current);
         _localMember.Advance(_core, _bonds);
-        _core.SetAllMembersBonded(_core.MayStartEarly && _localMember.MayBootstrapEarly && _bonds.AreAllMembersBonded(), _context.Now, _effects.Current);
+
+        // A new group may hold its first election early once there are no more members to wait for.
+        var mayElectEarly = _core.MayStartEarly && _localMember.MayBootstrapEarly && _bonds.AreAllMembersBonded();
+        _core.SetAllMembersBonded(mayElectEarly, _context.Now, _effects.Current);
         _core.Advance(_context.Now, _effects.Current);
     }
 
@@ -301,13 +319,16 @@ internal sealed partial class GroupDriver : IBondObserver
             return;
         foreach (var bond in _bonds.All)
         {
-            if (bond.SharedHeartbeat is { } heartbeat)
-                _core.OnSharedHeartbeat(bond.PeerId, ExtendToNextHeartbeat(heartbeat.LastReceivedAt), ExtendToNextHeartbeat(heartbeat.AcknowledgedAt), _context.Now, _effects.Current);
+            if (bond.SharedHeartbeat is not { } heartbeat)
+                continue;
+            var receivedAt = ExtendToNextHeartbeat(heartbeat.LastReceivedAt);
+            var acknowledgedAt = ExtendToNextHeartbeat(heartbeat.AcknowledgedAt);
+            _core.OnSharedHeartbeat(bond.PeerId, receivedAt, acknowledgedAt, _context.Now, _effects.Current);
         }
 
         // Measure timeouts from when the next heartbeat is due, rather than from the last one. Otherwise an idle group would time out after
         // a shorter outage than a busy group.
-        TimeSpan ExtendToNextHeartbeat(TimeSpan receivedAt) => new(Math.Min((receivedAt + _components.Settings.HeartbeatInterval).Ticks, _context.Now.Ticks));
+        TimeSpan ExtendToNextHeartbeat(TimeSpan time) => TimeMath.Min(time + _components.Settings.HeartbeatInterval, _context.Now);
     }
 
     private void ProcessCatalogChanges()
@@ -370,17 +391,13 @@ internal sealed partial class GroupDriver : IBondObserver
 
         // A quiescence deadline more than one heartbeat interval away needs no timer. The next heartbeat tick wakes the loop if the
         // deadline still applies.
-        if (_core.QuiescenceDeadline is var quiescence && quiescence < next && quiescence <= _context.Now + _components.Settings.HeartbeatInterval)
+        var quiescence = _core.QuiescenceDeadline;
+        if (quiescence < next && quiescence <= _context.Now + _components.Settings.HeartbeatInterval)
             next = quiescence;
         next = TimeMath.Min(next, _calls.GetNextDeadline(_promotion));
         return GetTimeUntil(next);
     }
 
-    private TimeSpan GetTimeUntil(TimeSpan next)
-    {
-        if (next == TimeSpan.MaxValue)
-            return Timeout.InfiniteTimeSpan;
-        var remaining = next - _context.Now;
-        return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
-    }
+    private TimeSpan GetTimeUntil(TimeSpan next) =>
+        next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : TimeMath.Max(next - _context.Now, TimeSpan.Zero);
 }

@@ -59,7 +59,9 @@ internal sealed class GroupMemory
         {
             change();
             var share = Math.Max(2 * SmallTailBytes, _tailLimit / Math.Max(1, _loopsSharingLimit.Count));
-            loopsToWake = share < Math.Min(Interlocked.Exchange(ref _tailLimitPerGroup, share), TailBytes) ? [.. _loopsSharingLimit] : [];
+            var previousShare = Interlocked.Exchange(ref _tailLimitPerGroup, share);
+            var mayNeedTrimming = share < previousShare && share < TailBytes;
+            loopsToWake = mayNeedTrimming ? [.. _loopsSharingLimit] : [];
         }
 
         foreach (var loop in loopsToWake)
@@ -81,7 +83,8 @@ internal sealed class GroupMemory
             Interlocked.Add(ref memory._tailBytes, bytes - _bytes);
             if (!_isCounted)
                 memory.UpdateShares(() => memory._loopsSharingLimit.Add(loop));
-            (_bytes, _isCounted) = (bytes, true);
+            _bytes = bytes;
+            _isCounted = true;
         }
 
         public void Release()

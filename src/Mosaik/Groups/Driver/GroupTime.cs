@@ -3,9 +3,9 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Combines a group's replicated clock (<see cref="AgreedClock"/>) with samples of the voters' wall clocks. Clocks are compared as offsets:
-/// the wall time minus this node's monotonic time, in milliseconds. Only the group's event loop updates this class, but any thread may read
-/// it.
+/// Provides the timestamps of a group's commands, using three clocks: this node's wall clock, the time of a quorum of the voters' wall clocks
+/// (<see cref="QuorumClock"/>), and the replicated clock that applied commands advance (<see cref="AgreedClock"/>). Clocks are compared as
+/// offsets: the wall time minus this node's monotonic time, in milliseconds. Only the group's event loop writes; any thread may read.
 /// </summary>
 internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
 {

@@ -58,11 +58,8 @@ internal sealed class GroupsSubsystem : ISubsystem
         _context.Discovery.Driver.InitialSync.Changed = Groups.WakeAll;
         _context.Discovery.Driver.ClockSkew.SkewDetected = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
         _catalogWatchTask = _context.Scheduler.Start(WatchCatalogAsync);
-        // Announce closed groups (stored on disk, but not opened), so that peers do not bootstrap them again.
-        var activeAnnouncer = _context.DataDirectory is { } data && new ClosedGroupAnnouncer(_context, data) is var announcer && announcer.TryAnnounceStoredGroups() ? announcer : null;
-        if (activeAnnouncer is not null)
-            _closedGroupsTask = _context.Scheduler.Start(() => activeAnnouncer.AnnounceAfterGracePeriodAsync(_cancellation.Token));
-        _context.Cluster.Start(hasData: activeAnnouncer is not null);
+        var hasData = TryAnnounceClosedGroups();
+        _context.Cluster.Start(hasData);
         _budgetMonitorTask = new BudgetMonitor(_context, Groups).Start(_cancellation.Token);
         if (_context.Backup is { } backup)
             _backupMonitorTask = _context.Scheduler.Start(() => backup.MonitorAsync(_node.Findings, _cancellation.Token));
@@ -91,6 +88,16 @@ internal sealed class GroupsSubsystem : ISubsystem
         if (_context.Traces is { } traces)
             await traces.DisposeAsync().ConfigureAwait(false);
         _cancellation.Dispose();
+    }
+
+    // Announces the groups that are stored on disk but not open, so that peers do not bootstrap them again. Returns whether there are any.
+    private bool TryAnnounceClosedGroups()
+    {
+        var announcer = _context.DataDirectory is { } directory ? new ClosedGroupAnnouncer(_context, directory) : null;
+        if (announcer is null || !announcer.TryAnnounceStoredGroups())
+            return false;
+        _closedGroupsTask = _context.Scheduler.Start(() => announcer.AnnounceAfterGracePeriodAsync(_cancellation.Token));
+        return true;
     }
 
     private async Task WatchCatalogAsync()
@@ -124,7 +131,8 @@ internal sealed class GroupsSubsystem : ISubsystem
 
     private async ValueTask PauseAsync(int groupCount)
     {
-        if (groupCount * BatchDelayPerGroup is var delay && delay >= MinBatchDelay)
+        var delay = groupCount * BatchDelayPerGroup;
+        if (delay >= MinBatchDelay)
             await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(delay, _cancellation.Token).ConfigureAwait(false);
     }
 }

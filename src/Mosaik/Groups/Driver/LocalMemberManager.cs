@@ -15,13 +15,19 @@ namespace Mosaik.Groups.Driver;
 
 /// <summary>Manages the local member of an open group: starts the member, suspends it, and decides when it must be restarted.</summary>
 /// <remarks>
-/// <para>A member is one Raft core together with its storage directory. A restart creates a new member; the application's handles, pending
-/// calls and the published status are kept. Used only on the group's event loop.</para> <para>A restart has four possible causes. The node
-/// finds that the group exists under another id. A suspension that prevented opening the directory is lifted. Data stored under
-/// <c>Safety.Available</c> (a seed) is converted to <c>Safety.Majority</c>. Or the local history (the log since the last bootstrap, restore
-/// or recovery) is discarded in favor of a different history.</para>
+/// <para>A member is one Raft core together with its journal (its log on disk). A <i>suspended</i> member is offline and has no bonds
+/// (connections to other members), for example because its configuration conflicts with the group's or its disk is full. A <i>restart</i>
+/// creates a new member, but keeps the application's handles, pending calls and the published status. It has four possible causes:</para>
+/// <list type="bullet">
+/// <item>The node finds that the group already exists under another id.</item>
+/// <item>A suspension that prevented opening the journal is lifted.</item>
+/// <item>Data stored under <c>Safety.Available</c> (a <i>seed</i>) is converted to <c>Safety.Majority</c>.</item>
+/// <item>The local <i>history</i> (the log since the last bootstrap, restore or recovery) is discarded in favor of another history.</item>
+/// </list>
+/// <para>Used only on the group's event loop.</para>
 /// </remarks>
-internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory, Func<bool> isLeaving)
+internal sealed class LocalMemberManager(
+    GroupContext context, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory, Func<bool> isLeaving)
 {
     private static readonly GroupSuspension HistoryReplacedSuspension = new(
         SuspensionKind.Rejoining, "its history was replaced by another one, and this node waits for a leader from which it can copy the data")
@@ -42,7 +48,7 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     private readonly RejoinTimer _rejoinTimer = new(context);
     private DiskJobTracker? _diskJobs;
 
-    // A fault that only a restart can resolve. The member restarts when the retry timer fires.
+    // A suspension that only a restart can lift. The member restarts when _rejoinTimer fires.
     private GroupSuspension? _fault;
     private bool _hasStarted;
     private HistoryConflict? _reportedHistoryConflict;
@@ -71,10 +77,12 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     public bool MustRestart { get; private set; }
 
     /// <summary>Whether the voter may start an early election with an empty log.</summary>
-    public bool MayBootstrapEarly => _definitionDriver.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse) && !_definitionDriver.Pacer.IsElectionDue;
+    public bool MayBootstrapEarly =>
+        _definitionDriver.Bootstrap is not { Permit: BootstrapPermit.Wait or BootstrapPermit.Refuse } && !_definitionDriver.Pacer.IsElectionDue;
 
-    public TimeSpan NextDeadline => RestoreSuspension is not null ? TimeSpan.MaxValue
-        : _fault is not null && !isLeaving() && _rejoinTimer.Deadline < _definitionDriver.NextDeadline ? _rejoinTimer.Deadline : _definitionDriver.NextDeadline;
+    public TimeSpan NextDeadline => RestoreSuspension is null ? TimeMath.Min(RejoinDeadline, _definitionDriver.NextDeadline) : TimeSpan.MaxValue;
+
+    private TimeSpan RejoinDeadline => _fault is not null && !isLeaving() ? _rejoinTimer.Deadline : TimeSpan.MaxValue;
 
     private GroupSuspension? RestoreSuspension => Backup?.Restore.Suspension;
 
@@ -84,10 +92,15 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     /// <returns>The settings of the new member, and its replayed journal if it has one.</returns>
     public async Task<(RaftSettings Settings, OpenedJournal? Journal)> StartAsync(RaftCoreComponents components)
     {
+        // Prepare, below, clears the decision to convert a seed. The decision still applies if the group id stays the same.
         var conversionTargetId = _definitionDriver.Bootstrap is { ConvertsSeed: true } ? context.GroupId : (GroupId?)null;
         if (_hasStarted)
             context.ResetIncarnation();
-        (_hasStarted, MustRestart, _fault) = (true, false, context.Now < _rejoinTimer.Deadline ? _fault : null);
+        _hasStarted = true;
+        MustRestart = false;
+        if (context.Now >= _rejoinTimer.Deadline)
+            _fault = null;
+
         _diskJobs = dataDirectory is null ? null : new DiskJobTracker(context, dataDirectory.Workers, isLeaving);
         await ScanDirectoryAsync().ConfigureAwait(false);
         _definitionDriver.Prepare();
@@ -99,18 +112,26 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
             AllowBootstrap = components.Settings.AllowBootstrap && _discard is not { AwaitsData: true },
             MaxBootstrapMembers = (context.Safety as Safety.MajorityProfile)?.Members ?? 0,
         };
-        if (dataDirectory is null || _diskJobs is null || _definitionDriver.Conflict is not null || (_fault is not null && !_mustArchiveFiles))
+
+        // During a fault, the journal is opened only to archive the files of a discarded history.
+        var mayOpenJournal = _definitionDriver.Conflict is null && (_fault is null || _mustArchiveFiles);
+        if (dataDirectory is null || _diskJobs is null || !mayOpenJournal)
             return (settings, null);
         Journal = new JournalDriver(context, dataDirectory, _diskJobs, components.Log) { DiscardedHistory = _mustArchiveFiles ? _discard : null };
         var seed = _definitionDriver.Resolution.SeedGroup is { SeedPosition: not null } seedGroup ? seedGroup.Id : (GroupId?)null;
         try
         {
-            var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, seed, shouldConvert: conversionTargetId == context.GroupId).ConfigureAwait(false);
-            _mustArchiveFiles &= journal is null;
+            var shouldConvert = conversionTargetId == context.GroupId;
+            var journal = await Journal.OpenAsync(settings, components.Sync?.SnapshotStore, seed, shouldConvert: shouldConvert).ConfigureAwait(false);
             if (journal is null)
-                await CloseAsync(null).ConfigureAwait(false);
-            else if (journal.IsNew && seed is null && _definitionDriver.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList() is [var relatedGroup, ..])
-                StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, WireNames.FormatForDisplay(context.Label), dataDirectory.GetGroupPath(relatedGroup));
+            {
+                await CloseAsync(cause: null).ConfigureAwait(false);
+                return (settings, null);
+            }
+
+            _mustArchiveFiles = false;
+            if (journal.IsNew && seed is null)
+                LogIfRelatedGroupIsStored(dataDirectory);
             return (settings, journal);
         }
         catch (StorageException error) when (error.Problem == StorageProblem.Full)
@@ -127,9 +148,11 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
     /// </summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
+        // A rollback to a backup first restarts the member without its data. The download then starts, provided that the log is still empty.
         if (Backup?.Rollback is { IsActive: true } rollback && RestoreSuspension is null && Gate is { PendingDiscard: null })
         {
-            rollback.StartDownload((ConfigurationConflict ?? _fault)?.Reason ?? (core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again"));
+            var rejoinedReason = core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again";
+            rollback.StartDownload(blocker: (ConfigurationConflict ?? _fault)?.Reason ?? rejoinedReason);
             UpdateSuspension(bonds);
         }
 
@@ -139,9 +162,9 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         _definitionDriver.Advance(core, bonds, Backup?.Restore);
         core.SetBootstrapPermit(_definitionDriver.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
         core.IsAwaitingBootstrapTurn = _definitionDriver.Pacer.IsWaiting;
-        MustRestart |= !isLeaving() && (_definitionDriver.Resolution.Id != context.GroupId || _definitionDriver.Bootstrap is { ConvertsSeed: true }
-            || (_fault is null ? dataDirectory is not null && Journal is null && ConfigurationConflict is null : context.Now >= _rejoinTimer.Deadline));
-        if (_definitionDriver.Bootstrap is { ShouldRestore: true } && !MustRestart && ConfigurationConflict is null && core is { Leader: null, LogPosition.Index.IsZero: true })
+        MustRestart |= !isLeaving() && HasReasonToRestart();
+        var mayRestore = _definitionDriver.Bootstrap is { ShouldRestore: true } && !MustRestart && ConfigurationConflict is null;
+        if (mayRestore && core is { Leader: null, LogPosition.Index.IsZero: true })
             Backup?.Restore.Start();
         UpdateSuspension(bonds);
     }
@@ -153,8 +176,9 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         if (!ReferenceEquals(suspension, Suspension))
             LogSuspension(suspension);
         Suspension = suspension;
-        if (context.IsSuspended != (suspension is not null || MustRestart))
-            bonds.SetSuspended(!context.IsSuspended);
+        var shouldSuspend = suspension is not null || MustRestart;
+        if (context.IsSuspended != shouldSuspend)
+            bonds.SetSuspended(shouldSuspend);
     }
 
     /// <summary>Updates the local peer entry and returns the status to publish. Runs at the end of each loop iteration.</summary>
@@ -164,40 +188,45 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         if (!MustRestart && RestoreSuspension is null)
             _definitionDriver.Announce(core, isStored: Journal is not null);
         var status = core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict };
-        if (core.IsUnloaded)
-            status = status with { Suspension = GroupSuspension.Unloaded };
         if (status.IsOnline && !MustRestart)
             _discard = null;
-        if (_discard is not null || status.Conflict is { IsFenced: true })
-            status = status with { State = RaftState.Running, Suspension = status.Conflict is { IsFenced: true } ? FencedSuspension : HistoryReplacedSuspension };
-        return context.IsSuspended
-            ? status with
-            {
-                Leader = null,
-                IsOnline = false,
-                IsSettled = false,
-                IsVoterSetComplete = false,
-                Suspension = status.Suspension is null ? Suspension : (Suspension ?? status.Suspension) with { LacksState = true },
-            }
-            : _definitionDriver.Bootstrap is { Reason: { } reason } decision ? status with { BootstrapBlocker = reason, AwaitsBackup = decision.AwaitsBackup } : status;
+
+        // In these three cases the state machine lacks the group's data, so the application sees a suspension even if the member is connected.
+        if (status.Conflict is { IsFenced: true })
+            status = status with { State = RaftState.Running, Suspension = FencedSuspension };
+        else if (_discard is not null)
+            status = status with { State = RaftState.Running, Suspension = HistoryReplacedSuspension };
+        else if (core.IsUnloaded) // the data was freed to make room for a snapshot
+            status = status with { Suspension = GroupSuspension.Unloaded };
+
+        if (context.IsSuspended)
+        {
+            // Prefer the reason for which the member is disconnected, but still report that the data is missing.
+            var suspension = status.Suspension is null ? Suspension : (Suspension ?? status.Suspension) with { LacksState = true };
+            return status with { Leader = null, IsOnline = false, IsSettled = false, IsVoterSetComplete = false, Suspension = suspension };
+        }
+
+        if (_definitionDriver.Bootstrap is { Reason: { } reason } decision)
+            return status with { BootstrapBlocker = reason, AwaitsBackup = decision.AwaitsBackup };
+        return status;
     }
 
-    /// <summary>
-    /// Logs conflicts between histories, and requests a restart if the local history must be discarded. Runs at the end of each loop
-    /// iteration.
-    /// </summary>
+    /// <summary>Logs new history conflicts, and requests a restart if the local history must be discarded. Runs in each loop iteration.</summary>
     public void HandleHistoryChanges()
     {
         if (Gate is not { } gate)
             return;
         if (gate.Conflict is { IsFenced: true } && _reportedHistoryConflict is not { IsFenced: true })
             HistoriesLog.Fenced(context.Logger, context.GroupId, FencedSuspension.Reason);
-        if (gate.Conflict is { Peer: { } peer, OtherHistoryId: var otherHistoryId } && (_reportedHistoryConflict?.Peer is null || _reportedHistoryConflict.OtherHistoryId != otherHistoryId))
+        if (gate.Conflict is { Peer: { } peer, OtherHistoryId: var otherHistoryId }
+            && (_reportedHistoryConflict?.Peer is null || _reportedHistoryConflict.OtherHistoryId != otherHistoryId))
             HistoriesLog.Conflict(context.Logger, context.GroupId, gate.Claim.Id, otherHistoryId, peer);
         _reportedHistoryConflict = gate.Conflict;
         if (gate.PendingDiscard is not { } discard || ReferenceEquals(discard, _discard))
             return;
-        (MustRestart, _discard, _mustArchiveFiles) = (true, discard, true);
+        MustRestart = true;
+        _discard = discard;
+        _mustArchiveFiles = true;
         if (discard.Peer == context.LocalId) // this node has requested the discard itself
             return;
         if (discard.HasWrites)
@@ -221,15 +250,37 @@ internal sealed class LocalMemberManager(GroupContext context, OpenGroupRegistra
         Journal = null;
     }
 
+    private bool HasReasonToRestart()
+    {
+        if (_definitionDriver.Resolution.Id != context.GroupId || _definitionDriver.Bootstrap is { ConvertsSeed: true })
+            return true;
+        if (_fault is not null)
+            return context.Now >= _rejoinTimer.Deadline;
+        return dataDirectory is not null && Journal is null && ConfigurationConflict is null; // the journal can be opened now
+    }
+
+    // Logs that this group starts empty although the directory has another group with the same key or name.
+    private void LogIfRelatedGroupIsStored(NodeDataDirectory directory)
+    {
+        if (_definitionDriver.Scan?.RelatedGroups.Where(id => id != context.GroupId).ToList() is not [var relatedGroup, ..])
+            return;
+        var label = WireNames.FormatForDisplay(context.Label);
+        StorageLog.StartsEmptyWithRelatedGroup(context.Logger, context.GroupId, label, directory.GetGroupPath(relatedGroup));
+    }
+
     private async Task ScanDirectoryAsync()
     {
         if (dataDirectory is null || _diskJobs is null || _definitionDriver.Scan is not null)
             return;
         try
         {
-            // With many groups, scans wait in the queue for openings. They then share listings, and do not occupy all disk threads.
-            var (listings, isQueued) = (dataDirectory.GroupFiles.ListingCount, context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups);
-            await _diskJobs.RunAsync(() => _definitionDriver.Scan = DirectoryScan.Run(dataDirectory, context, registration, listings), isQueued).ConfigureAwait(false);
+            // With many groups, the scan joins the queue of jobs that open groups, so that scans do not occupy all disk threads. A scan can
+            // reuse any directory listing that another group starts from now on.
+            var earlierListings = dataDirectory.GroupFiles.ListingCount;
+            var hasManyGroups = context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups;
+            await _diskJobs.RunAsync(
+                () => _definitionDriver.Scan = DirectoryScan.Run(dataDirectory, context, registration, earlierListings),
+                opensGroup: hasManyGroups).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

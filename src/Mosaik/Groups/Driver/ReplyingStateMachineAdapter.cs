@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Adapts a state machine that returns replies. If a local caller is waiting for a reply, the adapter retains the reply until the call
-/// completes.
+/// Adapts a state machine that returns a reply for each command. <c>Apply</c> collects the replies of a batch. <c>OnBatchApplied</c> retains
+/// those in the awaited range: the log indexes that local callers wait for. <c>DeliverReplies</c> then copies them into each completed call.
 /// </summary>
 internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TReply>(
     IStateMachine<TCommand, TQuery, TResult, TReply> machine, Func<IStateMachine<TCommand, TQuery, TResult, TReply>>? factory, DatumFormat format)
@@ -74,7 +74,8 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
         }
         else if (_lastDeliveredIndex >= _firstRetainedIndex)
         {
-            _retainedReplies.RemoveRange(0, (int)Math.Min((ulong)_retainedReplies.Count, _lastDeliveredIndex + 1 - _firstRetainedIndex));
+            var deliveredCount = _lastDeliveredIndex + 1 - _firstRetainedIndex;
+            _retainedReplies.RemoveRange(0, (int)Math.Min((ulong)_retainedReplies.Count, deliveredCount));
         }
 
         if (awaitedRange is not { } rangeToRetain)

@@ -18,9 +18,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Adapts a typed state machine to the Raft core, which handles only bytes. The adapter validates, decodes and applies commands, skips
-/// duplicate calls, and advances the group's replicated clock. An <see cref="IInPlaceMachine{TReply}"/> receives the encoded commands
-/// directly.
+/// Adapts a typed state machine to the Raft core, which handles only bytes. A command in the log may start with two headers: a timestamp,
+/// which advances the group's replicated clock, and a deduplication id, which identifies a retried call. The adapter strips the headers,
+/// decodes the commands, and applies them in <i>runs</i>: consecutive commands with the same timestamp and no duplicate between them.
+/// An <i>in-place</i> state machine (<see cref="IInPlaceMachine{TReply}"/>) receives its commands without decoding.
 /// </summary>
 /// <remarks>Used only on the group's event loop. The codecs are an exception and may be used from any thread.</remarks>
 internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
@@ -57,7 +58,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public IDatumCodec<TResult> ResultCodec { get; }
 
-    /// <inheritdoc cref="RaftSettings.MaxLevel"/>
+    /// <summary>The highest feature level (version of the command set) that the state machine supports.</summary>
     public int MaxFeatureLevel => (Machine as IFeatureLevels<TCommand>)?.MaxFeatureLevel ?? 1;
 
     public GroupId GroupId => _context?.GroupId ?? default;
@@ -96,9 +97,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public bool NeedsAllRolledBackCommands { get; set; }
 
-    /// <summary>
-    /// The state machine's filter for re-executing rolled-back commands, or null if the state machine does not implement a filter.
-    /// </summary>
+    /// <summary>The state machine's filter for re-executing rolled-back commands, or null if it has none.</summary>
     public IReconsidering<TCommand>? ReexecutionFilter => Machine as IReconsidering<TCommand>;
 
     /// <summary>Whether callers receive the state machine's replies.</summary>
@@ -114,10 +113,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         logger,
         GroupId);
 
-    /// <summary>
-    /// Wraps a state machine so that its snapshots start with the state that the group maintains: the replicated clock and the
-    /// deduplication ids.
-    /// </summary>
+    /// <summary>Wraps a state machine so that its snapshots start with the replicated clock and the deduplication ids.</summary>
     public ISnapshotable WithGroupState(ISnapshotable machine)
     {
         machine = Deduplication?.Wrap(machine) ?? machine;
@@ -138,7 +134,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>Records replies so that retried local calls can look them up later. Null if no call has needed this.</summary>
     private protected RecentReplies? RecentReplies => _context?.RecentReplies;
 
-    /// <summary>Whether the state machine receives the encoded commands (<see cref="IInPlaceMachine{TReply}"/>).</summary>
     private protected virtual bool AppliesInPlace => false;
 
     /// <summary>The user's state machine. A rebuild may replace it with a new instance.</summary>
@@ -160,7 +155,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
                 + "implement IResettable");
         if (_usage.IsInGroup)
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
-        (_context, Loop, _usage.Loop) = (context, context.Loop, context.Loop);
+        _context = context;
+        Loop = _usage.Loop = context.Loop;
         if (_usage.HasState)
             context.PrepareStateMachine = ResetForReuse;
     }
@@ -181,11 +177,13 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         var firstIndex = context.Committed.Index.Value + 1;
         DateTimeOffset? startedAt = Tracing.IsEnabled ? Tracing.Now : null;
         var runStart = 0;
-        // The loop is skipped if there are neither commands to decode nor headers to process.
-        for (int i = 0, end = AppliesInPlace && !HasHeaders ? 0 : commands.Length; i < end; i++)
+        var countToParse = AppliesInPlace && !HasHeaders ? 0 : commands.Length; // without headers, an in-place batch is a single run
+        for (var i = 0; i < countToParse; i++)
         {
             var payload = commands[i].Span;
-            if (!TryStripHeaders(ref payload, out var id) || !(AppliesInPlace || CommandCodec.TryDecode(payload, out _batch[i]!))) // the value is not used on failure
+            var isValid = TryStripHeaders(ref payload, out var id)
+                && (AppliesInPlace || CommandCodec.TryDecode(payload, out _batch[i]!)); // the value is not used on failure
+            if (!isValid)
                 throw new MosaikDecodeException(
                     $"committed command {firstIndex + (ulong)i} is not a valid {typeof(TCommand).GetDisplayName()}", 0);
             if (AppliesInPlace)
@@ -212,6 +210,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         }
 
         ApplyRun(commands, runStart, commands.Length, context);
+
+        // Pass the results of the deduplicated calls to the local callers that await them.
         foreach (var (offset, id) in _newCallIds)
         {
             if (Deduplication!.FindAwaitedCall(id) is { } call) // these commands had ids, so the table exists
@@ -236,7 +236,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     public int GetRequiredLevel(ReadOnlySpan<byte> command) =>
         Machine is IFeatureLevels<TCommand> levels && TryStripHeaders(ref command, out _) ? levels.GetFeatureLevel(command, CommandCodec) : 1;
 
-    public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => Time is null ? commands : Time.AddTimestamps(commands);
+    public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) =>
+        Time is null ? commands : Time.AddTimestamps(commands);
 
     public virtual void DeliverReplies(object call, LogRange assignedRange)
     {
@@ -244,11 +245,14 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             Traces?.OnExecuted(trace, assignedRange);
     }
 
-    // A write stores application data. A keep-alive is sent even while the application is idle, and causes no backup upload.
-    public bool IsWrite(ReadOnlySpan<byte> command) => !(Machine is IHousekeeping machine && TryStripHeaders(ref command, out _) && machine.IsHousekeeping(command));
+    // Every command stores application data, unless the state machine classifies the command as its own housekeeping.
+    public bool IsWrite(ReadOnlySpan<byte> command) =>
+        Machine is not IHousekeeping machine || !TryStripHeaders(ref command, out _) || !machine.IsHousekeeping(command);
 
-    public bool IsKeepAlive(ReadOnlySpan<byte> command) =>
-        Machine is IKeepAliveClassifier<TCommand> machine ? TryDecode(command, out _, out var decoded) && machine.IsKeepAlive(decoded) : !IsWrite(command);
+    // A keep-alive, such as a lease renewal, is sent even while the application is idle. It causes no backup upload.
+    public bool IsKeepAlive(ReadOnlySpan<byte> command) => Machine is IKeepAliveClassifier<TCommand> machine
+        ? TryDecode(command, out _, out var decoded) && machine.IsKeepAlive(decoded)
+        : !IsWrite(command);
 
     public bool TryReset()
     {
@@ -311,7 +315,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     }
 
     /// <summary>Applies a run of consecutive commands that starts at <paramref name="offset"/> in the current batch.</summary>
-    private protected virtual void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context) =>
+    private protected virtual void Apply(
+        ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context) =>
         Machine.ApplyBatch(commands, context);
 
     private protected virtual object? GetReply(int offset) => null;
@@ -341,7 +346,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         if (runStart == end)
             return;
         Watchdog?.Begin(_batch[runStart]?.GetType() ?? typeof(TCommand), end - runStart);
-        var applyContext = new ApplyContext(GroupId, _context?.NetworkId ?? default, context.Committed, context.Term, context.LastLogEntry) { FeatureLevel = context.Level };
+        var networkId = _context?.NetworkId ?? default;
+        var applyContext = new ApplyContext(GroupId, networkId, context.Committed, context.Term, context.LastLogEntry) { FeatureLevel = context.Level };
         if (Time is not null)
             applyContext = applyContext with { Time = Time.Current };
         if (_payloads.Count > 0)

@@ -5,8 +5,9 @@ using Mosaik.Groups.Protocol.Sync;
 namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>
-/// Loads a restore point into an empty state machine. Entries are applied as they arrive, so the log is never in memory as a whole. The
-/// backup's voters no longer exist, so every voter set is replaced by the restoring member.
+/// Loads a backup (a snapshot and the log entries after it) into an empty state machine. Entries are applied as they arrive, so the log is
+/// never in memory as a whole. The backup's voters no longer exist, so every voter set is replaced by the restoring member. Only two settings
+/// of the Raft configuration are kept: the feature level (the state machine's version), and whether the group is sealed (read-only).
 /// </summary>
 /// <param name="machine">The state machine.</param>
 /// <param name="snapshotStore">Loads snapshots. If it is null, the group retains its whole log, which is collected in <see cref="Log"/> instead.</param>
@@ -34,8 +35,9 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
     {
         SetFeatureLevelAndSeal(manifest.FeatureLevel, manifest.IsSealed);
         AppliedPosition = new LogCursor(manifest.Term, new LogIndex(name.Index));
-        (snapshotStore ?? throw new BackupException(BackupProblem.Mismatch, "the backup contains a snapshot, but this state machine cannot load snapshots"))
-            .Restore(EnumerateAndRelease(), AppliedPosition);
+        if (snapshotStore is null)
+            throw new BackupException(BackupProblem.Mismatch, "the backup contains a snapshot, but this state machine cannot load snapshots");
+        snapshotStore.Restore(EnumerateAndRelease(), AppliedPosition);
 
         // The first chunk is kept, because a collection reads that chunk again after the others.
         IEnumerable<ReadOnlyMemory<byte>> EnumerateAndRelease()
@@ -62,7 +64,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
             if (snapshotStore is null)
                 Log.Add(new LogEntry(term, bytes));
             else if (isCommand)
-                _batch.Add(bytes[1..]);
+                _batch.Add(bytes[1..]); // without the EntryKind byte
             else
                 AppliedPosition = new LogCursor(term, AppliedPosition.Index.Next);
         }

@@ -7,11 +7,12 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// called a log object (docs/protocol/continuous-backup.md#uploading).
 /// </summary>
 /// <remarks>
-/// The buffered and uploaded entries form one range without gaps. The range is <i>linked</i> to the backup if the store can restore the
-/// index at which the range starts. A range that is not linked, or that was dropped to free memory, needs a snapshot.
+/// This leader's buffered and uploaded entries form one range without gaps. The range is <i>linked</i> to the backup if the store can restore
+/// the index at which the range starts. For example, if buffering starts after index 100 and the store ends at 90, the range is not linked
+/// until <see cref="Resume"/> adds entries 91 to 100 from the local log, or until a new snapshot has been uploaded.
 /// </remarks>
 /// <param name="limits">The sizes of objects.</param>
-/// <param name="machine">Distinguishes writes from lease renewals.</param>
+/// <param name="machine">Distinguishes writes from keep-alive commands, such as lease renewals, which an idle application sends too.</param>
 /// <param name="commitIndex">The commit index at which buffering starts.</param>
 /// <param name="startedAt">The current time on the node's monotonic clock.</param>
 /// <param name="startUnixTimeMs">The current time in Unix milliseconds.</param>
@@ -25,8 +26,11 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     private TimeSpan? _unlinkedSince = startedAt;
     private LogBatch? _inFlightBatch;
     private TimeSpan _nextUploadAt;
-    private ulong _resumedSnapshotIndex, _lastBegunSnapshotIndex, _lastCapturedIndex = commitIndex;
-    private long _lastCommitUnixMs = startUnixTimeMs, _logReplayCostBytes, _snapshotBytes;
+    private ulong _resumedSnapshotIndex; // the snapshot that was already in the store
+    private ulong _lastBegunSnapshotIndex;
+    private ulong _lastCapturedIndex = commitIndex;
+    private long _lastCommitUnixMs = startUnixTimeMs;
+    private long _logReplayCostBytes, _snapshotBytes;
 
     /// <summary>The last index that the store is known to restore, or 0.</summary>
     public ulong RestorableIndex { get; private set; }
@@ -45,21 +49,28 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     public bool IsLogCostlierThanSnapshot => _logReplayCostBytes >= Math.Max(limits.SnapshotThresholdBytes, _snapshotBytes);
 
     /// <summary>When the oldest write that the store may lack was committed, or null if the store has all writes.</summary>
-    public TimeSpan? BehindSince => _unlinkedSince ?? _inFlightBatch?.FirstWriteAt ?? _batches.Find(static batch => batch.FirstWriteAt is not null)?.FirstWriteAt;
+    public TimeSpan? BehindSince =>
+        _unlinkedSince ?? _inFlightBatch?.FirstWriteAt ?? _batches.Find(static batch => batch.FirstWriteAt is not null)?.FirstWriteAt;
 
-    /// <summary>When the next log object is due. Lease renewals wait for a write, unless they have filled half of the reserved memory.</summary>
-    public TimeSpan NextDeadline => _batches.Count > 1 ? TimeSpan.Zero
-        : _batches is [var singleBatch] && (singleBatch.FirstWriteAt is not null || singleBatch.Body.Length >= limits.ReservedBytesPerGroup / 2) ? _nextUploadAt
-        : TimeSpan.MaxValue;
+    /// <summary>When the next log object is due. Keep-alives wait for a write, unless they have filled half of the reserved memory.</summary>
+    public TimeSpan NextDeadline => _batches switch
+    {
+        { Count: > 1 } => TimeSpan.Zero, // the first batch is complete, so it is due now
+        [var batch] when batch.FirstWriteAt is not null || batch.Body.Length >= limits.ReservedBytesPerGroup / 2 => _nextUploadAt,
+        _ => TimeSpan.MaxValue,
+    };
 
-    /// <summary>Whether an entry is an application write, activates a feature level, or seals the group (makes it read-only).</summary>
+    /// <summary>Whether an entry is an application write, activates a new state machine version, or seals the group (makes it read-only).</summary>
     public static bool IsWrite(IRaftMachine machine, ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.Command, .. var command]
         ? !machine.IsKeepAlive(command)
-        : ConfigEntry.ReadFeatureLevel(entry) > 1 && ConfigEntry.TryRead(entry, 0, out var config) && config?.Change is ConfigChangeKind.Activate or ConfigChangeKind.Seal;
+        : ConfigEntry.ReadFeatureLevel(entry) > 1 && ConfigEntry.TryRead(entry, 0, out var config)
+            && config is { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal };
 
+    /// <summary>Buffers newly committed entries.</summary>
     public void Capture(ILogStore log, ulong firstIndex, ulong lastIndex, TimeSpan now, long unixTimeMs)
     {
-        (_lastCommitUnixMs, _lastCapturedIndex) = (Math.Max(_lastCommitUnixMs, unixTimeMs), lastIndex);
+        _lastCommitUnixMs = Math.Max(_lastCommitUnixMs, unixTimeMs);
+        _lastCapturedIndex = lastIndex;
         CopyEntries(log, firstIndex, lastIndex, _batches, now, _lastCommitUnixMs);
     }
 
@@ -75,7 +86,10 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     /// <summary>Continues the backup that earlier leaders have written, if the local log still has the entries that the store lacks.</summary>
     public void Resume(SnapshotName snapshot, long snapshotBytes, LogChain chain, ILogStore log, TimeSpan now)
     {
-        (_resumedSnapshotIndex, RestorableIndex, _logReplayCostBytes, _snapshotBytes) = (snapshot.Index, chain.EndIndex, chain.RestoreCost, snapshotBytes);
+        _resumedSnapshotIndex = snapshot.Index;
+        _snapshotBytes = snapshotBytes;
+        RestorableIndex = chain.EndIndex; // the chain consists of the log objects that follow the snapshot
+        _logReplayCostBytes = chain.RestoreCost;
         if (_range is { } range && chain.EndIndex < range.Start && log.Available.Start.Value <= chain.EndIndex)
         {
             List<LogBatch> missingBatches = [];
@@ -96,7 +110,8 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             _range = (index, index);
         }
 
-        (BytesSinceSnapshot, _logReplayCostBytes, _lastBegunSnapshotIndex) = (0, 0, index);
+        BytesSinceSnapshot = _logReplayCostBytes = 0;
+        _lastBegunSnapshotIndex = index;
 
         // The state is only known to be current as of the last commit, because another member may have replaced an isolated leader since then.
         return index == _lastCapturedIndex ? _lastCommitUnixMs : Math.Max(_lastCommitUnixMs, unixTimeMs);
@@ -104,7 +119,8 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     public void CompleteSnapshot(ulong index, long bytes)
     {
-        (RestorableIndex, _snapshotBytes) = (Math.Max(RestorableIndex, index), bytes);
+        RestorableIndex = Math.Max(RestorableIndex, index);
+        _snapshotBytes = bytes;
         UpdateLink();
     }
 
@@ -114,16 +130,19 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     /// </summary>
     public (LogObjectName Name, ReadOnlyMemory<byte> Body)? BeginUpload(TimeSpan now, bool isFinal)
     {
-        if (isFinal ? NextDeadline == TimeSpan.MaxValue : now < NextDeadline)
+        var isDue = isFinal ? NextDeadline != TimeSpan.MaxValue : now >= NextDeadline;
+        if (!isDue)
             return null;
         var batch = _inFlightBatch = _batches[0];
         _batches.RemoveAt(0);
         if (_batches.Count == 0)
             _nextUploadAt = now + UploadInterval;
 
-        // A later leader may have left a gap before its snapshot, so a batch that starts before that snapshot is not marked as linked.
+        // The snapshot that Resume found may come from a leader that has already replaced this one. The store may have a gap before that
+        // snapshot, so only the batches after the snapshot are marked as linked.
         var isLinked = IsLinked && batch.FirstIndex > _resumedSnapshotIndex;
-        return (new LogObjectName(batch.FirstIndex, batch.LastIndex, batch.FirstCommitUnixMs, batch.LastCommitUnixMs, isLinked, batch.Body.Length), batch.Body.WrittenMemory);
+        var name = new LogObjectName(batch.FirstIndex, batch.LastIndex, batch.FirstCommitUnixMs, batch.LastCommitUnixMs, isLinked, batch.Body.Length);
+        return (name, batch.Body.WrittenMemory);
     }
 
     public void EndUpload()
@@ -141,7 +160,10 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     private void UpdateLink()
     {
         if (_range is { } range && range.Start <= RestorableIndex)
-            (RestorableIndex, _unlinkedSince) = (Math.Max(RestorableIndex, range.Uploaded), null);
+        {
+            RestorableIndex = Math.Max(RestorableIndex, range.Uploaded);
+            _unlinkedSince = null;
+        }
     }
 
     private void CopyEntries(ILogStore log, ulong firstIndex, ulong lastIndex, List<LogBatch> batches, TimeSpan now, long unixTimeMs)
@@ -159,7 +181,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             }
 
             var bytes = entry.Bytes.Span;
-            BufferedBytes -= batch.Body.Capacity;
+            BufferedBytes -= batch.Body.Capacity; // AddEntry may grow the buffer
             batch.Body.AddEntry(entry.Term, bytes, unixTimeMs);
             BufferedBytes += batch.Body.Capacity;
             (batch.LastIndex, batch.LastCommitUnixMs) = (index, unixTimeMs);

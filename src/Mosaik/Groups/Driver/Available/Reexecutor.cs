@@ -9,12 +9,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Available;
 
 /// <summary>
-/// Re-executes, in their original order, the commands that this node rolled back because they conflicted with the leader's log (a
-/// divergence). Several members may re-execute the same command. This is safe because all members derive the same deduplication id for the
-/// command, so the group applies it only once.
+/// Recovers the writes that were lost when a network partition healed. With <c>Safety.Available</c> both sides commit commands, and the
+/// losing side then rolls its commands back (a divergence). This class submits those commands again, in their original order. Several members
+/// may do so for the same command. They all derive the same deduplication id for the command, so the group applies it only once.
 /// </summary>
-internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, StateMachineAdapter<TCommand, TQuery, TResult> machine, RaftDivergence divergence)
-    : BatchSubmitter
+internal sealed class Reexecutor<TCommand, TQuery, TResult>(
+    GroupDriver driver, StateMachineAdapter<TCommand, TQuery, TResult> machine, RaftDivergence divergence) : BatchSubmitter
 {
     private const int MaxBatchCommands = 1024;
     private const int MaxBatchBytes = 256 * 1024;
@@ -34,7 +34,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     /// <summary>Starts the background task, which handles one rollback after another until the group stops.</summary>
     public static void Start(GroupDriver driver, StateMachineAdapter<TCommand, TQuery, TResult> machine)
     {
-        var divergences = driver.Divergences.ReadAsync(static (rollback, missedRollbackCount) => (rollback, missedRollbackCount), CancellationToken.None);
+        var divergences = driver.Divergences.ReadAsync(static (rollback, missedCount) => (rollback, missedCount), CancellationToken.None);
         new TaskSet(driver.Context.Scheduler).Start(async () =>
         {
             await foreach (var (rollback, missedRollbackCount) in divergences.ConfigureAwait(false))
@@ -46,7 +46,8 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
                 var reexecutor = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, rollback);
                 if (!await reexecutor.RunAsync(driver.Loop, driver.Context.NodeContext).ConfigureAwait(false))
                     return;
-                ReexecutionLog.Reexecuted(driver.Context.Logger, driver.GroupId, rollback.RolledBackEntries.Count - reexecutor._confirmedProgress.Skipped, reexecutor._confirmedProgress.Skipped);
+                var skipped = reexecutor._confirmedProgress.Skipped;
+                ReexecutionLog.Reexecuted(driver.Context.Logger, driver.GroupId, rollback.RolledBackEntries.Count - skipped, skipped);
             }
         });
     }
@@ -71,10 +72,14 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
     {
         if (!driver.IsOnline)
             return NotSubmitted;
-        var (rolledBackEntries, commands, bytes, skippedCount) = (divergence.RolledBackEntries, new List<ReadOnlyMemory<byte>>(), 0L, 0);
+        var rolledBackEntries = divergence.RolledBackEntries;
+        var commands = new List<ReadOnlyMemory<byte>>();
+        var bytes = 0L;
+        var skippedCount = 0;
+        var maxCommands = machine.ReexecutionFilter is null ? MaxBatchCommands : 1;
         var offset = _mayBeBehind ? FindFirstPendingOffset() : _confirmedProgress.Count;
         var endOffset = Math.Min(rolledBackEntries.Count, offset + MaxBatchCommands);
-        for (; offset < endOffset && bytes < MaxBatchBytes && (commands.Count == 0 || machine.ReexecutionFilter is null); offset++)
+        for (; offset < endOffset && bytes < MaxBatchBytes && commands.Count < maxCommands; offset++)
         {
             if (!machine.TryDecode(rolledBackEntries[offset].Bytes.Span, out var originalId, out var command))
                 throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).GetDisplayName()}", 0);
@@ -119,6 +124,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
     private bool IsApplied(UniqueId id) => machine.Deduplication!.Contains(id) || driver.ContainsOriginalEntry(id); // re-execution requires deduplication
 
+    // The id is derived from the command's position in the discarded log, and from that log's lineage (the id of the bootstrap that started it).
     private UniqueId GetReexecutionId(int offset)
     {
         var (lastLogIndex, rolledBackEntries) = (divergence.From.Index.Value, divergence.RolledBackEntries);

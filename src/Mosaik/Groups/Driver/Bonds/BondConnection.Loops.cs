@@ -10,6 +10,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 
 // The read loop and the write loop of a bond (the connection to another group member). While a large message is in transit, both loops
 // report its chunks to _progress, and the receiver confirms them with ProgressAck, so that a slow transfer is not taken for a stall.
+// ProgressAck, shared heartbeats and clock samples are .NET extensions of the protocol, and are all encoded as variants of Pong.
 internal sealed partial class BondConnection
 {
     /// <summary>Unblocks the reader and the writer when the connection closes.</summary>
@@ -38,7 +39,7 @@ internal sealed partial class BondConnection
                 hasDelivered = true;
                 if (!_inbox.TryAdd(raftMessage))
                 {
-                    _owner.OnActivity();
+                    _owner.OnActivity(); // wakes the group's event loop, which drains the inbox
                     if (!await _inbox.AddAsync(raftMessage).ConfigureAwait(false))
                         return;
                 }
@@ -81,7 +82,7 @@ internal sealed partial class BondConnection
             case BondMessage.PeerEntryUpdate or BondMessage.BondFormed:
                 if (!ParsedPeerEntry.TryRead(payload[1..], out var entry))
                     return false;
-                _owner.OnPeerEntry(this, entry.Bytes.ToArray(), payload.Span[0] == BondMessage.PeerEntryUpdate);
+                _owner.OnPeerEntry(this, entry.Bytes.ToArray(), isUpdate: payload.Span[0] == BondMessage.PeerEntryUpdate);
                 return true;
             case BondMessage.Raft:
                 message = InboundMessage.Copy(payload.Span[1..], _context.RetainsSyncMessages);
@@ -139,9 +140,11 @@ internal sealed partial class BondConnection
         try
         {
             var remainingBytes = batch.Join();
-            for (var isLarge = remainingBytes.Length > LargeMessageBytes; isLarge && remainingBytes.Length > 2 * MaxBatchBytes; remainingBytes = remainingBytes[MaxBatchBytes..])
+            var isLarge = remainingBytes.Length > LargeMessageBytes;
+            while (isLarge && remainingBytes.Length > 2 * MaxBatchBytes)
             {
-                await _link.Sender.SendFramedAsync(remainingBytes[..MaxBatchBytes], 0, CancellationToken.None).ConfigureAwait(false);
+                await _link.Sender.SendFramedAsync(remainingBytes[..MaxBatchBytes], frameCount: 0, CancellationToken.None).ConfigureAwait(false);
+                remainingBytes = remainingBytes[MaxBatchBytes..];
                 if (_progress.Outbound.OnChunk(_context.Now))
                     _progress.OnProgress();
             }

@@ -54,14 +54,15 @@ internal sealed partial class BondConnection
         _peer = peer;
         Number = number;
         Extension = extension;
-        ClockProbe = (extension?.Capabilities & BondExtension.ReportsClock) > 0 ? new ClockProbe() : null;
+        var capabilities = extension?.Capabilities ?? 0;
+        ClockProbe = (capabilities & BondExtension.ReportsClock) != 0 ? new ClockProbe() : null;
         _sendQueue = new BondQueue(canRepairGaps: extension is not null);
         Handle = new Bond(this, BondSecrets.DeriveBondId(link));
         _inbox = new BondInbox(context);
         _writeSignal = new Signal(context.Scheduler, context.TimeProvider);
         _departureAcknowledged = new Completion(context.Scheduler);
         CloseCompletion = new Completion<CloseCode>(context.Scheduler);
-        _heartbeat = link.Connection is StreamConnection stream && (extension?.Capabilities & BondExtension.SharedHeartbeats) > 0
+        _heartbeat = link.Connection is StreamConnection stream && (capabilities & BondExtension.SharedHeartbeats) != 0
             ? new SharedHeartbeatMonitor(context, this, stream.Shared)
             : new PingingHeartbeat(context, this);
         _progress = new BondProgress(context.Options.Consensus, owner);
@@ -86,7 +87,8 @@ internal sealed partial class BondConnection
     public long LastReadTimestamp => _link.Receiver.LastReadAt;
 
     /// <summary>When this node last received data on this bond or a shared heartbeat (one heartbeat for all groups on a connection).</summary>
-    public TimeSpan LastReceivedAt => _context.NodeContext.ToElapsedTime(LastReadTimestamp) is var readAt && SharedHeartbeat?.LastReceivedAt > readAt ? SharedHeartbeat.LastReceivedAt : readAt;
+    public TimeSpan LastReceivedAt =>
+        TimeMath.Max(_context.NodeContext.ToElapsedTime(LastReadTimestamp), SharedHeartbeat?.LastReceivedAt ?? TimeSpan.MinValue);
 
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
     public BondExtension? Extension { get; }

@@ -7,8 +7,9 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The accepting side of the handshake that creates a bond (a connection between two group members): step 6 onward of
-// docs/protocol/groups.md#handshake. The extension is the part of a handshake that only .NET nodes send.
+// The accepting side of the handshake that creates a bond (a connection between two group members; docs/protocol/groups.md#handshake).
+// The initiator needs valid tickets (credentials) and a proof that it knows the group key. A .NET node also sends an extension block, which
+// must show that its release can read the group's log: the same serialized types, and a sufficient feature level (state machine version).
 internal sealed partial class BondManager
 {
     /// <summary>Validates an incoming handshake. It runs outside the group's loop.</summary>
@@ -38,7 +39,8 @@ internal sealed partial class BondManager
     /// </summary>
     private CloseCode? AcceptOrReject(InboundHandshake handshake)
     {
-        var (peer, extension) = (handshake.Link.RemoteId, FilterExtension(handshake.Body.Extension));
+        var peer = handshake.Link.RemoteId;
+        var extension = FilterExtension(handshake.Body.Extension);
         if (_isStopped || _context.IsSuspended || !_context.NodeContext.Cluster.IsPeerAllowed(handshake.Initiator))
             return CloseCode.GroupNotFound;
         var hasMissedHeartbeat = _bonds.TryGet(peer, out var existing) && existing.HasMissedHeartbeat;
@@ -88,10 +90,11 @@ internal sealed partial class BondManager
         frame.Release();
     }
 
-    private byte[] EncodeResponse(Link link, List<SignedPeerEntry> peerEntries) =>
-        BondHandshake.EncodeResponse(BondProof.Compute(_context.Key, BondSecrets.Export(link, _context.GroupId), _context.LocalId), peerEntries, CreateLocalExtension());
+    private byte[] EncodeResponse(Link link, List<SignedPeerEntry> peerEntries) => BondHandshake.EncodeResponse(
+        BondProof.Compute(_context.Key, BondSecrets.Export(link, _context.GroupId), _context.LocalId), peerEntries, CreateLocalExtension());
 
-    private sealed record InboundHandshake(Link Link, BondHandshake.HandshakeBody Body, SignedPeerEntry Initiator, bool HasValidTickets, bool HasValidProof)
+    private sealed record InboundHandshake(
+        Link Link, BondHandshake.HandshakeBody Body, SignedPeerEntry Initiator, bool HasValidTickets, bool HasValidProof)
     {
         /// <summary>The response that a rejected peer receives before the link is closed, or null to send none.</summary>
         public byte[]? RejectionResponse { get; set; }

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Protocol.Bonds;
@@ -8,8 +9,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The initiating side of the handshake that creates a bond (a connection between two group members). An entry is a node's signed discovery
-// record. An extension is the handshake block that only .NET nodes send. Dials and bonds are numbered to tell them apart.
+// The initiating side of the handshake that creates a bond (a connection between two group members). _dialTable decides when to dial a peer.
+// A background task then opens a link, both nodes prove that they know the group key, and the result is posted to the group's event loop.
+// Dials are numbered, so that the loop recognizes the result of an obsolete dial.
+// An entry is a node's signed discovery record. An extension is the part of the handshake that only .NET nodes send.
 internal sealed partial class BondManager
 {
     /// <summary>The maximum number of consecutive retries after the peer responds with UnknownPeer.</summary>
@@ -35,6 +38,7 @@ internal sealed partial class BondManager
         DialResult outcome;
         try
         {
+            // On a node with many groups, the dials to one peer wait for their turn.
             if (_context.RequiresQuorum && _context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups)
             {
                 var admitted = new Completion(_context.Scheduler);
@@ -47,16 +51,15 @@ internal sealed partial class BondManager
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
-            outcome = new DialResult(null, default, (error as LinkException)?.RemoteCode, error.Message);
+            outcome = DialResult.Failed((error as LinkException)?.RemoteCode, error.Message);
         }
         finally
         {
             _context.NodeContext.Definitions.Pacing.Dials.Remove(dial.Peer, dial);
         }
 
-        if (await _context.Loop.PostAsync(() => OnDialFinished(dial, outcome)).ConfigureAwait(false))
-            return;
-        if (outcome.Link is { } link)
+        var wasPosted = await _context.Loop.PostAsync(() => OnDialFinished(dial, outcome)).ConfigureAwait(false);
+        if (!wasPosted && outcome.Link is { } link)
             await link.DisposeAsync().ConfigureAwait(false);
     }
 
@@ -66,10 +69,11 @@ internal sealed partial class BondManager
     /// </summary>
     private async Task<DialResult> ConnectAsync(DialAttempt dial, SignedPeerEntry entry)
     {
+        var node = _context.NodeContext;
         for (var retries = 0; ; retries++)
         {
-            var mayShareConnection = _context.NodeContext.Options.SharesConnections && !entry.Entry.IsRustPeer && !_context.Options.DisablesExtensions;
-            var link = await _context.NodeContext.Connections.OpenLinkAsync(entry.Entry.Address, mayShareConnection, dial.Token).ConfigureAwait(false);
+            var mayShareConnection = node.Options.SharesConnections && !entry.Entry.IsRustPeer && !_context.Options.DisablesExtensions;
+            var link = await node.Connections.OpenLinkAsync(entry.Entry.Address, mayShareConnection, dial.Token).ConfigureAwait(false);
             var keepLink = false;
             try
             {
@@ -83,7 +87,7 @@ internal sealed partial class BondManager
             {
                 if (!await _context.Loop.InvokeAsync(() => _dialTable.TrySetRequestSent(dial.Peer, dial.Number, isSent: false)).ConfigureAwait(false))
                     throw new OperationCanceledException(dial.Token);
-                await _context.NodeContext.CatalogExchanges.ExchangeAsync(_context.NodeContext, entry.Entry.Address, dial.Token).ConfigureAwait(false);
+                await node.CatalogExchanges.ExchangeAsync(node, entry.Entry.Address, dial.Token).ConfigureAwait(false);
             }
             finally
             {
@@ -101,12 +105,15 @@ internal sealed partial class BondManager
         var linkSecret = BondSecrets.Export(link, _context.GroupId);
         List<SignedPeerEntry> entries = [];
         BondExtension? extension = null;
-        if (!await _context.Loop.InvokeAsync(() =>
-            {
-                (entries, extension) = (CollectMemberEntries(link), CreateLocalExtension());
-                return _dialTable.TrySetRequestSent(dial.Peer, dial.Number);
-            }).ConfigureAwait(false))
+        var isCurrentDial = await _context.Loop.InvokeAsync(() =>
+        {
+            entries = CollectMemberEntries(link);
+            extension = CreateLocalExtension();
+            return _dialTable.TrySetRequestSent(dial.Peer, dial.Number);
+        }).ConfigureAwait(false);
+        if (!isCurrentDial)
             throw new OperationCanceledException(dial.Token);
+
         using var deadline = new Deadline(
             _context.TimeProvider, _context.NodeContext.Options.HandshakeTimeout, "A group handshake", dial.Peer, null, dial.Token);
         var request = BondHandshake.EncodeRequest(
@@ -120,10 +127,12 @@ internal sealed partial class BondManager
             return await RejectAsync(link, CloseCode.InvalidProof).ConfigureAwait(false);
         if (!HasRequiredExtension(response.Extension))
             return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
+
+        // An older release, which sends no DesiredVoters, cannot join a group whose voter count was changed. Only the loop knows whether it was.
         if (_context.RequiresQuorum && response.Extension?.Profile.DesiredVoters is null
             && await _context.Loop.InvokeAsync(() => LacksRequiredResizeSupport(dial.Peer, response.Extension)).ConfigureAwait(false))
             return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
-        return new DialResult(link, response, null, null);
+        return new DialResult(link, response, Code: null, FailureReason: null);
     }
 
     private static async ValueTask<DialResult> RejectAsync(Link link, CloseCode code)
@@ -137,7 +146,7 @@ internal sealed partial class BondManager
             // The peer closed the link first, which has the same result.
         }
 
-        return new DialResult(null, default, code, $"its handshake response was rejected with {code}");
+        return DialResult.Failed(code, $"its handshake response was rejected with {code}");
     }
 
     private void OnDialFinished(DialAttempt dial, DialResult outcome)
@@ -153,13 +162,10 @@ internal sealed partial class BondManager
         else if (_dialTable.IsCurrentDial(dial.Peer, dial.Number))
         {
             var isRefused = outcome.Code == CloseCode.InvalidProof || outcome.Code == CloseCode.GroupNotAllowed;
-            GroupsLog.DialFailed(
-                _context.Logger,
-                isRefused ? Microsoft.Extensions.Logging.LogLevel.Warning : Microsoft.Extensions.Logging.LogLevel.Debug,
-                _context.GroupId,
-                dial.Peer,
-                outcome.FailureReason ?? "");
-            if (_dialTable.RecordCapacity(dial.Peer, hasCapacity: !IsCapacityRejection(dial, outcome.Code)))
+            var level = isRefused ? LogLevel.Warning : LogLevel.Debug;
+            GroupsLog.DialFailed(_context.Logger, level, _context.GroupId, dial.Peer, outcome.FailureReason ?? "");
+            var hasJustReachedLimit = _dialTable.RecordCapacity(dial.Peer, hasCapacity: !IsCapacityRejection(dial, outcome.Code));
+            if (hasJustReachedLimit)
                 GroupsLog.ConnectionLimitReached(_context.Logger, _context.GroupId, dial.Peer);
             _dialTable.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
             if (outcome.Code == CloseCode.GroupNotFound && _membershipEvidence.TryGetValue(dial.Peer, out var evidence))
@@ -174,8 +180,8 @@ internal sealed partial class BondManager
         ExecuteDialTableEffects();
     }
 
-    // A node that has reached its connection limit closes new connections with Cancelled (102). All other causes of that code during a
-    // handshake are transient. Rust nodes have no connection limit.
+    // A .NET node at its connection limit rejects a dial with NoCapacity or, if the dial has a connection of its own, with Cancelled. All
+    // other causes of Cancelled during a handshake are transient. Rust nodes have no connection limit.
     private bool IsCapacityRejection(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
         || (code == CloseCode.Cancelled && !dial.IsShared && _membershipEvidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsRustPeer == false);
 
@@ -187,8 +193,10 @@ internal sealed partial class BondManager
     private void CheckExclusion()
     {
         var isExcluded = _context.IsSuspended || (All.Length == 0 && !_context.RequiresQuorum && _dialTable.IsRejectedForCapacity);
-        if (isExcluded != _isExcluded)
-            _observer.OnExclusionChanged(_isExcluded = isExcluded);
+        if (isExcluded == _isExcluded)
+            return;
+        _isExcluded = isExcluded;
+        _observer.OnExclusionChanged(isExcluded);
     }
 
     private void OnDialSucceeded(DialAttempt dial, Link link, BondHandshake.HandshakeBody response)
@@ -199,18 +207,21 @@ internal sealed partial class BondManager
             && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(entry, response.Extension));
         if (isIncompatible)
             _dialTable.OnDialFailed(dial.Peer, dial.Number, isPersistentRejection: true, _context.Now);
-        var isAccepted = !_isStopped && entry is not null
-            && _dialTable.OnDialSucceeded(dial.Peer, dial.Number, number, response.Extension?.ProcessInstanceId, _context.Now);
-        if (!isAccepted)
+        if (!_isStopped && entry is not null
+            && _dialTable.OnDialSucceeded(dial.Peer, dial.Number, number, response.Extension?.ProcessInstanceId, _context.Now))
         {
-            link.Abort(isIncompatible ? CloseCode.GroupNotAllowed : _isStopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded);
-            _tasks.Start(async () => await link.DisposeAsync().ConfigureAwait(false));
+            Register(new BondConnection(_context, this, link, number, entry, response.Extension), response.Entries);
             return;
         }
 
-        Register(new BondConnection(_context, this, link, number, entry!, response.Extension), response.Entries); // isAccepted implies an entry
+        // The dial table accepts no dial that is obsolete, or that was reported as failed above.
+        var obsoleteDialCode = _isStopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded;
+        link.Abort(isIncompatible ? CloseCode.GroupNotAllowed : obsoleteDialCode);
+        _tasks.Start(async () => await link.DisposeAsync().ConfigureAwait(false));
     }
 
-    /// <summary>The link and handshake response of a dial or, if the link is null, why the dial failed.</summary>
-    private sealed record DialResult(Link? Link, BondHandshake.HandshakeBody Response, CloseCode? Code, string? FailureReason);
+    private sealed record DialResult(Link? Link, BondHandshake.HandshakeBody Response, CloseCode? Code, string? FailureReason)
+    {
+        public static DialResult Failed(CloseCode? code, string reason) => new(Link: null, Response: default, code, reason);
+    }
 }

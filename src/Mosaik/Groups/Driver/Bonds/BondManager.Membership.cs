@@ -8,8 +8,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Tracks which peers are group members and whether their tickets (credentials) are still valid. There are two kinds of evidence for
-// membership: the peer's entry in the discovery catalog lists the group, or another member reports the peer as a member (a hint).
+// Decides to which peers this node opens a bond (a connection between group members), and passes them to _dialTable as targets. A target is
+// a member whose tickets (credentials) are valid. There are two kinds of evidence for membership: the peer's entry (its signed record in
+// the discovery catalog) lists the group, or another member reports the peer as a member (a hint).
 internal sealed partial class BondManager
 {
     private PeerVersion? _localEntryVersion;
@@ -29,9 +30,7 @@ internal sealed partial class BondManager
         ExecuteDialTableEffects();
     }
 
-    /// <summary>
-    /// Returns whether this node has a bond (a connection) to every known member, and discovery is not expected to find more members.
-    /// </summary>
+    /// <summary>Returns whether this node has a bond to every known member, and discovery is not expected to find more members.</summary>
     public bool AreAllMembersBonded()
     {
         // Read the catalog directly, because its change notifications reach the groups with a delay.
@@ -218,7 +217,9 @@ internal sealed partial class BondManager
 
     private void UpdateDialTarget(PeerId peer, PeerEvidence evidence, bool entryChanged)
     {
-        var isTarget = !_isStopped && !_isDuplicateIdentity && !_context.IsSuspended && evidence.IsMember && evidence.HasValidTickets == true && !_context.NodeContext.ExceedsMaxRtt(peer, null)
+        var mayDial = !_isStopped && !_isDuplicateIdentity && !_context.IsSuspended;
+        var isValidMember = evidence is { IsMember: true, HasValidTickets: true }; // HasValidTickets is null until the first validation
+        var isTarget = mayDial && isValidMember && !_context.NodeContext.ExceedsMaxRtt(peer, rtt: null)
             && _context.NodeContext.Cluster.IsPeerAllowed(evidence.Entry);
         _dialTable.SetTarget(peer, isTarget, entryChanged, _context.Now);
         if (_bonds.TryGet(peer, out var bond))

@@ -13,6 +13,8 @@ namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>Opens, accepts and closes a group's bonds (its connections to other members), and routes outgoing frames to them.</summary>
 /// <remarks>
+/// The dial table (<see cref="BondTableCore"/>) decides which peers to dial and which duplicate bonds to close; this class executes those
+/// decisions, called effects. A peer entry is a node's signed discovery record. An extension is the handshake block that only .NET nodes send.
 /// All methods run on the group's event loop unless noted otherwise. Connection attempts, handshakes, and the validation of peer entries
 /// and tickets (credentials) run in background tasks. The results are posted to the loop and checked again against the current state.
 /// </remarks>
@@ -78,16 +80,7 @@ internal sealed partial class BondManager : IBondOwner
     }
 
     /// <summary>When <see cref="Advance"/> must be called next, or null if nothing is scheduled.</summary>
-    public TimeSpan? NextDeadline
-    {
-        get
-        {
-            var next = _dialTable.NextDeadline;
-            if (_memberDiscovery.NextDeadline is { } discoveryDeadline && !(next <= discoveryDeadline))
-                next = discoveryDeadline;
-            return GetNextTicketExpiration() is { } expiration && !(next <= expiration) ? expiration : next;
-        }
-    }
+    public TimeSpan? NextDeadline => Earliest(Earliest(_dialTable.NextDeadline, _memberDiscovery.NextDeadline), GetNextTicketExpiration());
 
     /// <summary>
     /// Reports the current state to a newly started Raft core. Group membership is re-evaluated, because the new core may use a different
@@ -99,7 +92,7 @@ internal sealed partial class BondManager : IBondOwner
             evidence.IsListed = evidence.IsHinted = false;
         if (_isExcluded) // suspended, or without bonds because the other members are at their connection limits
             _observer.OnExclusionChanged(isExcluded: true);
-        if (_isDuplicateIdentity)
+        if (_isDuplicateIdentity) // another process runs with this node's identity key
             _observer.OnAuthorizationChanged(isAuthorized: false);
         var state = _context.Discovery.Driver.State;
         OnCatalogChanged(state.MembersByGroup.TryGetValue(_context.GroupId, out var listedPeers) ? listedPeers : []);
@@ -132,7 +125,7 @@ internal sealed partial class BondManager : IBondOwner
             foreach (var bond in All)
             {
                 // A suspended member sends nothing, because its votes and acknowledgements may not be persisted.
-                if (outgoing.IsAddressedTo(bond.Number) && !_context.IsSuspended && gate?.IsOpen(bond.PeerId, bond.Number) != false)
+                if (outgoing.IsAddressedTo(bond.Number) && !_context.IsSuspended && (gate is null || gate.IsOpen(bond.PeerId, bond.Number)))
                     bond.Enqueue(outgoing.Frame, outgoing.Kind);
             }
 
@@ -204,6 +197,8 @@ internal sealed partial class BondManager : IBondOwner
         OnClosed(bond);
         return true;
     });
+
+    private static TimeSpan? Earliest(TimeSpan? x, TimeSpan? y) => x is null || y is null ? x ?? y : TimeMath.Min(x.Value, y.Value);
 
     private void BeginStop()
     {
@@ -307,22 +302,22 @@ internal sealed partial class BondManager : IBondOwner
 
     private BondExtension? CreateLocalExtension()
     {
-        var capabilities = BondExtension.TrailingTlvs | (_context.RequiresQuorum ? BondExtension.SupportsBootstrapQuorum : 0)
-            | BondExtension.SharedHeartbeats | BondExtension.AnnouncesDeparture | BondExtension.PreVote | BondExtension.ReducedVoterSets
-            | BondExtension.ToCapabilities(_observer.Traits) | (_context.ClockSampler is null ? 0 : BondExtension.ReportsClock);
+        var capabilities = BondExtension.TrailingTlvs | BondExtension.SharedHeartbeats | BondExtension.AnnouncesDeparture
+            | BondExtension.PreVote | BondExtension.ReducedVoterSets | BondExtension.ToCapabilities(_observer.Traits);
+        if (_context.RequiresQuorum)
+            capabilities |= BondExtension.SupportsBootstrapQuorum;
+        if (_context.ClockSampler is not null)
+            capabilities |= BondExtension.ReportsClock;
         return FilterExtension(new BondExtension(capabilities, _role, _context.Incarnation)
         {
             StartId = _context.StartId,
             Profile = _observer.Profile,
-            Layouts = CreateLocalLayoutClaim(),
+            Layouts = CreateLocalLayoutClaim(), // the schemas of the group's serialized types
             History = _observer.History,
         });
     }
 
-    /// <summary>
-    /// Returns <paramref name="extension"/>, or null if this node emulates the Rust implementation, which neither sends nor reads
-    /// extensions.
-    /// </summary>
+    /// <summary>Drops the extension if this node emulates the Rust implementation, which neither sends nor reads extensions.</summary>
     private BondExtension? FilterExtension(BondExtension? extension) => _context.Options.DisablesExtensions ? null : extension;
 
     /// <summary>

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
 /// Encodes the commands of a call. A call may have thousands of tiny commands, so the encoded commands are packed into shared memory
-/// blocks.
+/// blocks. Each command is stored as an <see cref="EntryKind"/> byte, an optional timestamp, an optional deduplication id, and the payload.
 /// </summary>
 internal static class CommandEncoder
 {
@@ -29,13 +29,14 @@ internal static class CommandEncoder
         var writer = Scratch ?? new ArrayBufferWriter<byte>();
         Scratch = null; // if a codec throws, the partly filled buffer is dropped
         var encodedCommands = new ReadOnlyMemory<byte>[commands.Length];
-        var (firstInBlock, totalBytes) = (0, 0L);
+        var firstInBlock = 0;
+        var totalBytes = 0L;
         for (var i = 0; i < commands.Length; i++)
         {
             writer.Write([(byte)EntryKind.Command]); // this one-byte prefix lets the leader use the buffer as a log entry without copying
             var start = writer.WrittenCount;
             if (options.AgreesOnTime)
-                writer.Write(TimestampPlaceholder);
+                writer.Write(TimestampPlaceholder); // the leader assigns the timestamp
             if (options.RepeatableCalls)
                 CallEnvelope.Write(deduplicationId, writer);
             var payloadStart = writer.WrittenCount;
@@ -81,7 +82,7 @@ internal static class CommandEncoder
         ReadOnlyMemory<byte> block = writer.WrittenSpan.ToArray();
         foreach (ref var command in commands)
         {
-            command = block.Slice(1, command.Length);
+            command = block.Slice(1, command.Length); // skips the EntryKind byte
             block = block[(1 + command.Length)..];
         }
 

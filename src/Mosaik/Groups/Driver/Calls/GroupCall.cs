@@ -23,11 +23,11 @@ internal abstract class GroupCall
     public abstract void Fail(Exception error);
 
     /// <summary>Fails the call because the node did not come online in time.</summary>
-    public virtual void FailWithTimeout() => throw new NotSupportedException(
-        "Only local queries wait for the node to come online.");
+    public virtual void FailWithTimeout() => throw new NotSupportedException("Only local queries wait for the node to come online.");
 
     /// <summary>The retry state of a call. Retries stop when the caller cancels the call.</summary>
-    protected class CancelableRetry(GroupCall call, ReadOnlyMemory<byte>[] payload, TimeSpan now, RetrySettings settings, CancellationToken cancellationToken)
+    protected class CancelableRetry(
+        GroupCall call, ReadOnlyMemory<byte>[] payload, TimeSpan now, RetrySettings settings, CancellationToken cancellationToken)
         : RetriedCall(call, payload, now, settings)
     {
         public override bool IsAbandoned => cancellationToken.IsCancellationRequested;
@@ -38,8 +38,7 @@ internal abstract class GroupCall
 /// A call that submits commands. The call completes when the commands are applied or, with <see cref="SubmitMode.WaitForAppend"/>, as soon as they
 /// are appended to the log.
 /// </summary>
-internal class CommandCall(
-    ReadOnlyMemory<byte>[] commands, long bytes, SubmitMode mode, TaskScheduler scheduler) : GroupCall
+internal class CommandCall(ReadOnlyMemory<byte>[] commands, long bytes, SubmitMode mode, TaskScheduler scheduler) : GroupCall
 {
     private ReadOnlyMemory<byte>[] _commands = commands;
 
@@ -67,8 +66,11 @@ internal class CommandCall(
     /// </summary>
     public void EnableRetries(RetrySettings settings, TimeSpan now, DeduplicatedCall? deduplicatedCall, CancellationToken cancellationToken)
     {
-        if (settings.Timeout != TimeSpan.Zero)
-            Retry = deduplicatedCall is null ? new CancelableRetry(this, _commands, now, settings, cancellationToken) : new DeduplicatedRetry(this, now, settings, deduplicatedCall, cancellationToken);
+        if (settings.Timeout == TimeSpan.Zero)
+            return;
+        Retry = deduplicatedCall is null
+            ? new CancelableRetry(this, _commands, now, settings, cancellationToken)
+            : new DeduplicatedRetry(this, now, settings, deduplicatedCall, cancellationToken);
     }
 
     public override void Start(GroupDriver driver) => driver.Submit(this);
@@ -82,7 +84,8 @@ internal class CommandCall(
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 
-    private sealed class DeduplicatedRetry(CommandCall call, TimeSpan now, RetrySettings settings, DeduplicatedCall deduplicatedCall, CancellationToken cancellationToken)
+    private sealed class DeduplicatedRetry(
+        CommandCall call, TimeSpan now, RetrySettings settings, DeduplicatedCall deduplicatedCall, CancellationToken cancellationToken)
         : CancelableRetry(call, call._commands, now, settings, cancellationToken)
     {
         private int _evictionsBeforeSending;
@@ -95,7 +98,11 @@ internal class CommandCall(
 
         public override bool IsAbandoned => base.IsAbandoned || deduplicatedCall.Result is not null || IdMayBeEvicted;
 
-        public override void OnSubmitting() => _evictionsBeforeSending = WasSent ? _evictionsBeforeSending : deduplicatedCall.PossibleEvictionCount;
+        public override void OnSubmitting()
+        {
+            if (!WasSent)
+                _evictionsBeforeSending = deduplicatedCall.PossibleEvictionCount;
+        }
     }
 }
 

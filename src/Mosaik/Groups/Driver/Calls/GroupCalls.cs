@@ -8,8 +8,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// Tracks a group's calls from the queue to their completion. This includes retries, and weak queries (local reads) that arrive before the
-/// node is online.
+/// Tracks the application's calls (commands and queries) to a group. <see cref="StartCalls"/> moves calls from the queue to the Raft core,
+/// which reports their outcomes in its output (<see cref="RaftEffects"/>). <c>Complete</c> then retries each call, or wakes its caller and
+/// frees its queue capacity. Weak queries (local reads) bypass the core, but are deferred until the node is online.
 /// </summary>
 /// <remarks>
 /// Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop. A feed is a call that
@@ -23,14 +24,15 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     private readonly HashSet<GroupCall> _pendingCalls = [];
     private readonly List<GroupCall> _dequeuedCalls = [];
     private readonly DeferredQueries _deferredQueries = new(context.Options, context.Loop);
-    private RaftCore _core = core;
-    private readonly CallRetrier _retrier = new(core, isCommitFinal: context.RequiresQuorum, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
+    private readonly CallRetrier _retrier = new(
+        core, isCommitFinal: context.RequiresQuorum, (context.Options.CommandQueueCapacity, CallQueue.MaxBytes));
     private readonly UncommittedFeeds _uncommittedFeeds = new();
-    private readonly BatchPacer _pacer = new();
+    private readonly BatchPacer _pacer = new(); // briefly pauses commands on the leader, so that concurrent callers share a batch
 
     // Pending calls that the leader rejected during a leadership transfer, in submission order. The call queue's in-flight limit bounds the
     // number of commands in this list.
     private readonly List<GroupCall> _redirectedCalls = [];
+    private RaftCore _core = core;
     private Completion? _drainCompletion;
     private bool _isWaitingForPauseToEnd;
 
@@ -69,7 +71,8 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     /// Returns whether commands must stay queued. This is the case during a leadership transfer, while this node is being promoted to
     /// voter, and briefly while a batch is in flight.
     /// </summary>
-    public bool MustPauseCommands(RaftCore core, VoterPromotion voterPromotion) => core.ShouldPauseCalls || voterPromotion.ShouldPauseCalls(context.Now)
+    public bool MustPauseCommands(RaftCore core, VoterPromotion voterPromotion) => core.ShouldPauseCalls
+        || voterPromotion.ShouldPauseCalls(context.Now)
         || (core.Role == RaftRole.Leader && !_pacer.CanStartBatch(core.Committed.Index, context.Now));
 
     /// <summary>Returns whether a call can be started or retried now.</summary>
@@ -81,10 +84,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         return Queue.HasWork(_isWaitingForPauseToEnd) || _retrier.HasWork || CanResubmit;
     }
 
-    /// <summary>
-    /// Returns a completion that is signaled at the end of a step once no calls are pending, or once the pending calls can no longer
-    /// succeed.
-    /// </summary>
+    /// <summary>Returns a completion that is signaled once no calls are pending, or once the pending calls can no longer succeed.</summary>
     public Completion GetDrainCompletion() => _drainCompletion ??= new Completion(context.Scheduler);
 
     /// <summary>Records that the leader has appended a batch, so that the pacer can schedule the next batch.</summary>
@@ -103,8 +103,8 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         AddPending(call);
         if (call.Mode == SubmitMode.WaitForCommit)
             context.Statistics.OnWriteStarted(call);
-        if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1 } && context.RequiresQuorum)
-            context.RecentReplies ??= new RecentReplies(); // lets Complete find the reply if the call succeeds without one
+        if (IsRetriableConditionalWrite(call) && context.RequiresQuorum)
+            context.RecentReplies ??= new RecentReplies(); // for RecoverMissingReply
         if (call.Retry is { } retry)
             _retrier.Submit(retry, context.Now, effects);
         else
@@ -132,7 +132,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         var (commands, bytes) = (0L, 0L);
         foreach (var completion in effects.CommandCompletions)
         {
-            if (Complete(completion, effects.Status, driver.Traces) is not { } call)
+            if (CompleteCommand(completion, effects.Status, driver.Traces) is not { } call)
                 continue;
             commands += call.CommandCount;
             bytes += call.CommandBytes;
@@ -144,8 +144,12 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         if (commands > 0)
             Queue.ReleaseCapacity(commands, bytes);
         foreach (var completion in effects.QueryCompletions)
-            Complete(completion, effects.Status);
-        if (_drainCompletion is not null && ((_pendingCalls.Count == 0 && Queue.IsEmpty) || !(_core.IsOnline || _core.ShouldPauseCalls) || effects.Status.QuorumStatus.LacksQuorum))
+            CompleteQuery(completion, effects.Status);
+
+        if (_drainCompletion is null)
+            return;
+        var canCallsSucceed = (_core.IsOnline || _core.ShouldPauseCalls) && !effects.Status.QuorumStatus.LacksQuorum;
+        if ((_pendingCalls.Count == 0 && Queue.IsEmpty) || !canCallsSucceed)
             _drainCompletion.TrySetResult();
     }
 
@@ -172,10 +176,13 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         _ => call.CommandCount > 0 ? OfflineOutcome.Unknown : null,
     };
 
+    // A conditional write to a collection is a single command whose reply says whether the write took effect.
+    private static bool IsRetriableConditionalWrite(CommandCall call) => call is ReplyCall<bool> { Retry: not null, CommandCount: 1 };
+
     private void SubmitOnce(CommandCall call, RaftEffects effects)
     {
         if (call.LeaderTerm is { } term && (_core.Role != RaftRole.Leader || _core.Term != term))
-            effects.CommandCompletions.Add(new CommandCompletion(call, new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader), null));
+            effects.CommandCompletions.Add(new(call, new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader), AssignedRange: null));
         else
             _core.Submit(call, call.Commands, call.Mode, context.Now, effects);
     }
@@ -194,7 +201,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     }
 
     /// <returns>The call if its queue capacity can be released, or null if its commands are still in flight or were released already.</returns>
-    private CommandCall? Complete(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
+    private CommandCall? CompleteCommand(in CommandCompletion completion, in RaftStatus status, GroupTraces traces)
     {
         var call = (CommandCall)completion.Token; // Submit passes the call as the token
         if (call.Retry is { } retry && !_retrier.TryComplete(retry, completion, context.Now))
@@ -208,24 +215,33 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         if (!_pendingCalls.Remove(call))
             return null;
         call.ReleaseCommands();
-        if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1, Replies: null } callWithoutReply && completion is { IsSuccess: true, AssignedRange: { } assignedRange }
-            && context.RecentReplies?.Find(assignedRange.Start.Value) is { } reply)
+        if (IsRetriableConditionalWrite(call) && completion is { IsSuccess: true, AssignedRange: { } assignedRange })
+            RecoverMissingReply((ReplyCall<bool>)call, assignedRange.Start);
+        context.Statistics.OnWriteCompleted(call, completion.IsSuccess);
+
+        var isUncommittedFeed = false;
+        if (call.Mode == SubmitMode.WaitForAppend && completion.AssignedRange is { } feedRange)
         {
-            callWithoutReply.Replies = [reply];
+            if (call.Trace is { } trace && completion.IsSuccess)
+                traces.OnFeedAppended(trace, feedRange, status.Term);
+            isUncommittedFeed = feedRange.End > status.Committed.Index;
+            if (isUncommittedFeed)
+                _uncommittedFeeds.OnAppended(feedRange.End, call.CommandCount, call.CommandBytes);
         }
 
-        context.Statistics.OnWriteCompleted(call, completion.IsSuccess);
-        if (call is { Mode: SubmitMode.WaitForAppend, Trace: { } trace } && completion is { IsSuccess: true, AssignedRange: { } feedRange })
-            traces.OnFeedAppended(trace, feedRange, status.Term);
-        var isInFlight = call.Mode == SubmitMode.WaitForAppend && completion.AssignedRange is { } range && range.End > status.Committed.Index;
-        if (isInFlight)
-            _uncommittedFeeds.OnAppended(completion.AssignedRange!.Value.End, call.CommandCount, call.CommandBytes); // isInFlight implies an assigned range
-        using (ContinuationChain.BeginHandOff())
+        using (ContinuationChain.BeginHandOff()) // lets the waiting code run next on this thread, instead of waking a pool thread
             call.Result.TrySetResult(completion);
-        return isInFlight ? null : call;
+        return isUncommittedFeed ? null : call;
     }
 
-    private void Complete(in QueryCompletion completion, in RaftStatus status)
+    // After a leader change, this node may apply a command before it recognizes the command as its own. The call then has no reply yet.
+    private void RecoverMissingReply(ReplyCall<bool> call, LogIndex index)
+    {
+        if (call.Replies is null && context.RecentReplies?.Find(index.Value) is { } reply)
+            call.Replies = [reply];
+    }
+
+    private void CompleteQuery(in QueryCompletion completion, in RaftStatus status)
     {
         var call = (StrongQueryCall)completion.Token; // SubmitQuery passes the call as the token
         if (completion.Outcome == QueryOutcome.Redirected)

@@ -11,8 +11,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Clocks;
 
 /// <summary>
-/// Samples the wall clocks of a group's voters, passes the samples to <see cref="GroupTime"/>, and reports clock skew. Clocks are compared
-/// as offsets: the wall time minus this node's monotonic time, in milliseconds.
+/// Protects a group's command timestamps from a wrong clock. Asks each voter for its wall time over its bond (connection), and passes the
+/// samples to <see cref="GroupTime"/>. Two problems are handled. <i>Skew</i>: this node's clock differs from the time of a quorum, which is
+/// only reported. <i>Time ahead</i>: the group's replicated clock is in the future, so the leader must rewind it (set it back).
+/// Clocks are compared as offsets: the wall time minus this node's monotonic time, in milliseconds.
 /// </summary>
 internal sealed partial class ClockSampler(GroupContext context, IWallClockStateMachine? wallClockMachine)
 {
@@ -20,8 +22,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
 
     private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(250), IdleInterval = TimeSpan.FromSeconds(5);
 
-    // Skew is reported only after this delay. If all clocks jump together, the local clock appears skewed until the peers are sampled
-    // again.
+    // Skew is reported only after this delay. If all clocks jump together, the local clock appears skewed until the peers are sampled again.
     private static readonly TimeSpan SkewReportDelay = TimeSpan.FromSeconds(3);
 
     private readonly Lock _lock = new();
@@ -36,32 +37,34 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     /// <summary>The next multiple of the idle interval, so that all idle groups of a node share one timer wake-up.</summary>
     public TimeSpan NextDeadline => TimeMath.RoundDown(_checkedAt + MinCheckInterval + IdleInterval, IdleInterval);
 
+    private long LocalOffset => QuorumClock.ToOffset(Time.LocalTimeMs, context.Now);
+
     /// <summary>
     /// Requests the time from a newly connected member. The request precedes all Raft messages, so a new leader already has clock samples
     /// from the members that elected it.
     /// </summary>
     public void OnBondUp(BondConnection bond)
     {
-        Probe(bond, QuorumClock.ToOffset(Time.LocalTimeMs, context.Now));
+        Probe(bond, LocalOffset);
         _hasChanged = true;
     }
 
-    /// <summary>
-    /// Handles a clock request or response, which is carried in the payload of a Pong message. Runs on the connection's read loop.
-    /// </summary>
+    /// <summary>Handles a clock request or response, which is the payload of a Pong message. Runs on the connection's read loop.</summary>
     public void OnPong(BondConnection bond, ReadOnlySpan<byte> message)
     {
         if (message.StartsWith(ClockProbe.Request))
             Send(bond, ClockProbe.EncodeResponse(Time.LocalTimeMs));
         lock (_lock)
         {
-            if (bond.ClockProbe?.TryAcceptResponse(message, context.Now) != true)
+            if (bond.ClockProbe is null || !bond.ClockProbe.TryAcceptResponse(message, context.Now))
                 return;
         }
 
         _hasChanged = true;
         context.Loop.Wake();
-        if (bond.SharedHeartbeat is { } heartbeat && heartbeat.PeerClock.Update(bond.ClockProbe.Sample, QuorumClock.ToOffset(Time.LocalTimeMs, context.Now)))
+
+        // All groups on a connection share the sample. Update returns true if the clocks have stopped agreeing, so that each group must probe.
+        if (bond.SharedHeartbeat is { } heartbeat && heartbeat.PeerClock.Update(bond.ClockProbe.Sample, LocalOffset))
             heartbeat.WakeGroups();
     }
 
@@ -73,13 +76,16 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     {
         if (!_hasChanged && context.Now < _checkedAt + MinCheckInterval && ReferenceEquals(_lastVoters, status.Voters))
             return;
-        (_hasChanged, _checkedAt, _lastVoters) = (false, context.Now, status.Voters);
+        _hasChanged = false;
+        _checkedAt = context.Now;
+        _lastVoters = status.Voters;
         if (context.NodeContext.Policy.ApplicationTime is not null)
             return; // a test's clock differs from the voters' wall clocks on purpose
         var (hasQuorum, needsRewind) = SampleVoterClocks(status, bonds);
         var skew = Time.LocalTimeMs - Time.QuorumTimeMs;
         _skewedSince = hasQuorum && Math.Abs(skew) > SkewWarningThresholdMs ? _skewedSince ?? context.Now : null;
-        if (context.Now - _skewedSince >= SkewReportDelay && context.NodeContext.ClockWarningLimiter.ShouldLog(nameof(ClockIsSkewed), out _))
+        var isSkewLasting = _skewedSince is { } since && context.Now - since >= SkewReportDelay;
+        if (isSkewLasting && context.NodeContext.ClockWarningLimiter.ShouldLog(nameof(ClockIsSkewed), out _))
         {
             var text = ClockSkewDetector.FormatSkew(TimeSpan.FromMilliseconds(skew));
             ClockIsSkewed(context.Logger, text, context.GroupId);
@@ -94,15 +100,21 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         if (!needsRewind || !status.IsLeader)
             return;
         if (status.ActiveLevel >= AgreedClock.RewindLevel)
-        {
             wallClockMachine?.OnClockRewindRequired();
-        }
-        else if (core.RequestFeatureLevel(AgreedClock.RewindLevel, context.Now, effects) is { } blocker && context.NodeContext.ClockWarningLimiter.ShouldLog(nameof(TimeIsAhead), out _))
-        {
-            TimeIsAhead(context.Logger, context.GroupId, Time.Current, blocker.Reason);
-            context.NodeContext.RecordEvent(new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = blocker.Reason });
-            _isTimeAheadReported = true;
-        }
+        else
+            RequestRewindSupport(core, effects);
+    }
+
+    /// <summary>Asks the group to activate the feature level (state machine version) that allows rewinds, and warns if it cannot.</summary>
+    private void RequestRewindSupport(RaftCore core, RaftEffects effects)
+    {
+        if (core.RequestFeatureLevel(AgreedClock.RewindLevel, context.Now, effects) is not { } blocker
+            || !context.NodeContext.ClockWarningLimiter.ShouldLog(nameof(TimeIsAhead), out _))
+            return;
+        TimeIsAhead(context.Logger, context.GroupId, Time.Current, blocker.Reason);
+        context.NodeContext.RecordEvent(
+            new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = blocker.Reason });
+        _isTimeAheadReported = true;
     }
 
     /// <summary>Clears a reported clock problem from the node's status, where it would otherwise remain until its event expires.</summary>
@@ -134,13 +146,18 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         // If the group has no voter set, treat every member that is not a learner as a voter.
         var voters = status.Voters is { Count: > 0 } knownVoters ? knownVoters : null;
         var isVoter = voters is null ? context.Options.Role != GroupRole.Learner : status.IsVoter;
-        var (localOffset, connectedVoterCount, legacyVoterCount) = (QuorumClock.ToOffset(Time.LocalTimeMs, context.Now), isVoter ? 1 : 0, 0);
+        var localOffset = LocalOffset;
+        var connectedVoterCount = isVoter ? 1 : 0;
+        var legacyVoterCount = 0;
         List<ClockSample> samples = [];
         foreach (var bond in bonds)
         {
-            if (!(voters?.Contains(bond.Member) ?? bond.Extension?.Role != GroupRole.Learner))
+            var isPeerVoter = voters is null ? bond.Extension?.Role != GroupRole.Learner : voters.Contains(bond.Member);
+            if (!isPeerVoter)
                 continue;
-            (connectedVoterCount, legacyVoterCount) = (connectedVoterCount + 1, legacyVoterCount + (bond.ClockProbe is null ? 1 : 0));
+            connectedVoterCount++;
+            if (bond.ClockProbe is null)
+                legacyVoterCount++;
             if (Probe(bond, localOffset) is { } sample)
                 samples.Add(sample);
         }
@@ -151,6 +168,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         return Time.Update(localOffset, isVoter || clockCount == 0, [.. samples], clockCount, status.ActiveLevel);
     }
 
+    /// <summary>Asks a peer for its time if a request is due, and returns the latest sample.</summary>
     private ClockSample? Probe(BondConnection bond, long localOffset)
     {
         if (bond.ClockProbe is not { } probe)
@@ -158,7 +176,12 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         bool isDue;
         ClockSample? sample;
         lock (_lock)
-            (isDue, sample) = bond.SharedHeartbeat?.PeerClock.TryStartRequest(probe, localOffset, context.Now) ?? (probe.TryStartRequest(localOffset, context.Now), probe.Sample);
+        {
+            (isDue, sample) = bond.SharedHeartbeat is { } heartbeat
+                ? heartbeat.PeerClock.TryStartRequest(probe, localOffset, context.Now)
+                : (probe.TryStartRequest(localOffset, context.Now), probe.Sample);
+        }
+
         if (isDue)
             Send(bond, ClockProbe.Request.ToArray());
         return sample;

@@ -7,9 +7,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Decides whether this node may bootstrap a new group, using a <see cref="BootstrapCheck"/>. This applies to a voter whose log does not
-/// contain a voter set yet. Used only on the group's event loop.
+/// Keeps a voter whose log has no voter set yet from bootstrapping a group that already exists elsewhere. Used only on the group's event loop.
 /// </summary>
+/// <remarks>
+/// <see cref="BootstrapCheck"/> first decides from what peers have announced in their peer entries (gossiped records, collected in the
+/// catalog). Gossip may be incomplete, so this class then delays a positive decision until it has heard from a quorum of the <i>anchor</i>:
+/// another group that already runs on the same replicas. Without an anchor, it waits for the configured peers.
+/// </remarks>
 internal sealed class BootstrapGuard(GroupContext context)
 {
     // The decision depends on another group's status and on timeouts. Neither wakes this group's loop, so the guard polls.
@@ -23,9 +27,7 @@ internal sealed class BootstrapGuard(GroupContext context)
 
     private readonly TimeSpan _startedAt = context.Now;
 
-    // The anchor group (DefinitionRegistry.Anchor) is an existing group whose quorum this node must reach before it bootstraps a new group.
-    // This maps each voter of the anchor group to the time at which to retry the peer catalog exchange. The value is MaxValue while an
-    // exchange is running, and null once it has succeeded.
+    // When to retry the catalog exchange with each voter of the anchor: MaxValue while an exchange is running, null once it has succeeded.
     private readonly Dictionary<PeerId, TimeSpan?> _syncRetryTimes = [];
     private TimeSpan? _waitingSince;
     private bool _hasWarnedOfUnresponsivePeers;
@@ -33,7 +35,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
     // All groups of a node together poll at most a thousand times per second.
-    private TimeSpan PollDelay => context.NodeContext.Definitions.Count * PollIntervalPerGroup is var delay && delay > PollInterval ? delay : PollInterval;
+    private TimeSpan PollDelay => TimeMath.Max(context.NodeContext.Definitions.Count * PollIntervalPerGroup, PollInterval);
 
     /// <summary>Decides whether this voter may bootstrap the group now.</summary>
     /// <param name="group">The group that the node has joined.</param>
@@ -43,48 +45,63 @@ internal sealed class BootstrapGuard(GroupContext context)
     /// </param>
     /// <param name="bonds">The group's connections to other members.</param>
     /// <param name="backup">Whether to wait for or restore a backup, or null if the group may start empty.</param>
-    public BootstrapDecision Evaluate(ResolvedGroup group, List<DiscoveredGroup> peerGroups, IReadOnlyList<PeerId> formerMembers, BondManager bonds, BackupLookupResult? backup)
+    public BootstrapDecision Evaluate(
+        ResolvedGroup group, List<DiscoveredGroup> peerGroups, IReadOnlyList<PeerId> formerMembers, BondManager bonds, BackupLookupResult? backup)
     {
+        var options = context.Options;
         var elapsed = context.Now - _startedAt;
-        var bondedVoters = bonds.All.ToArray().Where(b => b.Extension?.Role == GroupRole.Voter && context.Safety.AllowsVoter(b.PeerId)).Select(static b => b.PeerId).ToList();
-        var check = new BootstrapCheck
+        var connectedVoters = bonds.All.ToArray()
+            .Where(bond => bond.Extension?.Role == GroupRole.Voter && context.Safety.AllowsVoter(bond.PeerId))
+            .Select(static bond => bond.PeerId).ToList();
+        var liveGroups = peerGroups.FindAll(MayBeAlive);
+        if (backup is not null && elapsed >= PeerEntryRenewalTimeout)
+            liveGroups.RemoveAll(g => g.Peer is { } peer && !connectedVoters.Contains(peer) && IsPeerEntryOlderThanProcess(peer));
+        var decision = new BootstrapCheck
         {
             LocalId = context.LocalId,
             Definition = context.Definition,
             Group = group,
-            PeerGroups = peerGroups.FindAll(MayBeAlive),
-            ConnectedVoters = bondedVoters,
+            PeerGroups = liveGroups,
+            ConnectedVoters = connectedVoters,
             Backup = backup,
             ConnectedVoterWithData = backup is null ? null
                 : Array.Find(bonds.All.ToArray(), static b => b.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId,
             IsClusterConfigured = context.NodeContext.ClusterId is not null,
             IsOutsideCluster = !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: true),
-            AwaitedPeers = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || elapsed < context.Options.RejoinTimeout ? formerMembers : [],
-        };
-        if (backup is not null && elapsed >= PeerEntryRenewalTimeout)
-            check = check with { PeerGroups = [.. check.PeerGroups.Where(s => s.Peer is not { } peer || bondedVoters.Contains(peer) || !IsPeerEntryOlderThanProcess(peer))] };
-        var decision = check.Evaluate();
+            AwaitedPeers = options.RejoinTimeout == Timeout.InfiniteTimeSpan || elapsed < options.RejoinTimeout ? formerMembers : [],
+        }.Evaluate();
+
+        // The group can start from a backup, empty, or from a seed. Each of the three may have to wait for more peers.
         if (decision.ShouldRestore && FindReasonToWait(peerGroups, bonds) is { } restoreWaitReason)
             decision = decision with { ShouldRestore = false, Reason = restoreWaitReason };
-        // Both of these permits allow a bootstrap.
-        if (decision.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous && context.Options.AllowBootstrap && FindReasonToWait(peerGroups, bonds) is { } waitReason)
+        var mayStartEmpty = options.AllowBootstrap && decision.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous;
+        if (mayStartEmpty && FindReasonToWait(peerGroups, bonds) is { } waitReason)
             decision = new BootstrapDecision(BootstrapPermit.Wait, waitReason);
-        if (decision.ConvertsSeed && (!context.Options.AllowBootstrap || (elapsed < context.Options.Consensus.BootstrapDelay && !bonds.AreAllMembersBonded())))
+        if (decision.ConvertsSeed && !MayConvertSeed(elapsed, bonds))
             decision = decision with { ConvertsSeed = false };
+
         NextDeadline = decision.Reason is null ? TimeSpan.MaxValue : context.Now + PollDelay;
         WarnIfStuck(decision);
         return decision;
     }
 
-    // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.
-    private bool IsPeerEntryOlderThanProcess(PeerId peer) =>
-        context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry) && entry.Version.Update < context.Discovery.Driver.Local.ProcessStartMs;
+    private bool MayConvertSeed(TimeSpan elapsed, BondManager bonds) =>
+        context.Options.AllowBootstrap && (elapsed >= context.Options.Consensus.BootstrapDelay || bonds.AreAllMembersBonded());
 
-    // A killed node remains in the catalog for minutes. Ignore a node's announcement if the node did not persist the group and was last
-    // seen before this node started.
-    private bool MayBeAlive(DiscoveredGroup discoveredGroup) => discoveredGroup.HasFlags(GroupStateFlags.Stored) || context.NodeContext.ClusterId is not null
-        || (discoveredGroup.Peer is { } peer && context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry)
-            && (entry.Version.Update >= context.Discovery.Driver.Local.ProcessStartMs || !discoveredGroup.HasFlags(GroupStateFlags.Bootstrapped)));
+    // Version.Update is the time of the last update of the peer entry, in Unix milliseconds.
+    private bool IsPeerEntryOlderThanProcess(PeerId peer) => context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry)
+        && entry.Version.Update < context.Discovery.Driver.Local.ProcessStartMs;
+
+    // A killed node remains in the catalog for minutes. Unless a cluster id is configured, a bootstrapped group is therefore ignored if its
+    // node kept the group only in memory and was last seen before this process started.
+    private bool MayBeAlive(DiscoveredGroup group)
+    {
+        if (group.HasFlags(GroupStateFlags.Stored) || context.NodeContext.ClusterId is not null)
+            return true;
+        if (group.Peer is not { } peer || !context.Discovery.Driver.State.SignedEntries.TryGetValue(peer, out var entry))
+            return false;
+        return entry.Version.Update >= context.Discovery.Driver.Local.ProcessStartMs || !group.HasFlags(GroupStateFlags.Bootstrapped);
+    }
 
     /// <summary>
     /// Returns a reason to wait, or null if there is none. This node waits for responses from the nodes that would know whether the group
@@ -94,11 +111,18 @@ internal sealed class BootstrapGuard(GroupContext context)
     {
         var anchor = context.UsesReplicasSetting ? context.NodeContext.Definitions.Anchor : null;
         if (anchor is not null && !HasContactedQuorum(anchor, bonds))
-            return $"bootstrapping it needs a quorum of \"{anchor.Statistics.Name ?? $"{anchor.GroupId:S}"}\", which rules out a second group in a network partition";
+        {
+            var anchorName = anchor.Statistics.Name ?? $"{anchor.GroupId:S}";
+            return $"bootstrapping it needs a quorum of \"{anchorName}\", which rules out a second group in a network partition";
+        }
+
+        // A fixed voter list (Strict), or the quorum of an anchor with other voters, already rules out a second group.
         if (context.Safety is Safety.StrictProfile || anchor?.Status.Current.Voters.Any(voter => voter.PeerId != context.LocalId) == true)
             return null;
         var configuredPeers = context.Discovery.Driver.Seeds;
-        if (configuredPeers.DescribeUnresponsivePeers(peer => !bonds.TryGet(peer, out _) && peerGroups.Exists(s => s.Peer == peer && !MayBeAlive(s))) is not { } silenceDescription)
+        var silentPeers = configuredPeers.DescribeUnresponsivePeers(
+            isUnconfirmed: peer => !bonds.TryGet(peer, out _) && peerGroups.Exists(g => g.Peer == peer && !MayBeAlive(g)));
+        if (silentPeers is null)
             return null;
         var readiness = configuredPeers.GetReadinessContext();
         if (readiness.Uptime < ReadinessContext.IsolationTimeout)
@@ -107,13 +131,15 @@ internal sealed class BootstrapGuard(GroupContext context)
         }
         else if (!readiness.IsAwaitingFirstSync)
         {
+            // The wait has timed out, so bootstrap without the silent peers.
             if (!_hasWarnedOfUnresponsivePeers)
-                DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, silenceDescription);
+                DefinitionsLog.BootstrapsWithoutPeers(context.Logger, context.GroupId, silentPeers);
             _hasWarnedOfUnresponsivePeers = true;
             return null;
         }
 
-        return $"this node waits for an answer from {silenceDescription}, where it may exist already; restore the connection, or remove that peer from Mosaik:Peers";
+        return $"this node waits for an answer from {silentPeers}, where it may exist already; "
+            + "restore the connection, or remove that peer from Mosaik:Peers";
     }
 
     /// <summary>
@@ -127,7 +153,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         if (!status.IsOnline)
             return false;
         var uncontactedVoters = status.Voters.Select(static voter => voter.PeerId)
-            .Where(peer => peer != context.LocalId && !bonds.TryGet(peer, out _) && _syncRetryTimes.GetValueOrDefault(peer, TimeSpan.Zero) is not null)
+            .Where(peer => peer != context.LocalId && !bonds.TryGet(peer, out _) && !HasSyncedWith(peer))
             .ToList();
         if (2 * uncontactedVoters.Count < status.Voters.Count)
             return true;
@@ -139,6 +165,8 @@ internal sealed class BootstrapGuard(GroupContext context)
 
         return false;
     }
+
+    private bool HasSyncedWith(PeerId peer) => _syncRetryTimes.TryGetValue(peer, out var retryAt) && retryAt is null;
 
     private async Task SyncAsync(PeerId peer)
     {
@@ -160,8 +188,11 @@ internal sealed class BootstrapGuard(GroupContext context)
         if (decision is not { Permit: BootstrapPermit.Wait or BootstrapPermit.Refuse, Reason: { } reason })
         {
             _waitingSince = null;
+            return;
         }
-        else if (context.Now - (_waitingSince ??= context.Now) >= WarningDelay)
+
+        _waitingSince ??= context.Now;
+        if (context.Now - _waitingSince.Value >= WarningDelay)
         {
             _waitingSince = context.Now;
             DefinitionsLog.BootstrapWaits(context.Logger, context.NodeContext.WaitingLogLevel, context.GroupId, reason);

@@ -8,9 +8,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Drives the node's <see cref="ClusterCore"/>: announces and stores the cluster id, and enforces the configured id. The id identifies a
-/// deployment's data, so that a replica that cannot reach its cluster never starts empty. A cluster can have several ids. Thread-safe.
+/// Announces, stores and enforces the cluster id, following the rules in <see cref="ClusterCore"/>. Thread-safe.
 /// </summary>
+/// <remarks>
+/// The first leader of a quorum-based group generates the id. Several leaders may do so at once, so a cluster can have several ids. The
+/// operator copies one into the configuration. A node then bootstraps nothing until that id is <i>confirmed</i>: found in its data directory
+/// or announced by a peer. A replica that cannot reach its cluster therefore never starts empty.
+/// </remarks>
 internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
 {
     private readonly Lock _lock = new();
@@ -119,13 +123,15 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// <summary>Called by each quorum-based group after every iteration of its loop while the group is online.</summary>
     public void OnGroupOnline(PeerId leader)
     {
-        if (_hasDataAndId || (leader != context.LocalId && !context.Discovery.Driver.State.SignedEntries.ContainsKey(leader)))
+        // Wait until the leader's announcement has arrived, because it contains the leader's cluster ids.
+        var isLeader = leader == context.LocalId;
+        if (_hasDataAndId || (!isLeader && !context.Discovery.Driver.State.SignedEntries.ContainsKey(leader)))
             return;
         Refresh();
         lock (_lock)
         {
             var previousState = (_core.HasData, _core.Ids);
-            _core.OnGroupOnline(leader == context.LocalId ? () => ClusterCore.NewId(context.TimeProvider.GetUtcNow(), context.Random.NextUInt64()) : null);
+            _core.OnGroupOnline(createId: isLeader ? () => ClusterCore.NewId(context.TimeProvider.GetUtcNow(), context.Random.NextUInt64()) : null);
             if (previousState != (_core.HasData, _core.Ids))
                 Update();
         }
@@ -136,9 +142,12 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         Refresh();
         lock (_lock)
         {
-            return _core.IsConfirmed ? ComponentReadiness.Ready
-                : _mismatchSuspension is { } mismatch ? ComponentReadiness.NotReady($"has not been found: {mismatch.Reason}")
-                : ComponentReadiness.WaitingForPeers("has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
+            if (_core.IsConfirmed)
+                return ComponentReadiness.Ready;
+            if (_mismatchSuspension is { } mismatch)
+                return ComponentReadiness.NotReady($"has not been found: {mismatch.Reason}");
+            return ComponentReadiness.WaitingForPeers(
+                "has not been found on a peer or in the data directory. Check Mosaik:Peers, the firewall and the volume");
         }
     }
 
@@ -147,7 +156,8 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         _peersVersion = context.Definitions.Peers.Version;
         _core.MergePeerIds(context.Definitions.Peers.GetClusterIds());
         _hasDataAndId = _core is { HasData: true, Ids.Count: > 0 };
-        if (CreateMismatchSuspension() is var mismatch && mismatch != _mismatchSuspension)
+        var mismatch = CreateMismatchSuspension();
+        if (mismatch != _mismatchSuspension) // an equal instance is kept, because groups detect a change by reference
             _mismatchSuspension = mismatch;
         if (!_core.IsConfirmed || _core.Ids.SequenceEqual(_announcedIds))
             return;
@@ -158,8 +168,12 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         File?.Store(_announcedIds);
     }
 
-    private GroupSuspension? CreateMismatchSuspension() => _core.MismatchedId is not { } otherId ? null : new(
-        SuspensionKind.DefinitionConflict,
-        $"Mosaik:ClusterId is {context.ClusterId}, but {(_core.Ids.Count > 0 ? "the data directory belongs" : "the peers belong")} to cluster {otherId}",
-        $"correct that setting or {(_core.Ids.Count > 0 ? "mount the right volume" : "Mosaik:Peers")}");
+    private GroupSuspension? CreateMismatchSuspension()
+    {
+        if (_core.MismatchedId is not { } otherId)
+            return null;
+        var (source, fix) = _core.Ids.Count > 0 ? ("the data directory belongs", "mount the right volume") : ("the peers belong", "Mosaik:Peers");
+        var cause = $"Mosaik:ClusterId is {context.ClusterId}, but {source} to cluster {otherId}";
+        return new(SuspensionKind.DefinitionConflict, cause, $"correct that setting or {fix}");
+    }
 }

@@ -61,7 +61,9 @@ internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataD
 
     private async Task WriteChangesAsync(string? storedText)
     {
-        for (var (isLast, hasFailed) = (false, false); !isLast;)
+        var isLast = false;
+        var hasFailed = false;
+        while (!isLast)
         {
             await _changeSignal.WaitAsync(hasFailed ? RetryDelay : Timeout.InfiniteTimeSpan).ConfigureAwait(false);
             isLast = _isStopping;
@@ -70,7 +72,8 @@ internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataD
             try
             {
                 await dataDirectory.Workers.RunAsync(() => TextFile.WriteText(dataDirectory.Root, Name, text)).ConfigureAwait(false);
-                (storedText, hasFailed) = (text, false);
+                storedText = text;
+                hasFailed = false;
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {

@@ -8,11 +8,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Determines which group this node joins for a definition (a group's name and configuration). Groups with the same name are siblings, and
-/// form a family. This class passes the siblings found on disk and on peers to the <see cref="DefinitionResolver"/>, and announces the
-/// result in the local peer entry. A seed is a stored Available group whose data initializes a Majority group. Used only on the group's
-/// event loop.
+/// Determines which group this node joins for a definition (a group's name and configuration). Used only on the group's event loop.
 /// </summary>
+/// <remarks>
+/// <para>A group's id is derived from its configuration. Changing the voter count of "orders" from 3 to 5 would therefore silently create a
+/// second, empty group. Such groups with the same name are <i>siblings</i>, and form a <i>family</i>.</para>
+/// <para>This class (1) passes the siblings on disk and on peers to the <see cref="DefinitionResolver"/>, which picks the group to join or
+/// reports a conflict that suspends this node, (2) decides whether this node may bootstrap that group, and (3) announces the group's state
+/// in the local peer entry. A <i>seed</i> is a stored <c>Safety.Available</c> sibling whose data initializes a Majority group.</para>
+/// </remarks>
 internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistration registration)
 {
     private readonly DefinitionResolver _resolver = new(registration.Definition, registration);
@@ -26,35 +30,38 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     /// <summary>The groups with the same name in the data directory, or null until the directory has been scanned.</summary>
     public DirectoryScan? Scan { get; set; }
 
-    public BootstrapPacer Pacer { get; } = new(context);
+    public BootstrapPacer Pacer { get; } = new(context); // staggers the first elections when a node creates many groups
 
     public ResolvedGroup Resolution => _resolver.Current;
 
     /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
     public GroupSuspension? Conflict { get => _clusterMismatch ?? field; private set; }
 
-    /// <summary>
-    /// The decision on whether this node may bootstrap the group, or null if no decision is needed, for example once the log contains a
-    /// voter set.
-    /// </summary>
+    /// <summary>Whether this node may bootstrap the group. Null if no decision is needed, for example once the log has a voter set.</summary>
     public BootstrapDecision? Bootstrap { get; private set; }
 
-    public TimeSpan NextDeadline => Pacer.IsWaiting ? Pacer.NextDeadline : TimeMath.Min(_bootstrapGuard?.NextDeadline ?? TimeSpan.MaxValue, Pacer.NextDeadline);
+    public TimeSpan NextDeadline =>
+        Pacer.IsWaiting || _bootstrapGuard is null ? Pacer.NextDeadline : TimeMath.Min(_bootstrapGuard.NextDeadline, Pacer.NextDeadline);
 
     /// <summary>The announcement that a node publishes as soon as it opens a group.</summary>
     public static DiscoveredGroup? CreateInitialAnnouncement(GroupDefinition definition, GroupOptions options, bool isStored) => ApplyOptions(
         options,
         new DiscoveredGroup(definition.Id, definition.Safety, GroupStateFlags.None) { Description = definition.Description },
-        (isStored ? GroupStateFlags.Opening : GroupStateFlags.None) | (options.Role == GroupRole.Learner ? GroupStateFlags.None : GroupStateFlags.Voter));
+        FlagIf(isStored, GroupStateFlags.Opening) | FlagIf(options.Role != GroupRole.Learner, GroupStateFlags.Voter));
 
-    public static LocalProgress GetProgress(RaftCore core, GroupContext context) => !core.LogPosition.Index.IsZero ? LocalProgress.HasEntries
-        : !context.RequiresQuorum && !core.Term.IsZero ? LocalProgress.Bootstrapped
-        : LocalProgress.None;
+    public static LocalProgress GetProgress(RaftCore core, GroupContext context)
+    {
+        if (!core.LogPosition.Index.IsZero)
+            return LocalProgress.HasEntries;
+        return !context.RequiresQuorum && !core.Term.IsZero ? LocalProgress.Bootstrapped : LocalProgress.None;
+    }
 
     /// <summary>Resolves the group to join and updates the context's group id. It is called before the Raft core starts.</summary>
     public void Prepare()
     {
-        (_bootstrapGuard, Bootstrap, _lastInputs) = (null, null, null);
+        _bootstrapGuard = null;
+        Bootstrap = null;
+        _lastInputs = null;
         Resolve(LocalProgress.None);
         if (Resolution.Id == context.GroupId || !registration.TryChangeId(Resolution.Id))
             return;
@@ -70,15 +77,20 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     {
         var progress = GetProgress(core, context);
         Resolve(progress);
-        if (!context.RequiresQuorum || !core.IsVoter || core.CurrentVoters.Count > 0 || context.IsSuspended)
+        var isVoterOfNewGroup = context.RequiresQuorum && core.IsVoter && core.CurrentVoters.Count == 0;
+        if (!isVoterOfNewGroup || context.IsSuspended)
         {
-            var isOutsideCluster = !context.RequiresQuorum && progress == LocalProgress.None && !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: false);
-            (_bootstrapGuard, Bootstrap) = (null, isOutsideCluster ? BootstrapDecision.OutsideCluster : null);
+            // A group without a quorum waits for only one thing: this node must first find the cluster whose id is configured.
+            var isOutsideCluster = !context.RequiresQuorum && progress == LocalProgress.None
+                && !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: false);
+            _bootstrapGuard = null;
+            Bootstrap = isOutsideCluster ? BootstrapDecision.OutsideCluster : null;
             Pacer.Release();
             return;
         }
 
-        Bootstrap = (_bootstrapGuard ??= new BootstrapGuard(context)).Evaluate(Resolution, _peerGroups, Scan?.SeedMembers ?? [], bonds, restore?.GetDecision());
+        _bootstrapGuard ??= new BootstrapGuard(context);
+        Bootstrap = _bootstrapGuard.Evaluate(Resolution, _peerGroups, Scan?.SeedMembers ?? [], bonds, restore?.GetDecision());
         Bootstrap = Pacer.Apply(Bootstrap, bonds, core.ElectionDeadline);
         if (progress == LocalProgress.HasEntries)
             Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the seed, and this node is receiving it
@@ -96,35 +108,44 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             context.NodeContext.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;
         var isBootstrapped = context.RequiresQuorum ? core.Voters.Count > 0 : hasEntries || !core.Term.IsZero;
-        var flags = (isBootstrapped ? GroupStateFlags.Bootstrapped : GroupStateFlags.None)
-            | (isStored && hasEntries ? GroupStateFlags.Stored : GroupStateFlags.None)
-            | (!context.RequiresQuorum || core.IsVoter ? GroupStateFlags.Voter : GroupStateFlags.None);
-        // Skip an unchanged announcement. The peer entry lists the group only while it is not suspended.
-        if (_lastAnnouncement is var (wasListed, previous, group) && wasListed != context.IsSuspended && previous == flags && group == Resolution)
+        var flags = FlagIf(isBootstrapped, GroupStateFlags.Bootstrapped)
+            | FlagIf(isStored && hasEntries, GroupStateFlags.Stored)
+            | FlagIf(!context.RequiresQuorum || core.IsVoter, GroupStateFlags.Voter);
+        var isListed = !context.IsSuspended; // whether the peer entry names this node as a member
+        var announcement = (isListed, flags, Resolution);
+        if (announcement == _lastAnnouncement)
             return;
-        _lastAnnouncement = (!context.IsSuspended, flags, Resolution);
-        var canBeAnchor = context.UsesReplicasSetting && flags.HasFlag(GroupStateFlags.Bootstrapped) && Conflict is null;
-        registration.Announce(!context.IsSuspended, CreateAnnouncement(flags), canBeAnchor);
+        _lastAnnouncement = announcement;
+        var canBeAnchor = context.UsesReplicasSetting && isBootstrapped && Conflict is null;
+        registration.Announce(isListed, CreateAnnouncement(flags), canBeAnchor);
     }
 
-    private static DiscoveredGroup? ApplyOptions(GroupOptions options, DiscoveredGroup group, GroupStateFlags flags) => options.DisablesExtensions ? null : group with
-    {
-        Flags = flags | (options.AllowEmptyStart ? GroupStateFlags.AllowsEmptyStart : GroupStateFlags.None),
-        Description = options.Collection is { IsReported: false } ? "" : group.Description,
-    };
+    private static GroupStateFlags FlagIf(bool condition, GroupStateFlags flag) => condition ? flag : GroupStateFlags.None;
+
+    // Returns null on a node that emulates the Rust implementation, which announces no definitions.
+    private static DiscoveredGroup? ApplyOptions(GroupOptions options, DiscoveredGroup group, GroupStateFlags flags) =>
+        options.DisablesExtensions ? null : group with
+        {
+            Flags = flags | FlagIf(options.AllowEmptyStart, GroupStateFlags.AllowsEmptyStart),
+            Description = options.Collection is { IsReported: false } ? "" : group.Description,
+        };
 
     private DiscoveredGroup? CreateAnnouncement(GroupStateFlags flags)
     {
         const GroupStateFlags OnDisk = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored;
         var localGroup = new DiscoveredGroup(context.GroupId, context.Safety, flags) { Description = registration.Definition.Description };
         var storedGroup = Scan?.ConflictingGroups.FirstOrDefault(s => s.Id == localGroup.Id && s.HasFlags(OnDisk));
-        flags |= storedGroup is not null || context.Layouts is { IsDirectoryIncompatible: true } ? OnDisk : GroupStateFlags.None;
+        if (storedGroup is not null || context.Layouts is { IsDirectoryIncompatible: true })
+            flags |= OnDisk; // the directory has data, even if this node has not opened it or cannot read its types
         if (!context.IsSuspended)
-            return ApplyOptions(context.Options, localGroup with { SeedPosition = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.SeedGroup?.SeedPosition }, flags);
+        {
+            var seedPosition = flags.HasFlag(GroupStateFlags.Bootstrapped) ? null : Resolution.SeedGroup?.SeedPosition;
+            return ApplyOptions(context.Options, localGroup with { SeedPosition = seedPosition }, flags);
+        }
 
         // Announce stored data even while suspended. A replica with an empty disk must learn that the data exists, even if no node is
         // serving it.
-        if (Resolution.Conflict is { Peer: null } conflictingGroup)
+        if (Resolution.Conflict is { Peer: null } conflictingGroup) // the sibling is on this node's disk
             return ApplyOptions(context.Options, conflictingGroup, OnDisk | GroupStateFlags.Voter | GroupStateFlags.Suspended);
         return (flags & OnDisk) == OnDisk ? ApplyOptions(context.Options, localGroup, flags | GroupStateFlags.Suspended) : null;
     }
@@ -139,16 +160,21 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (inputs == _lastInputs || context.Options.DisablesExtensions)
             return;
         _lastInputs = inputs;
-        // Inferred groups are matched by id, because their peers list them without a definition.
+
+        // Some peers list only group ids, without definitions. Their siblings are inferred by computing the ids that a sibling could have.
         _peerGroups = peers.Find(registration.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
         if (progress == LocalProgress.None && context.Options.Safety is Safety.MajorityProfile)
-            _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups);
+            _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups); // adds the groups on the disks of stopped peers
 
         // A new replica that has a collection secret must not start empty while other replicas still store the collection without a secret.
         if (progress == LocalProgress.None && context.NodeContext.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
             _peerGroups = [.. _peerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
         var previous = Resolution;
-        if (_resolver.Resolve(Scan?.ConflictingGroups ?? [], _peerGroups, progress) is var current && current.Conflict != previous.Conflict)
-            Conflict = current.Conflict is { } conflictingGroup ? ConflictText.CreateSuspension(registration.Definition, conflictingGroup, context.Options.ConflictFix) : null;
+        var current = _resolver.Resolve(Scan?.ConflictingGroups ?? [], _peerGroups, progress);
+        if (current.Conflict == previous.Conflict)
+            return;
+        Conflict = current.Conflict is { } sibling
+            ? ConflictText.CreateSuspension(registration.Definition, sibling, context.Options.ConflictFix)
+            : null;
     }
 }

@@ -11,8 +11,10 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// Groups with the same name form a family. Thread-safe.
 /// </summary>
 /// <remarks>
-/// The definitions are published as a ticket (a data attachment of the peer entry). The ticket and the group ids are updated atomically, so
-/// peers always see a consistent pair.
+/// The peer entry (the record that this node gossips) has two parts for groups, which are updated atomically. It <i>lists</i> the ids of the
+/// groups that the node is a member of. A ticket (a data attachment) <i>announces</i> each group's definition and state, so that peers do
+/// not bootstrap a group that already exists. A group's current id differs from its configured id if the node has joined an existing group
+/// of the same family instead.
 /// </remarks>
 internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvider time)
 {
@@ -27,7 +29,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMilliseconds(1);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<GroupId, OpenGroupRegistration> _byCurrentId = []; // differs from the configured id after TryChangeId
+    private readonly Dictionary<GroupId, OpenGroupRegistration> _byCurrentId = [];
     private readonly Dictionary<GroupId, OpenGroupRegistration> _byConfiguredId = [];
     private readonly Dictionary<UniqueId, List<OpenGroupRegistration>> _byFamily = [];
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _announcements = [];
@@ -85,7 +87,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         lock (_lock)
         {
             if (!_isStopped && !_byFamily.ContainsKey(family) && TryAddClosed(family, group))
-                Publish(null, null);
+                Publish();
         }
     }
 
@@ -95,8 +97,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         lock (_lock)
         {
             _cluster = (ids, isConfirmed);
-            if (!_isStopped)
-                Publish(null, null);
+            Publish();
         }
     }
 
@@ -111,8 +112,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         {
             if (_byCurrentId.TryGetValue(definition.Id, out var other))
             {
-                throw new MosaikConfigurationException(
-                    nameof(GroupOptions.Safety), $"must be {other.Definition.Safety.SettingValue}, because this node has already opened the group with it");
+                throw new MosaikConfigurationException(nameof(GroupOptions.Safety),
+                    $"must be {other.Definition.Safety.SettingValue}, because this node has already opened the group with it");
             }
 
             var registration = new OpenGroupRegistration(this, definition);
@@ -135,13 +136,19 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         {
             if (!IsRegistered(registration))
                 return;
-            if (_announcements.GetValueOrDefault(registration.Definition.Id) is (var key, { Safety: Safety.MajorityProfile } lastAnnouncement) && lastAnnouncement.HasFlags(GroupStateFlags.Stored))
-                TryAddClosed(key, lastAnnouncement with { Flags = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended | GroupStateFlags.Closed });
-            UpdateAnnouncement(registration, null, null);
+
+            // Keep announcing a Majority group whose data remains on disk.
+            const GroupStateFlags ClosedOnDisk =
+                GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended | GroupStateFlags.Closed;
+            if (_announcements.TryGetValue(registration.Definition.Id, out var last)
+                && last.Group.Safety is Safety.MajorityProfile && last.Group.HasFlags(GroupStateFlags.Stored))
+                TryAddClosed(last.Family, last.Group with { Flags = ClosedOnDisk });
+            UpdateAnnouncement(registration, listedId: null, group: null);
             _byCurrentId.Remove(registration.Id);
             _byConfiguredId.Remove(registration.Definition.Id);
             _anchorCandidates.Remove(registration.Id);
-            if (_byFamily[registration.Definition.Family] is var family && family.Remove(registration) && family.Count == 0)
+            var family = _byFamily[registration.Definition.Family];
+            if (family.Remove(registration) && family.Count == 0)
                 _byFamily.Remove(registration.Definition.Family);
             if (_previouslyOpenIds.Add(registration.Id))
                 _previouslyOpenIdQueue.Enqueue(registration.Id);
@@ -169,7 +176,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
                 return false;
             _byCurrentId.Remove(registration.Id);
             _anchorCandidates.Remove(registration.Id);
-            _byCurrentId[registration.Id = id] = registration;
+            registration.Id = id;
+            _byCurrentId[id] = registration;
             return true;
         }
     }
@@ -193,7 +201,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     internal bool IsOpenByOther(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
-            return (_byCurrentId.GetValueOrDefault(id) ?? registration) != registration || (_byConfiguredId.GetValueOrDefault(id) ?? registration) != registration;
+            return (_byCurrentId.TryGetValue(id, out var current) && current != registration)
+                || (_byConfiguredId.TryGetValue(id, out var configured) && configured != registration);
     }
 
     /// <inheritdoc cref="ILocalGroups.WasOpen"/>
@@ -213,7 +222,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         return true;
     }
 
-    private void UpdateAnnouncement(OpenGroupRegistration registration, GroupId? id, DiscoveredGroup? group)
+    private void UpdateAnnouncement(OpenGroupRegistration registration, GroupId? listedId, DiscoveredGroup? group)
     {
         var key = registration.Definition.Id;
         if (group is null)
@@ -222,17 +231,18 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             _announcements[key] = (registration.Definition.Family, group);
         try
         {
-            if (!_isStopped && id is not null && id == registration.PublishedId && _announcements.Count > MaxUnbatchedGroups)
+            var hasOnlyStateChanged = listedId is not null && listedId == registration.PublishedId;
+            if (!_isStopped && hasOnlyStateChanged && _announcements.Count > MaxUnbatchedGroups)
                 _batchTimer ??= time.CreateTimer(_ => PublishBatch(), null, BatchDelayPerGroup * _announcements.Count, Timeout.InfiniteTimeSpan);
-            else if (!_isStopped)
-                Publish(registration.PublishedId, id);
-            registration.PublishedId = id;
-            Pacing.UpdateBurst(key, isStarting: group?.HasFlags(GroupStateFlags.Bootstrapped) == false);
+            else
+                Publish(registration.PublishedId, listedId);
+            registration.PublishedId = listedId;
+            Pacing.UpdateBurst(key, isStarting: group is not null && !group.HasFlags(GroupStateFlags.Bootstrapped));
         }
         catch (EntryLimitException)
         {
             _announcements.Remove(key);
-            if (registration.Driver is null)
+            if (registration.Driver is null) // the group is still being opened
                 throw;
 
             // The peer entry is full. A running group continues unlisted, because members also learn about each other over their existing
@@ -246,14 +256,15 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         {
             _batchTimer?.Dispose();
             _batchTimer = null;
-            if (!_isStopped)
-                Publish(null, null);
+            Publish();
         }
     }
 
-    /// <summary>Publishes the definitions, and replaces one group id in the peer entry. With two nulls, the listed ids are unchanged.</summary>
-    private void Publish(GroupId? oldId, GroupId? newId)
+    /// <summary>Publishes the announcements, and optionally removes one listed group id and adds another.</summary>
+    private void Publish(GroupId? oldId = null, GroupId? newId = null)
     {
+        if (_isStopped)
+            return;
         var records = DefinitionCodec.Encode(_announcements.Values.Concat(_closedGroups.Values), _cluster.Ids, _cluster.IsConfirmed);
         if (_definitionsTicket is null || !_definitionsTicket.Data.Span.SequenceEqual(records))
             _definitionsTicket = records.Length == 0 ? null : new Ticket(Descriptions.GroupDefinitionsClass, records);
@@ -264,7 +275,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
         catch (EntryLimitException) when (ticket is not null)
         {
-            discovery.ReplaceGroup(oldId, newId, null);
+            discovery.ReplaceGroup(oldId, newId, definitions: null); // the ids alone may still fit
         }
     }
 }

@@ -10,13 +10,11 @@ namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
 /// Caches the group definitions (name and configuration) that peers announce in the catalog, so that each announcement is decoded once for
-/// all local groups. Thread-safe.
+/// all local groups. Some peers list only group ids. An id is a hash of the definition, so their groups are <i>inferred</i>: compared with the
+/// candidate ids that a local definition would have with other voter counts. Thread-safe.
 /// </summary>
 internal sealed class PeerDefinitions
 {
-    /// <summary>
-    /// If a peer lists a group id without a definition, the voter count is inferred by computing the id for each count up to this limit.
-    /// </summary>
     private const int MaxInferredVoters = 15;
 
     private readonly Lock _lock = new();
@@ -73,8 +71,10 @@ internal sealed class PeerDefinitions
             foreach (var (id, peer) in _peers)
             {
                 matches.AddRange(peer.Groups[key]);
-                if (includeInferred && peer.IdsWithoutDefinition.Count > 0)
-                    matches.AddRange(_candidateCache.GetValue(definition, ComputeCandidates).Where(v => peer.IdsWithoutDefinition.Contains(v.Id)).Select(v => v with { Peer = id }));
+                if (!includeInferred || peer.IdsWithoutDefinition.Count == 0)
+                    continue;
+                var candidates = _candidateCache.GetValue(definition, ComputeCandidates);
+                matches.AddRange(candidates.Where(group => peer.IdsWithoutDefinition.Contains(group.Id)).Select(group => group with { Peer = id }));
             }
         }
 
@@ -85,7 +85,8 @@ internal sealed class PeerDefinitions
     public List<DiscoveredGroup> FindByDescription(string description)
     {
         lock (_lock)
-            return [.. _peers.Values.SelectMany(static peer => peer.Groups).SelectMany(static family => family).Where(group => group.Description == description)];
+            return [.. _peers.Values.SelectMany(static peer => peer.Groups).SelectMany(static family => family)
+                .Where(group => group.Description == description)];
     }
 
     /// <summary>Returns one list of cluster ids for each peer that announces any cluster ids.</summary>
@@ -97,12 +98,13 @@ internal sealed class PeerDefinitions
 
     // Computes the ids that the group would have with each voter count. A peer that lists only an id does not report the group's state, so
     // the group is assumed to be bootstrapped.
-    private static List<DiscoveredGroup> ComputeCandidates(GroupDefinition definition) =>
-    [
-        .. Enumerable.Range(0, MaxInferredVoters + 1).Select(static voters => Safety.FromCounts(voters, 0)).Append(definition.Safety).Distinct()
-            .Select(safety => new DiscoveredGroup(
-                GroupIdentity.WithSafety(definition.IdWithoutSafety, safety), safety, GroupStateFlags.Inferred | GroupStateFlags.Bootstrapped | GroupStateFlags.Voter)),
-    ];
+    private static List<DiscoveredGroup> ComputeCandidates(GroupDefinition definition)
+    {
+        const GroupStateFlags Flags = GroupStateFlags.Inferred | GroupStateFlags.Bootstrapped | GroupStateFlags.Voter;
+        var safetyModes = Enumerable.Range(0, MaxInferredVoters + 1).Select(static voters => Safety.FromCounts(voters, members: 0))
+            .Append(definition.Safety).Distinct();
+        return [.. safetyModes.Select(safety => new DiscoveredGroup(GroupIdentity.WithSafety(definition.IdWithoutSafety, safety), safety, Flags))];
+    }
 
     private sealed class PeerAnnouncement
     {

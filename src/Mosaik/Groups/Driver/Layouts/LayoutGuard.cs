@@ -12,8 +12,9 @@ namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
 /// Prevents this node from misreading data that another application release has written. Compares the layouts (serialization schemas) of
-/// the local types with the layouts recorded on disk and announced by peers (docs/protocol/layouts.md#groups). Used only on the group's
-/// event loop, except for <see cref="Members"/>.
+/// the local types with the layouts recorded on disk and with those in a peer's handshake (the peer's claim). Compatible layouts are merged.
+/// An incompatible directory suspends this node. An incompatible peer is refused, and whichever of the two nodes has made less progress in
+/// the group is suspended (docs/protocol/layouts.md#groups). Used only on the group's event loop, except for <see cref="Members"/>.
 /// </summary>
 internal sealed class LayoutGuard
 {
@@ -26,11 +27,15 @@ internal sealed class LayoutGuard
     // permanent.
     private (PeerId Peer, long Start)? _conflictingProcess;
 
-    private LayoutGuard(GroupContext context, GroupLayouts local) => (_context, _localLayouts, _group, Record) = (context, local, context.GroupId, new(local.Data));
+    private LayoutGuard(GroupContext context, GroupLayouts local)
+    {
+        _context = context;
+        _localLayouts = local;
+        _group = context.GroupId;
+        Record = new(local.Data);
+    }
 
-    /// <summary>
-    /// The layout of the group's log entries: the local layout, merged with the compatible layouts found on disk and on peers.
-    /// </summary>
+    /// <summary>The layout of the group's log entries: the local layout, merged with the compatible layouts on disk and on peers.</summary>
     public LayoutRecord Record { get; private set; }
 
     /// <summary>The type conflict that suspends this node, or null.</summary>
@@ -56,8 +61,12 @@ internal sealed class LayoutGuard
     /// <summary>Resets the guard if the group id has changed. Called before the Raft core starts.</summary>
     public void ResetIfGroupChanged()
     {
-        if (_group != _context.GroupId)
-            (_group, Record, Conflict, IsDirectoryIncompatible, _conflictingProcess) = (_context.GroupId, new(_localLayouts.Data), null, false, null);
+        if (_group == _context.GroupId)
+            return;
+        _group = _context.GroupId;
+        Record = new(_localLayouts.Data);
+        IsDirectoryIncompatible = false;
+        SetConflict(null);
     }
 
     /// <summary>
@@ -81,9 +90,15 @@ internal sealed class LayoutGuard
         if (storedLayout.Equals(Record.Layout) || !DirectoryProbe.Run(directory, file).HasEntries)
             return true;
         if (Record.Layout.FindConflict(storedLayout) is { } conflict)
-            (Conflict, IsDirectoryIncompatible, _conflictingProcess) = (CreateSuspension("its data directory was written by a release", conflict), true, null);
+        {
+            SetConflict(CreateSuspension("its data directory was written by a release", conflict));
+            IsDirectoryIncompatible = true;
+        }
         else
+        {
             Record = Record.Merge(storedLayout);
+        }
+
         return !IsDirectoryIncompatible;
     }
 
@@ -92,22 +107,28 @@ internal sealed class LayoutGuard
     /// entry is appended (<see cref="Persistence.Driver.GroupFileRecorder.Initialize"/>).
     /// </summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
-    public LayoutRecord GetInitialRecord(IDisk directory) =>
-        GroupFile.Read(directory) is { Layout: { } text } file && LayoutRecord.Parse(text) is { } storedLayout
-        && !storedLayout.Equals(Record.Layout) && DirectoryProbe.Run(directory, file).HasEntries
-            ? new LayoutRecord(storedLayout)
-            : Record;
+    public LayoutRecord GetInitialRecord(IDisk directory)
+    {
+        if (GroupFile.Read(directory) is not { Layout: { } text } file || LayoutRecord.Parse(text) is not { } storedLayout)
+            return Record;
+        return !storedLayout.Equals(Record.Layout) && DirectoryProbe.Run(directory, file).HasEntries ? new LayoutRecord(storedLayout) : Record;
+    }
 
     /// <summary>Returns why this release would misread a backup with the given layout, or null if the layout is compatible or unknown.</summary>
-    public string? FindBackupConflict(string? layout) => layout is [_, ..] && LayoutRecord.Parse(layout) is { } backupLayout && Record.Layout.FindConflict(backupLayout) is { } conflict
-        ? CreateSuspension("its backup was written by a release", conflict).Cause
-        : null;
+    public string? FindBackupConflict(string? layout) =>
+        !string.IsNullOrEmpty(layout) && LayoutRecord.Parse(layout) is { } backupLayout && Record.Layout.FindConflict(backupLayout) is { } conflict
+            ? CreateSuspension("its backup was written by a release", conflict).Cause
+            : null;
 
     /// <summary>Records the compatible layout of a backup that is being restored.</summary>
-    public void AddBackupLayout(string? layout) => Record = layout is [_, ..] && LayoutRecord.Parse(layout) is { } storedLayout ? Record.Merge(storedLayout) : Record;
+    public void AddBackupLayout(string? layout)
+    {
+        if (!string.IsNullOrEmpty(layout) && LayoutRecord.Parse(layout) is { } backupLayout)
+            Record = Record.Merge(backupLayout);
+    }
 
-    /// <summary>The layouts that this node announces in a handshake.</summary>
-    public LayoutClaim CreateClaim(LocalProgress progress, int memberCount) => new(Record.Layout, progress, memberCount) { Query = _localLayouts.Query, Result = _localLayouts.Result };
+    public LayoutClaim CreateClaim(LocalProgress progress, int memberCount) =>
+        new(Record.Layout, progress, memberCount) { Query = _localLayouts.Query, Result = _localLayouts.Result };
 
     /// <summary>Checks the layouts in the handshake of an authenticated peer. A peer that sends no layout is trusted.</summary>
     /// <returns>True if the layouts are compatible, so that the two nodes may connect.</returns>
@@ -115,7 +136,7 @@ internal sealed class LayoutGuard
     {
         if (extension?.Layouts is not { } claim)
         {
-            Members.Set(peer.Id, null, null); // clears the peer's recorded incompatibilities
+            Members.Set(peer.Id, undecodableParts: null, queryConflict: null);
             return true;
         }
 
@@ -131,12 +152,15 @@ internal sealed class LayoutGuard
             // If the peer has persisted data (only peers with a data directory send a StartId) and this node has none, keep the conflict
             // after the peer exits. The peer will restart with its data, so bootstrapping an empty group in the meantime would cause a
             // split brain.
-            var isPermanent = extension.StartId is not null && claim.Progress == LocalProgress.HasEntries && local.Progress != LocalProgress.HasEntries;
-            (Conflict, _conflictingProcess) = (CreateSuspension($"it exists on {peer.Id:N}, which runs a release", conflict), isPermanent ? null : (peer.Id, peer.Version.Start));
+            var hasPeerStoredData = extension.StartId is not null && claim.Progress == LocalProgress.HasEntries;
+            var isPermanent = hasPeerStoredData && local.Progress != LocalProgress.HasEntries;
+            var suspension = CreateSuspension($"it exists on {peer.Id:N}, which runs a release", conflict);
+            SetConflict(suspension, untilExitOf: isPermanent ? null : (peer.Id, peer.Version.Start));
         }
         else if (conflict != _lastLoggedConflict)
         {
-            LayoutsLog.PeerRefused(_context.Logger, _group, peer.Id, _lastLoggedConflict = conflict);
+            _lastLoggedConflict = conflict;
+            LayoutsLog.PeerRefused(_context.Logger, _group, peer.Id, conflict);
         }
 
         return false;
@@ -145,18 +169,26 @@ internal sealed class LayoutGuard
     /// <summary>Removes the state of peers that have left. Runs in every loop iteration.</summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
-        if (_conflictingProcess is var (peer, start)
-            && !(_context.Discovery.Catalog.GetSigned(peer) is { } entry && entry.Version.Start == start && entry.Entry.Groups.Contains(_group)))
-            (Conflict, _conflictingProcess) = (null, null);
+        if (_conflictingProcess is { } process && !IsStillInGroup(process.Peer, process.Start))
+            SetConflict(null);
 
         // Keep the type information of disconnected voters. A voter may restart with the same release, and must then apply the commands
         // that were committed in its absence.
         foreach (var member in Members.Peers)
         {
             if (!bonds.TryGet(member, out _) && !IsVoter(core, member))
-                Members.Set(member, null, null);
+                Members.Set(member, undecodableParts: null, queryConflict: null);
         }
     }
+
+    private void SetConflict(GroupSuspension? conflict, (PeerId Peer, long Start)? untilExitOf = null)
+    {
+        Conflict = conflict;
+        _conflictingProcess = untilExitOf;
+    }
+
+    private bool IsStillInGroup(PeerId peer, long processStart) =>
+        _context.Discovery.Catalog.GetSigned(peer) is { } entry && entry.Version.Start == processStart && entry.Entry.Groups.Contains(_group);
 
     private static bool IsVoter(RaftCore core, PeerId peer) => core.Voters.Any(voter => voter.PeerId == peer);
 

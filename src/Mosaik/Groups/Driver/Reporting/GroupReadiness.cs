@@ -6,13 +6,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Reporting;
 
-/// <summary>Collects the inputs of the <see cref="ReadinessRule"/> for one group, including the rule's earlier results. Thread-safe.</summary>
+/// <summary>
+/// Answers the node's readiness probe for one group. <see cref="ReadinessRule"/> decides. This class collects the rule's inputs, and remembers
+/// what the rule needs from earlier probes, such as how long the group has had no leader. Thread-safe.
+/// </summary>
 internal sealed class GroupReadiness(GroupsContext context, GroupInstance group) : IReadinessComponent
 {
-    // The result for a group that a migration has sealed (made read-only), on a node whose deployment was rolled back. The node must stay
-    // ready, because the group is unsealed only after the rollback has reached all other replicas.
+    // A data migration makes a group read-only (sealed). If the deployment is then rolled back, this node finds the group sealed but runs no
+    // migration. This result keeps the node ready, because the group is unsealed only after the rollback has reached all other replicas.
     private static readonly ComponentReadiness SealedResult = new(
-        ComponentState.AwaitingReplicas, "is sealed by a migration, and rejects writes until all its voters are connected and none declares that migration");
+        ComponentState.AwaitingReplicas,
+        "is sealed by a migration, and rejects writes until all its voters are connected and none declares that migration");
 
     private readonly Lock _lock = new();
     private readonly TimeSpan _openedAt = context.Now;
@@ -25,7 +29,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     /// The component kind: the first word of a collection's label, or "group". A priority queue's label uses the name from Rust mosaik,
     /// "depq", which is shown as "queue".
     /// </summary>
-    public string Kind => group.Options is { Collection: not null, Label: { } label } ? label.Split(' ')[0].Replace("depq", "queue", StringComparison.Ordinal) : "group";
+    public string Kind => group.Options is { Collection: not null, Label: { } label }
+        ? label.Split(' ')[0].Replace("depq", "queue", StringComparison.Ordinal)
+        : "group";
 
     public string Name => (group.Options.Collection is { } collection ? collection.Name : group.Options.Name ?? group.Id.Name) ?? $"{group.Id:S}";
 
@@ -33,9 +39,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
     public bool HasMultiVoterQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.QuorumSize: > 1 };
 
-    /// <summary>
-    /// Whether too few replicas have opened the group to elect a leader. If so, there is no point in a call waiting for a leader.
-    /// </summary>
+    /// <summary>Whether too few replicas have opened the group to elect a leader, so that a call need not wait for one.</summary>
     public bool IsAwaitingReplicas => group.Driver.Status.Current is { OnlineTransitionCount: 0, Core.QuorumStatus.QuorumSize: > 0 }
         && CheckReadiness(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
 
@@ -45,7 +49,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         lock (_lock)
         {
             var now = context.Now;
-            _leaderlessSince = inputs.Status.Leader is null && inputs.Status.QuorumStatus.PresentCount >= inputs.Status.QuorumStatus.QuorumSize ? _leaderlessSince ?? now : null;
+            var quorum = inputs.Status.QuorumStatus;
+            var isLeaderlessDespiteQuorum = inputs.Status.Leader is null && quorum.PresentCount >= quorum.QuorumSize;
+            _leaderlessSince = isLeaderlessDespiteQuorum ? (_leaderlessSince ?? now) : null;
             inputs = inputs with
             {
                 WasReady = _wasReady,
@@ -57,23 +63,25 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             _wasReady |= result.State == ComponentState.Ready;
             _previousResult = result;
             _bootstrappingSince = result.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
-            var isSealedWithoutLocalMigration = AffectsReadiness && inputs.Status is { IsSealed: true, CanVote: true } && !group.Driver.SealHolders.HasHolders;
-            return isSealedWithoutLocalMigration && result.State == ComponentState.Ready ? SealedResult : result;
+            var isSealedWithoutLocalMigration = inputs.Status is { IsSealed: true, CanVote: true } && !group.Driver.SealHolders.HasHolders;
+            return AffectsReadiness && isSealedWithoutLocalMigration && result.State == ComponentState.Ready ? SealedResult : result;
         }
     }
 
     private GroupReadinessInputs CollectInputs()
     {
-        var (driver, catalog) = (group.Driver, context.Discovery.Catalog);
+        var driver = group.Driver;
+        var catalog = context.Discovery.Catalog;
         var status = driver.Status.Current;
         var absentVoters = status.Voters.Select(static voter => voter.PeerId).Where(IsAbsent).ToList();
-        var announcements = status.IsOnline ? [] : context.Definitions.Peers.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
+        var announcements = status.IsOnline ? [] // what peers have gossiped about this group
+            : context.Definitions.Peers.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
+        var existsNowhere = status.Core is { LastLogEntry.Index.IsZero: true, HasPeerWithLog: false }
+            && !announcements.Exists(static s => s.HasFlags(GroupStateFlags.Bootstrapped | GroupStateFlags.Voter));
         return new GroupReadinessInputs(status.Core, context.Now - _openedAt)
         {
             RequiresQuorum = group.Options.Safety.Digest is not null,
-            IsNew = status.Core is { LastLogEntry.Index.IsZero: true, HasPeerWithLog: false }
-                && !announcements.Exists(static s => s.HasFlags(GroupStateFlags.Bootstrapped | GroupStateFlags.Voter))
-                && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true),
+            IsNew = existsNowhere && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true),
             HasSettled = status.HasSettled,
             Failure = driver.Statistics.Failure,
             MissingVotersDescription = UnavailabilityText.Describe(status.Core),

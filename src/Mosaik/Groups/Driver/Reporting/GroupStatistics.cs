@@ -24,7 +24,11 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     public string SharedName => name ?? $"{Group:S}";
 
     /// <summary>How long this leader has had uncommitted entries without committing any entry.</summary>
-    public TimeSpan CommitStallDuration => Volatile.Read(ref _pendingSinceTicks) is not NothingPending and var since ? context.Now - new TimeSpan(since) : TimeSpan.Zero;
+    public TimeSpan CommitStallDuration => Volatile.Read(ref _pendingSinceTicks) switch
+    {
+        NothingPending => TimeSpan.Zero,
+        var since => context.Now - new TimeSpan(since),
+    };
 
     /// <summary>Whether a disk flush (fsync) has been pending for several seconds.</summary>
     public bool IsFlushStalled { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
@@ -115,8 +119,9 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     public void OnFailed(Exception cause)
     {
         Failure = cause;
-        // Storage problems are numbered from 1, because 0 means an unclassified error.
-        var errorCode = cause is StorageException storage ? 1 + (int)storage.Problem : cause.GetBaseException() is OutOfMemoryException ? NodeEvent.OutOfMemory : 0;
+        var errorCode = cause.GetBaseException() is OutOfMemoryException ? NodeEvent.OutOfMemory : 0;
+        if (cause is StorageException storage)
+            errorCode = 1 + (int)storage.Problem; // numbered from 1, because 0 means an unclassified error
         RecordEvent(new NodeEvent(NodeEventKind.GroupEnded) { Number = errorCode });
     }
 

@@ -51,7 +51,8 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.TooManyVoters(logger, group, e.Count, e.Limit);
                 break;
             case RaftEvent.NoQuorum e:
-                GroupsLog.NoQuorum(logger, _lastLeader is null ? context.NodeContext.WaitingLogLevel : LogLevel.Warning, group, e.PresentCount, e.QuorumSize);
+                var level = _lastLeader is null ? context.NodeContext.WaitingLogLevel : LogLevel.Warning;
+                GroupsLog.NoQuorum(logger, level, group, e.PresentCount, e.QuorumSize);
                 break;
             case RaftEvent.WaitsForData:
                 StorageLog.WaitsForData(logger, context.NodeContext.WaitingLogLevel, group);
@@ -60,7 +61,8 @@ internal sealed class RaftEventLog(GroupContext context)
                 StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.MissingPeers.Select(static p => p.ToString("N", null)));
                 break;
             case RaftEvent.SealChanged e:
-                GroupsLog.SealChanged(logger, group, e.IsSealed ? "sealed for a migration, and rejects writes" : "unsealed, and accepts writes again", e.Index);
+                var state = e.IsSealed ? "sealed for a migration, and rejects writes" : "unsealed, and accepts writes again";
+                GroupsLog.SealChanged(logger, group, state, e.Index);
                 break;
             case RaftEvent.LevelActivated e:
                 GroupsLog.LevelActivated(logger, group, e.Level, e.Index);

@@ -40,10 +40,10 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
             // case is logged separately and is not reported as a fault.
             var isReplaced = context.RequiresQuorum && divergence.To == LogCursor.Zero;
             // IsRebuilt means that the state machine was rebuilt without the rolled-back entries.
-            if (divergence.IsRebuilt && !isReplaced)
-                GroupsLog.Diverged(context.Logger, context.GroupId, divergence.From, divergence.To, divergence.Leader);
-            else if (!divergence.IsRebuilt)
+            if (!divergence.IsRebuilt)
                 GroupsLog.MachineNotRebuildable(context.Logger, context.GroupId, divergence.From, divergence.To, divergence.Leader);
+            else if (!isReplaced)
+                GroupsLog.Diverged(context.Logger, context.GroupId, divergence.From, divergence.To, divergence.Leader);
             context.Metrics.RecordRollback();
             if (!isReplaced)
                 context.Statistics.OnRollback(divergence);

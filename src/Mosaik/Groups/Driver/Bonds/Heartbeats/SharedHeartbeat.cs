@@ -68,9 +68,8 @@ internal sealed class SharedHeartbeat(GroupsContext context, SharedConnection co
         {
             monitor.Tick(now, lastTrafficAt);
 
-            // Use the bond that has been idle the longest. On a slow link, a busy bond would delay the heartbeat behind unsent data. The
-            // negated comparison is also true while longestIdle is null.
-            if (!(monitor.IdleIntervalCount <= longestIdle?.IdleIntervalCount) && monitor.Bond.CanSendSharedHeartbeat)
+            // Use the bond that has been idle the longest. On a slow link, a busy bond would delay the heartbeat behind unsent data.
+            if ((longestIdle is null || monitor.IdleIntervalCount > longestIdle.IdleIntervalCount) && monitor.Bond.CanSendSharedHeartbeat)
                 longestIdle = monitor;
         }
 

@@ -27,7 +27,8 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext context)
             var key = (connection, timing.HeartbeatInterval);
             if (!_entries.TryGetValue(key, out var entry))
             {
-                _entries[key] = entry = new Entry(new SharedHeartbeat(context, connection, timing)) { DueAt = GetNextTickTime(context.Now, timing.HeartbeatInterval) };
+                var heartbeat = new SharedHeartbeat(context, connection, timing);
+                _entries[key] = entry = new Entry(heartbeat) { DueAt = GetNextTickTime(context.Now, timing.HeartbeatInterval) };
                 connection.PortClosed += entry.Heartbeat.OnPortClosed;
                 _timer ??= context.TimeProvider.StartTimer(
                     static self => ((SharedHeartbeatScheduler)self!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
@@ -70,7 +71,7 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext context)
             _isTicking = true;
             foreach (var entry in _entries.Values.Where(e => e.DueAt <= now + TimerTolerance))
             {
-                entry.DueAt = GetNextTickTime(now > entry.DueAt ? now : entry.DueAt, entry.Heartbeat.Interval);
+                entry.DueAt = GetNextTickTime(TimeMath.Max(now, entry.DueAt), entry.Heartbeat.Interval);
                 dueHeartbeats.Add(entry.Heartbeat);
             }
         }
