@@ -33,10 +33,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik;
 
-/// <content>Creates the node's transport and subsystems.</content>
+/// <content>
+/// The composition root: creates the node's transport and subsystems from its options. A seed is a configured peer through which the node
+/// joins the network, either <c>ID@HOST:PORT</c> or <c>dns:HOST:PORT</c>. The initial sync is the period after startup in which the node
+/// waits for its peers' membership lists (catalogs), before it assumes that a Raft group does not exist yet.
+/// </content>
 public sealed partial class Network
 {
-    // Seeds are the configured peers. Known holds a seed's id and literal addresses; its Hosts still need to be resolved.
+    // Known holds a seed's id and IP addresses. Hosts are the seed's host names, which still need to be resolved.
     private IEnumerable<(EndpointAddress Known, IReadOnlyList<DnsEndPoint> Hosts)> SeedsWithId =>
         _options.Peers.Where(static p => !PeerSetting.HasDnsPrefix(p)).Select(EndpointAddress.ParseWithHosts).Where(p => p.Known.Id != Local.Id);
 
@@ -113,7 +117,9 @@ public sealed partial class Network
         _discovery = new NetworkDiscovery(driver);
         ExpectUnconfiguredPeers(driver.InitialSync);
         driver.Seeds.UsesMdnsOrDht = _options.Mdns || _options.DhtNodes.Count > 0;
-        driver.Seeds.IsPortClosed = _options.PortProbe ?? (UsesSystemSockets ? static (endPoint, cancellationToken) => ClosedPortProbe.IsClosedAsync(endPoint, static () => true, cancellationToken) : null);
+        driver.Seeds.IsPortClosed = _options.PortProbe;
+        if (_options.PortProbe is null && UsesSystemSockets)
+            driver.Seeds.IsPortClosed = static (endPoint, token) => ClosedPortProbe.IsClosedAsync(endPoint, static () => true, token);
         foreach (var name in DnsSeeds)
             driver.Seeds.AddName(name);
         return driver;
@@ -127,9 +133,10 @@ public sealed partial class Network
     {
         initialSync.IsPeerSearchEnabled = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
 
-        // For mDNS, wait 2.5 s, because the first query is sent after 0.7 s and may be lost.
-        if (_options.Mdns || _options.DhtNodes.Count > 0)
-            initialSync.ExpectSearch(_options.DhtNodes.Count > 0 ? InitialSyncTracker.ResponseTimeout : TimeSpan.FromSeconds(2.5));
+        if (_options.DhtNodes.Count > 0)
+            initialSync.ExpectSearch(InitialSyncTracker.ResponseTimeout);
+        else if (_options.Mdns)
+            initialSync.ExpectSearch(TimeSpan.FromSeconds(2.5)); // the first mDNS query is sent after 0.7 s and may be lost
         var hasStableId = _options.SecretKey is not null || _dataDirectory is not null;
         var hasStableAddress = _options.BindAddresses.Any(static endPoint => endPoint.Port != 0) || _options.Relay.Urls.Count > 0
             || _options.TransportFactory is not null;
@@ -202,9 +209,10 @@ public sealed partial class Network
         return subsystem;
     }
 
+    /// <summary>Creates the Raft groups and the features that depend on them: backups, collections, work queues and monitoring.</summary>
     private GroupsSubsystem AddGroups()
     {
-        // The budget measures the machine's real resources only if neither the scheduler nor the disk is simulated.
+        var isSimulated = _options.Scheduler is IContinuationScheduler || _options.Disk.Disk is not null;
         var context = new GroupsContext(Discovery, CreateLogger("Groups"))
         {
             Options = _options.Groups,
@@ -213,7 +221,7 @@ public sealed partial class Network
             Budget = new NodeBudget(
                 QuotaSetting.Parse(_options.MemoryQuota),
                 _dataDirectory is null ? null : QuotaSetting.Parse(_options.DiskQuota),
-                _options.ResourceProbe ?? (_options.Scheduler is not IContinuationScheduler && _options.Disk.Disk is null ? new SystemProbe() : null)),
+                _options.ResourceProbe ?? (isSimulated ? null : new SystemProbe())),
             Profile = (_options.Zone, _options.SharesStatus ? Local.Name : null),
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
             VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction,
@@ -226,6 +234,8 @@ public sealed partial class Network
         var services = new ServiceRegistry(_groups);
         _collections = new NetworkCollections(services, Streams, CreateLogger("Collections"));
         _groups.BeforeLeaving = services.PrepareToLeaveAsync;
+
+        // Lets the memory budget shrink the collections' cache of deserialized values.
         context.Budget.LimitDecodedValues = limit =>
         {
             Collections.DecodedCache.MaxBytes = limit;
@@ -242,11 +252,13 @@ public sealed partial class Network
         var seedCount = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
             + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
         var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, seedCount);
-        _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
+        _monitor = new NetworkMonitor(
+            Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold));
         if (_options.ReportsHealth || _options.PrometheusEndpoint is not null)
         {
-            Local.StartBackgroundTask(new HealthReporter(Local, _monitor.CreateWatcher, MosaikDiagnostics.GetMeter(_options.MeterFactory), CreateLogger("Health")).RunAsync);
+            var meter = MosaikDiagnostics.GetMeter(_options.MeterFactory);
+            Local.StartBackgroundTask(new HealthReporter(Local, _monitor.CreateWatcher, meter, CreateLogger("Health")).RunAsync);
             if (_options.Replicas > 1)
                 Local.WaitingLogLevel = LogLevel.Information; // the health reporter already warns about long waits for replicas
         }

@@ -26,22 +26,29 @@ public sealed partial class Network
             return new NodeReadiness(isReady: false, ["The node has stopped."], ["The node has stopped."]);
         var registry = Discovery.Driver.Readiness;
         var context = registry.GetContext();
-        var findings = registry.Components.Where(component => component.AffectsReadiness && isIncluded(component))
-            .Select(component => (Part: component, Verdict: component.CheckReadiness(context)))
-            .Where(static finding => finding.Verdict.State != ComponentState.Ready)
-            .OrderByDescending(static finding => finding.Verdict.State)
-            .Select(static finding => (finding.Verdict.State, finding.Verdict.IsWaitingForPeers, finding.Verdict.AffectsAllReplicas, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
-            .ToList();
+
+        // Collect one finding for each component (group, collection, cache or broadcast) that is not fully ready, the most severe first.
+        var findings = (
+            from component in registry.Components
+            where component.AffectsReadiness && isIncluded(component)
+            let verdict = component.CheckReadiness(context)
+            where verdict.State != ComponentState.Ready
+            orderby verdict.State descending
+            let text = $"The {component.Kind} \"{component.Name}\" {verdict.Reason}."
+            select (verdict.State, verdict.IsWaitingForPeers, verdict.AffectsAllReplicas, Text: text)).ToList();
+        const string NoAddress = "The node has no address at which other nodes can reach it.";
         if (!Local.IsOnline)
-            findings.Insert(0, (ComponentState.NotReady, false, false, "The node has no address at which other nodes can reach it."));
+            findings.Insert(0, (ComponentState.NotReady, IsWaitingForPeers: false, AffectsAllReplicas: false, NoAddress));
+
+        // The states below NotReady mean that a new component is still starting. They are listed, but the node stays ready.
         var isReady = findings.TrueForAll(static finding => finding.State < ComponentState.NotReady);
         List<string> reasons = [.. findings.Take(MaxReasons).Select(static finding => finding.Text)];
         if (findings.Count > MaxReasons)
             reasons.Add($"{findings.Count - MaxReasons} more components are affected.");
         if (!isReady)
             reasons.AddRange(GetLikelyCauses(context, findings.Exists(static finding => finding.IsWaitingForPeers)));
-        return new NodeReadiness(
-            isReady, reasons, [.. findings.Where(static f => f.State == ComponentState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)])
+        var restartReasons = findings.Where(static f => f.State == ComponentState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text);
+        return new NodeReadiness(isReady, reasons, [.. restartReasons])
         {
             IsOutageShared = !isReady && findings.TrueForAll(static finding => finding.State < ComponentState.NotReady || finding.AffectsAllReplicas),
         };
@@ -57,6 +64,8 @@ public sealed partial class Network
             .Where(static fault => fault.Kind is not (ContactFaultKind.CallerRefused or ContactFaultKind.IdentityCopied or ContactFaultKind.NoAnswer))
             .DistinctBy(static fault => fault.Kind)
             .Select(static fault => fault.Describe());
+
+        // Without a fault, explain why some replicas were not reached (CoverageProblem), unless a quorum proves that this node is connected.
         return isWaitingForPeers && context is { HasMultiVoterQuorum: false, CoverageProblem: { } problem } ? faults.DefaultIfEmpty(problem) : faults;
     }
 }

@@ -7,12 +7,11 @@ namespace Mosaik;
 /// <content>Shuts the node down.</content>
 public sealed partial class Network
 {
-    /// <summary>
-    /// The deadlines of the shutdown phases, as fractions of <see cref="NetworkOptions.ShutdownTimeout"/>: lingering to deliver broadcasts,
-    /// handing this node's Raft votes to other members, notifying peers, and disposing the subsystems. When a deadline passes, the next
-    /// phase starts even if the current phase has not finished.
-    /// </summary>
-    private const double LingerFraction = 0.4, VoteHandoverFraction = 0.5, DepartureFraction = 0.8, DisposalFraction = 0.95;
+    // The deadline of each shutdown phase, as a fraction of ShutdownTimeout. At its deadline, an unfinished phase is abandoned.
+    private const double LingerFraction = 0.4; // deliver the broadcasts that were already sent
+    private const double VoteHandoverFraction = 0.5; // let other members replace this node as a Raft voter (done by the groups subsystem)
+    private const double DepartureFraction = 0.8; // drain the queues, and notify the peers
+    private const double DisposalFraction = 0.95; // dispose the subsystems; the rest of the time is for the transport
 
     private void Fail(string component, Exception cause)
     {
@@ -51,7 +50,8 @@ public sealed partial class Network
             // some time to get the messages that were already sent. If this step overruns its own timeout (LingerFraction), it is abandoned
             // at the next phase's deadline (VoteHandoverFraction).
             using var lingerDeadline = CreatePhaseDeadline(VoteHandoverFraction, _abort.Token);
-            await WaitOrAbandonAsync(RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerFraction)), lingerDeadline.Token).ConfigureAwait(false);
+            var lingerStep = RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerFraction));
+            await WaitOrAbandonAsync(lingerStep, lingerDeadline.Token).ConfigureAwait(false);
         }
 
         Local.Router.StopAccepting();
@@ -61,13 +61,13 @@ public sealed partial class Network
             Local.BeginLeaving();
             using var departureDeadline = CreatePhaseDeadline(DepartureFraction, _abort.Token);
 
-            // Peers disconnect when they receive the leave notification, so producers must drain their queues first. Part of the remaining
+            // Discovery leaves last: peers disconnect on its leave notification, so the other subsystems must drain first. Part of the remaining
             // time is reserved for sending the notification, but draining gets at least half.
             var discovery = _subsystems.OfType<DiscoveryDriver>().ToArray();
-            var remainingTime = (_options.ShutdownTimeout * DepartureFraction) - _options.TimeProvider.GetElapsedTime(startedAt);
+            var remainingTime = GetTimeUntil(DepartureFraction);
             var notificationTime = discovery.Length == 0 ? TimeSpan.Zero : _options.Discovery.GracefulDepartureWindow;
             var drainTimeout = notificationTime < remainingTime / 2 ? remainingTime - notificationTime : remainingTime / 2;
-            using (var drainDeadline = new Deadline(_options.TimeProvider, drainTimeout, "Draining", null, null, departureDeadline.Token))
+            using (var drainDeadline = new Deadline(_options.TimeProvider, drainTimeout, "Draining", cancellationToken: departureDeadline.Token))
                 await LeaveAsync(_subsystems.Except(discovery), drainDeadline.Token).ConfigureAwait(false);
             await LeaveAsync(discovery, departureDeadline.Token).ConfigureAwait(false);
         }
@@ -97,13 +97,10 @@ public sealed partial class Network
         else
             _completion.TrySetException(cause);
 
-        Deadline CreatePhaseDeadline(double fraction, CancellationToken token) => new(
-            _options.TimeProvider,
-            (_options.ShutdownTimeout * fraction) - _options.TimeProvider.GetElapsedTime(startedAt),
-            "Leaving",
-            null,
-            null,
-            token);
+        TimeSpan GetTimeUntil(double fraction) => (_options.ShutdownTimeout * fraction) - _options.TimeProvider.GetElapsedTime(startedAt);
+
+        Deadline CreatePhaseDeadline(double fraction, CancellationToken token) =>
+            new(_options.TimeProvider, GetTimeUntil(fraction), "Leaving", cancellationToken: token);
 
         ValueTask Terminate()
         {

@@ -323,7 +323,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             }
         });
         var remainingTime = _options.OnlineTimeout - _options.TimeProvider.GetElapsedTime(_boundAt);
-        using var deadline = new Deadline(_options.TimeProvider, remainingTime, "Waiting to come online", null, null, cancellationToken);
+        using var deadline = new Deadline(_options.TimeProvider, remainingTime, "Waiting to come online", cancellationToken: cancellationToken);
         try
         {
             await online.WaitAsync(deadline.Token).ConfigureAwait(false);

@@ -44,7 +44,8 @@ public sealed partial record NetworkOptions
     /// <summary>Validates the backup options. Returns null if the node neither writes nor restores a backup.</summary>
     internal BackupSettings? ParseBackupSettings()
     {
-        var (backup, source) = (ParseLocation(Backup, nameof(Backup)), ParseLocation(RestoreFrom, nameof(RestoreFrom)));
+        var backup = ParseLocation(Backup, nameof(Backup));
+        var source = ParseLocation(RestoreFrom, nameof(RestoreFrom));
         if (backup?.Time is not null)
             throw CreateOptionException(nameof(Backup), $"must not contain a time, which belongs in {nameof(RestoreFrom)}");
 
@@ -53,7 +54,9 @@ public sealed partial record NetworkOptions
             throw CreateOptionException(nameof(BackupRetention), "must be at least 1 hour; write 30 days as 30d");
         ValidateBackupKey(BackupKey, nameof(BackupKey));
         ValidateBackupKey(PreviousBackupKey, nameof(PreviousBackupKey));
-        return (backup ?? source) is null ? null : AdjustBackup(new BackupSettings(backup, source, new ObjectCodec(BackupKey, PreviousBackupKey), BackupRetention, new BackupLimits()));
+        if (backup is null && source is null)
+            return null;
+        return AdjustBackup(new BackupSettings(backup, source, new ObjectCodec(BackupKey, PreviousBackupKey), BackupRetention, new BackupLimits()));
     }
 
     private static void ValidateBackupKey(string? key, string property)

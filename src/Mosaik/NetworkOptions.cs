@@ -364,8 +364,7 @@ public sealed partial record NetworkOptions
         ThrowIfNull(Format, nameof(Format));
         if (Replicas < 1)
             throw CreateOptionException(nameof(Replicas), "must be at least 1");
-        if (Zone is not null && !RecentNames.IsValidName(Zone))
-            throw CreateOptionException(nameof(Zone), $"must have 1 to {RecentNames.MaxLength} characters, none of them invisible");
+        OptionCheck.RequireValidName(Zone, $"{nameof(NetworkOptions)}.{nameof(Zone)}");
         if (MemoryQuota is not null && QuotaSetting.Parse(MemoryQuota) is null)
             throw CreateOptionException(nameof(MemoryQuota), QuotaSetting.FormatRequirement);
         if (DiskQuota is not null && QuotaSetting.Parse(DiskQuota) is null)
@@ -406,7 +405,7 @@ public sealed partial record NetworkOptions
             }
         }
 
-        if (RelayToken?.Trim().All(static c => c is >= ' ' and < '\x7f') == false)
+        if (RelayToken is not null && RelayToken.Trim().Any(static c => c is < ' ' or > '~'))
             throw CreateOptionException(nameof(RelayToken), "must contain only printable ASCII characters, because it is sent in an HTTP header");
         if (RelayOnly && Relay.Urls.Count == 0)
             throw CreateOptionException(nameof(RelayOnly), $"is set, but {nameof(Relay)} has no relays");

@@ -67,7 +67,8 @@ public sealed partial class LocalNode
     /// </summary>
     private void UpdateOnlineState()
     {
-        _isWaitingForRelay &= !_address.Relays.Any();
+        if (_address.Relays.Any())
+            _isWaitingForRelay = false;
         if (_areProtocolsRegistered && !_isLeaving)
             _onlineCondition.Set(_address.Addresses.Length > 0 && !_isWaitingForRelay);
     }

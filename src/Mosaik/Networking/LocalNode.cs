@@ -11,6 +11,8 @@ namespace Mosaik.Networking;
 /// Provides the local node's identity, address and connection state. This class is a lightweight handle that can be
 /// shared.
 /// </summary>
+// A link is a connection with one stream of framed messages. To open one, the node resolves the peer's addresses (AddressBook, then the
+// lookups), waits for the rate limit (DialThrottle), and connects, with parallel retries if the peer is slow to respond (HedgedDial).
 public sealed partial class LocalNode
 {
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
@@ -150,7 +152,7 @@ public sealed partial class LocalNode
     /// <param name="ownerToken">Closes the link with <see cref="CloseCode.Cancelled"/> when cancelled.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
     internal ValueTask<Link> OpenLinkAsync(WireProtocol protocol, EndpointAddress address, CancellationToken ownerToken, CancellationToken cancellationToken) =>
-        OpenLinkAsync(protocol, address, null, ownerToken, cancellationToken);
+        OpenLinkAsync(protocol, address, preferredProtocol: null, ownerToken, cancellationToken);
 
     /// <summary>
     /// Opens a link, offering a preferred variant of the protocol first. <see cref="Link.Alpn"/> is the name that the peer selected.
@@ -163,13 +165,10 @@ public sealed partial class LocalNode
     }
 
     internal ValueTask<ITransportConnection> ConnectAsync(WireProtocol protocol, EndpointAddress address, CancellationToken cancellationToken) =>
-        ConnectAsync(protocol, address, null, cancellationToken);
+        ConnectAsync(protocol, address, preferredProtocol: null, cancellationToken);
 
     /// <summary>Connects to a peer for a protocol, with a timeout of 10 s.</summary>
-    /// <param name="protocol">The protocol, which is offered under its primary name.</param>
-    /// <param name="address">The peer.</param>
-    /// <param name="preferredProtocol">An optional protocol to offer first. The connection's ALPN shows the peer's choice.</param>
-    /// <param name="cancellationToken">Cancels the attempt.</param>
+    /// <remarks><paramref name="preferredProtocol"/> is offered first. The connection's ALPN shows the peer's choice.</remarks>
     /// <exception cref="LinkException">No address is known or none worked.</exception>
     /// <exception cref="MosaikTimeoutException">The attempt timed out.</exception>
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
@@ -187,12 +186,15 @@ public sealed partial class LocalNode
         {
             var resolvedAddresses = await ResolveAsync(address, deadline.Token).ConfigureAwait(false);
             await _dialThrottle.WaitAsync(peer, deadline.Token).ConfigureAwait(false);
-            var connection = await DialAsync(
-                peer,
-                token => preferredProtocol is null
-                    ? AuthenticatedTransport.ConnectAsync(peer, MergeWithKnownAddresses(peer, resolvedAddresses), protocol.Alpn, token)
-                    : AuthenticatedTransport.ConnectAnyAsync(peer, MergeWithKnownAddresses(peer, resolvedAddresses), [preferredProtocol.Alpn, protocol.Alpn], token),
-                deadline.Token).ConfigureAwait(false);
+            ValueTask<ITransportConnection> AttemptAsync(CancellationToken token)
+            {
+                var candidates = MergeWithKnownAddresses(peer, resolvedAddresses); // includes addresses learned since the last attempt
+                return preferredProtocol is null
+                    ? AuthenticatedTransport.ConnectAsync(peer, candidates, protocol.Alpn, token)
+                    : AuthenticatedTransport.ConnectAnyAsync(peer, candidates, [preferredProtocol.Alpn, protocol.Alpn], token);
+            }
+
+            var connection = await DialAsync(peer, AttemptAsync, deadline.Token).ConfigureAwait(false);
             NetworkLog.Connected(_context.Logger, peer, connection.RemoteAddress, connection.Alpn);
             _dialThrottle.OnSuccess(peer);
             TrackOutbound(connection);
@@ -389,12 +391,10 @@ public sealed partial class LocalNode
         if (!isOutbound)
             _dialThrottle.OnInboundConnection(connection.RemoteId); // after the update, so that woken attempts see the new address
         if (!isOutbound && remoteAddress is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)
-            StartReverseDial(connection.RemoteId);
+            StartReverseDial(connection.RemoteId); // NAT hole punching, so that the peer can move from the relay to a direct path
     }
 
-    /// <param name="connection">The connection that closed.</param>
-    /// <param name="remoteAddress">The peer's address when the connection opened.</param>
-    /// <param name="isOutbound">Whether this node opened the connection.</param>
+    // remoteAddress is the address that the peer had when the connection opened.
     private void OnClosed(ITransportConnection connection, TransportAddress remoteAddress, bool isOutbound)
     {
         UpdateAddresses((book, now) =>

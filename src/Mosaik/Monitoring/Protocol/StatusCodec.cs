@@ -34,8 +34,8 @@ internal static class StatusCodec
             Write(ref writer, stream);
         foreach (var group in DetailFields.BeginList(ref writer, report.Groups, MaxListLength))
             Write(ref writer, group);
-        writer.WriteUInt32((uint)(report.Omitted
-            + Math.Max(0, report.Streams.Count - MaxListLength) + Math.Max(0, report.Groups.Count - MaxListLength)));
+        var excessCount = Math.Max(0, report.Streams.Count - MaxListLength) + Math.Max(0, report.Groups.Count - MaxListLength);
+        writer.WriteUInt32((uint)(report.Omitted + excessCount));
         BondsCodec.Write(ref writer, report);
         PersistenceCodec.Write(ref writer, report);
         DetailsCodec.Write(ref writer, report);
@@ -45,7 +45,7 @@ internal static class StatusCodec
     public static bool TryDecode(ReadOnlySpan<byte> payload, PeerId peer, [NotNullWhen(true)] out NodeFigures? report)
     {
         var reader = new PostcardReader(payload);
-        GroupFigures[] groups;
+        GroupFigures[] groups; // the later sections refer to these groups
         var decodedReport = new NodeFigures
         {
             Peer = peer,
@@ -103,7 +103,9 @@ internal static class StatusCodec
 
     private static GroupFigures ReadGroup(ref PostcardReader reader)
     {
-        var (id, machine, flags) = (reader.ReadId(), ReadSanitizedText(ref reader), reader.ReadByte());
+        var id = reader.ReadId();
+        var machine = ReadSanitizedText(ref reader);
+        var flags = reader.ReadByte();
         return new GroupFigures
         {
             Id = (GroupId)id,

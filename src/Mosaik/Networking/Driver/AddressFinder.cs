@@ -10,11 +10,6 @@ namespace Mosaik.Networking.Driver;
 /// Discovers this node's public address behind NAT by querying relays and directly connected peers. A peer answers by closing the
 /// connection, with the address that it observed as the close reason. The periodic queries also keep the NAT mapping alive.
 /// </summary>
-/// <param name="getTransport">Returns the transport used for queries.</param>
-/// <param name="peers">Returns the directly connected peers and their addresses.</param>
-/// <param name="queryRelays">Queries the relays for this node's observed addresses.</param>
-/// <param name="timeProvider">The clock.</param>
-/// <param name="scheduler">Runs continuations.</param>
 internal sealed class AddressFinder(
     Func<ITransport> getTransport,
     Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> peers,
@@ -64,15 +59,22 @@ internal sealed class AddressFinder(
                 var queriedPeers = SelectPeers(peers());
                 var relayResults = queryRelays(cancellationToken);
                 var peerResults = await Task.WhenAll(queriedPeers.Select(p => QueryAsync(p.Peer, p.At, cancellationToken))).ConfigureAwait(false);
-                (IPEndPoint, IPAddress?)[] results =
-                [
-                    .. (await relayResults.ConfigureAwait(false)).Select(static observed => (observed, (IPAddress?)null)),
-                    .. peerResults.Zip(queriedPeers).Where(static a => a.First is not null).Select(static a => (a.First!, (IPAddress?)a.Second.At.Address)), // nulls were filtered out
-                ];
-                if (results.Length > 0 || networkChanged)
+                var relayAddresses = await relayResults.ConfigureAwait(false);
+                var results = relayAddresses.Select(static address => (address, (IPAddress?)null)).ToList();
+                foreach (var (observed, peer) in peerResults.Zip(queriedPeers))
+                {
+                    if (observed is not null)
+                        results.Add((observed, peer.At.Address));
+                }
+
+                if (results.Count > 0 || networkChanged)
                     onResults(results);
-                // Without a response, retry sooner: there may be no peers yet, or none that supports this protocol.
-                delay = results.Length > 0 || delay * 2 > QueryInterval ? QueryInterval : queriedPeers.Count > 0 ? delay * 2 : delay;
+
+                // Until the first response, retry sooner. Back off only if there were peers to ask.
+                if (results.Count > 0 || delay * 2 > QueryInterval)
+                    delay = QueryInterval;
+                else if (queriedPeers.Count > 0)
+                    delay *= 2;
                 await _wake.WaitAsync(delay, cancellationToken).ConfigureAwait(false);
             }
         }

@@ -76,7 +76,7 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
                 if (node.List is not null)
                     _waiters.Remove(node);
                 else
-                    ReleaseLocked(connection);
+                    ReleaseLocked(connection); // the slot was granted concurrently with the cancellation
             }
 
             throw;

@@ -13,11 +13,13 @@ internal sealed class Deadline : IDisposable
     /// <summary>The number of bytes that must be received, or accepted by the transport, to count as progress.</summary>
     internal const int ProgressBytes = 16 * 1024;
 
+    private const int NotExpired = 0, TotalTimeoutExpired = 1, StallTimeoutExpired = 2;
+
     /// <summary>BCL timers support at most about 49 days. Longer limits are effectively infinite, and are clamped.</summary>
     private static readonly TimeSpan MaxTimerDelay = TimeSpan.FromDays(40);
 
-    private static readonly TimerCallback TotalTimeoutCallback = static self => ((Deadline)self!).Expire(isTotal: true);
-    private static readonly TimerCallback StallTimeoutCallback = static self => ((Deadline)self!).Expire(isTotal: false);
+    private static readonly TimerCallback TotalTimeoutCallback = static self => ((Deadline)self!).Expire(TotalTimeoutExpired);
+    private static readonly TimerCallback StallTimeoutCallback = static self => ((Deadline)self!).Expire(StallTimeoutExpired);
 
     private readonly CancellationTokenSource _source;
     private readonly ITimer _totalTimer;
@@ -27,8 +29,6 @@ internal sealed class Deadline : IDisposable
     private readonly string _phase;
     private readonly PeerId? _peer;
     private long _bytesSinceProgress;
-
-    // 0: not expired; 1: the total timeout expired; 2: the stall timeout expired.
     private int _expiryKind;
 
     /// <summary>Starts the deadline's timers.</summary>
@@ -66,7 +66,7 @@ internal sealed class Deadline : IDisposable
     public CancellationToken CallerToken { get; }
 
     /// <summary>Whether the deadline has expired. False if the caller has also cancelled, because cancellation takes precedence.</summary>
-    public bool IsExpired => Volatile.Read(ref _expiryKind) != 0 && !CallerToken.IsCancellationRequested;
+    public bool IsExpired => Volatile.Read(ref _expiryKind) != NotExpired && !CallerToken.IsCancellationRequested;
 
     /// <summary>The close code for a link whose deadline expires. Null means the protocol's timeout code.</summary>
     public CloseCode? TimeoutCloseCode { get; init; }
@@ -80,7 +80,7 @@ internal sealed class Deadline : IDisposable
         Func<CancellationToken, ValueTask<T>> body,
         CancellationToken cancellationToken)
     {
-        using var deadline = new Deadline(timeProvider, timeout, phase, peer, null, cancellationToken);
+        using var deadline = new Deadline(timeProvider, timeout, phase, peer, stallTimeout: null, cancellationToken);
         try
         {
             return await body(deadline.Token).ConfigureAwait(false);
@@ -107,7 +107,7 @@ internal sealed class Deadline : IDisposable
     }
 
     public MosaikTimeoutException ToException(Exception? cause = null) =>
-        new(_phase, _peer, Volatile.Read(ref _expiryKind) == 1 ? _totalTimeout : _stallTimeout, cause);
+        new(_phase, _peer, Volatile.Read(ref _expiryKind) == TotalTimeoutExpired ? _totalTimeout : _stallTimeout, cause);
 
     public void Dispose()
     {
@@ -116,12 +116,11 @@ internal sealed class Deadline : IDisposable
         _source.Dispose();
     }
 
-    private static TimeSpan Clamp(TimeSpan timeout) =>
-        timeout < TimeSpan.Zero ? TimeSpan.Zero : timeout > MaxTimerDelay ? MaxTimerDelay : timeout;
+    private static TimeSpan Clamp(TimeSpan timeout) => TimeSpan.FromTicks(Math.Clamp(timeout.Ticks, 0, MaxTimerDelay.Ticks));
 
-    private void Expire(bool isTotal)
+    private void Expire(int kind)
     {
-        if (Interlocked.CompareExchange(ref _expiryKind, isTotal ? 1 : 2, 0) != 0)
+        if (Interlocked.CompareExchange(ref _expiryKind, kind, NotExpired) != NotExpired)
             return;
         try
         {

@@ -40,6 +40,7 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
                 _waiters.Remove((peer, wake));
         }
 
+        // The attempt is reserved, but the limit across all peers may still delay it. A new signal is never set, so this is a plain sleep.
         if (delay > TimeSpan.Zero)
             await new Signal(scheduler, timeProvider).WaitAsync(delay, cancellationToken).ConfigureAwait(false);
     }

@@ -12,30 +12,17 @@ namespace Mosaik.Networking.Driver;
 /// Permits are granted in FIFO order, except that a request is skipped while its peer has used up its share. Waiting for a permit pauses
 /// the read, which applies backpressure to the peer.
 /// </remarks>
-internal sealed class FrameBudget
+internal sealed class FrameBudget(long capacity, TaskScheduler scheduler, long perPeerShare = 0)
 {
     /// <summary>The number of bytes of a frame that may be read without a permit.</summary>
     internal const int PermitThreshold = 1024 * 1024;
 
     private readonly Lock _lock = new();
-    private readonly TaskScheduler _scheduler;
-    private readonly long _perPeerShare;
     private readonly Dictionary<PeerId, long> _grantedBytesByPeer = [];
     private readonly LinkedList<Request> _requests = [];
-    private long _availableBytes;
+    private long _availableBytes = capacity;
 
-    /// <summary>
-    /// Creates a budget of <paramref name="capacity"/> bytes. A peer may hold several permits that total up to <paramref name="perPeerShare"/>
-    /// bytes.
-    /// </summary>
-    public FrameBudget(long capacity, TaskScheduler scheduler, long perPeerShare = 0)
-    {
-        _perPeerShare = perPeerShare;
-        Capacity = _availableBytes = capacity;
-        _scheduler = scheduler;
-    }
-
-    public long Capacity { get; }
+    public long Capacity { get; } = capacity;
 
     /// <summary>The number of bytes not currently granted.</summary>
     public long AvailableBytes
@@ -50,7 +37,7 @@ internal sealed class FrameBudget
     public async ValueTask<Permit> AcquireAsync(PeerId peer, long frameLength, CancellationToken cancellationToken)
     {
         // A request above the capacity gets the whole budget. The protocols' frame limits are lower anyway.
-        var request = new Request(peer, Math.Min(frameLength, Capacity), new Completion(_scheduler));
+        var request = new Request(peer, Math.Min(frameLength, Capacity), new Completion(scheduler));
         LinkedListNode<Request> node;
         lock (_lock)
         {
@@ -99,7 +86,7 @@ internal sealed class FrameBudget
         while (node is not null)
         {
             var (request, next) = (node.Value, node.Next);
-            if (!_grantedBytesByPeer.TryGetValue(request.Peer, out var grantedBytes) || grantedBytes + request.Bytes <= _perPeerShare)
+            if (!_grantedBytesByPeer.TryGetValue(request.Peer, out var grantedBytes) || grantedBytes + request.Bytes <= perPeerShare)
             {
                 if (request.Bytes > _availableBytes)
                     return; // later requests must not overtake a request that is waiting for memory

@@ -11,13 +11,10 @@ namespace Mosaik.Networking.Driver;
 /// <summary>
 /// A transport decorator that returns only connections whose peer has proved that it has the network key
 /// (docs/protocol/links.md#the-network-key). It sits below all protocols, so no protocol can skip the check. The client sends an offer (a
-/// fixed marker followed by its proofs), and the server responds with its own proof.
+/// fixed marker followed by its proofs), and the server responds with its own proof. The network key is a secret that all nodes share. Each
+/// proof covers a channel binding (TLS keying material and both node ids), so it cannot be replayed on another connection.
 /// </summary>
-/// <param name="inner">The underlying transport, which the node owns.</param>
-/// <param name="key">The network key that both sides must have.</param>
-/// <param name="context">The node's link context.</param>
-/// <param name="tasks">Background tasks that are awaited when the node stops.</param>
-/// <param name="faults">Records rejected peers.</param>
+/// <remarks>The node owns <paramref name="inner"/>. Rejected peers are recorded in <paramref name="faults"/>.</remarks>
 internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, LinkContext context, TaskSet tasks, ContactFaults faults) : ITransport
 {
     /// <summary>
@@ -91,7 +88,8 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
         var connection = await connectTask.ConfigureAwait(false);
         try
         {
-            var (binding, response) = (GetChannelBinding(connection), new byte[NetworkKey.ProofLength]);
+            var binding = GetChannelBinding(connection);
+            var response = new byte[NetworkKey.ProofLength];
             var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
             await stream.WriteAsync(key.CreateOffer(binding), completeWrites: true, token).ConfigureAwait(false);
             if (await TryReadExactlyToEndAsync(stream, response, token).ConfigureAwait(false) && key.VerifyResponse(binding, response))
@@ -99,6 +97,7 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
         }
         catch (TransportException e) when (e.CloseInfo?.RemoteCode is { } code && (code == CloseCode.WrongKey || code == CloseCode.ProtocolViolation))
         {
+            // A server without a key reads the offer as an invalid message, and closes with ProtocolViolation.
             throw RefuseWithException(connection, code == CloseCode.WrongKey ? DifferentKeyReason : NoKeyReason);
         }
         catch
@@ -179,13 +178,12 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     {
         var offer = new byte[NetworkKey.OfferLength];
         var stream = await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional, token).ConfigureAwait(false);
-        if (!await TryReadExactlyAsync(stream, offer.AsMemory(..NetworkKey.MarkerLength), token).ConfigureAwait(false) || !NetworkKey.StartsWithMarker(offer))
+        var isMarkerComplete = await TryReadExactlyAsync(stream, offer.AsMemory(..NetworkKey.MarkerLength), token).ConfigureAwait(false);
+        if (!isMarkerComplete || !NetworkKey.StartsWithMarker(offer))
             return NoKeyReason;
-        if (!await TryReadExactlyToEndAsync(stream, offer.AsMemory(NetworkKey.MarkerLength), token).ConfigureAwait(false)
-            || key.CreateResponse(GetChannelBinding(connection), offer) is not { } response)
-        {
+        var isOfferComplete = await TryReadExactlyToEndAsync(stream, offer.AsMemory(NetworkKey.MarkerLength), token).ConfigureAwait(false);
+        if (!isOfferComplete || key.CreateResponse(GetChannelBinding(connection), offer) is not { } response)
             return DifferentKeyReason;
-        }
 
         await stream.WriteAsync(response, completeWrites: true, token).ConfigureAwait(false);
         try
@@ -231,7 +229,8 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     {
         connection.Abort(CloseCode.WrongKey, "the network has a key, and all its nodes need the same one");
         context.Metrics.OnRefused("wrong key");
-        var kind = !connection.IsDialler ? ContactFaultKind.CallerRefused : problem == NoKeyReason ? ContactFaultKind.PeerHasNoKey : ContactFaultKind.DifferentKey;
+        var outboundKind = problem == NoKeyReason ? ContactFaultKind.PeerHasNoKey : ContactFaultKind.DifferentKey;
+        var kind = connection.IsDialler ? outboundKind : ContactFaultKind.CallerRefused;
         faults.Report(new ContactFault(kind, connection.RemoteAddress.ToString()) { Peer = connection.RemoteId });
         if (_logLimiter.ShouldLog(problem, out var suppressed))
             LogRefused(context.Logger, connection.RemoteId, connection.RemoteAddress, problem, suppressed);

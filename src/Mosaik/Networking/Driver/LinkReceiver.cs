@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>The receiving half of a link. Only one receive may be pending at a time.</summary>
+/// <summary>The receiving half of a link (a QUIC stream of length-prefixed frames). Only one receive may be pending at a time.</summary>
 /// <remarks>
 /// One transport read may contain many frames. After <see cref="ReceiveAsync(CancellationToken)"/>, <see cref="TryReceive"/> returns the
 /// remaining frames without waiting. A payload is valid until the next call. To bound memory, reading a frame beyond its first MiB waits
@@ -143,7 +143,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
         BeginReceive();
         ReleasePermit();
         if (token.IsCancellationRequested || _frames.TryRead(MaxPayload, out var payload) != FrameStatus.Complete)
-            return ReadAsync(deadline, token);
+            return ReadAsync(deadline, token); // calls EndReceive when it completes
         _bytesPendingInMetrics += payload.Length;
         EndReceive();
         return new ValueTask<ReadOnlyMemory<byte>>(payload);
@@ -159,6 +159,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
             token.ThrowIfCancellationRequested();
             while (true)
             {
+                // Drop the rest of a skipped oversized frame, and then look for a complete frame in the buffer.
                 bytesToSkip -= _frames.Discard(bytesToSkip);
                 var payload = default(ReadOnlyMemory<byte>);
                 var status = bytesToSkip > 0 ? FrameStatus.Incomplete : _frames.TryRead(MaxPayload, out payload);
@@ -179,6 +180,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
                     continue;
                 }
 
+                // More bytes are needed. Read a large frame only up to the threshold, and then wait for a memory permit.
                 var memory = _frames.GetMemory();
                 if (_largeFramePermit is null && _frames.DeclaredLength is { } declaredLength and > FrameBudget.PermitThreshold
                     && State.Context.GetFrameBudget(State.Protocol) is { } budget)
@@ -193,8 +195,9 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
                         _largeFramePermit = await budget.AcquireAsync(State.RemoteId, declaredLength, token).ConfigureAwait(false);
                         if (deadline is null)
                         {
-                            deadline = largeFrameDeadline = new Deadline(
-                                State.Context.TimeProvider, LargeFrameTotalTimeout, "Receiving a large message", State.RemoteId, LargeFrameStallTimeout, token);
+                            // Without a deadline, a stalled sender could hold the permit forever.
+                            deadline = largeFrameDeadline = new Deadline(State.Context.TimeProvider, LargeFrameTotalTimeout,
+                                "Receiving a large message", State.RemoteId, LargeFrameStallTimeout, token);
                             token = largeFrameDeadline.Token;
                         }
                     }

@@ -4,7 +4,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>The sending half of a link. Only one send may be pending at a time.</summary>
+/// <summary>The sending half of a link (a QUIC stream of length-prefixed frames). Only one send may be pending at a time.</summary>
 internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
 {
     /// <summary>Under a deadline, large writes are split into slices of this size so that progress can be reported.</summary>
@@ -112,7 +112,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
             var frames = _writer.WrittenMemory;
             if (deadline is null || frames.Length <= SliceBytes)
             {
-                await State.Stream.WriteAsync(frames, false, token).ConfigureAwait(false);
+                await State.Stream.WriteAsync(frames, completeWrites: false, token).ConfigureAwait(false);
                 deadline?.OnProgress(frames.Length);
             }
             else
@@ -120,7 +120,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
                 for (var offset = 0; offset < frames.Length; offset += SliceBytes)
                 {
                     var slice = frames.Slice(offset, Math.Min(SliceBytes, frames.Length - offset));
-                    await State.Stream.WriteAsync(slice, false, token).ConfigureAwait(false);
+                    await State.Stream.WriteAsync(slice, completeWrites: false, token).ConfigureAwait(false);
                     deadline.OnProgress(slice.Length);
                 }
             }
@@ -145,7 +145,7 @@ internal sealed class LinkSender(LinkState state, int maxPayload) : IDisposable
     {
         try
         {
-            await State.Stream.WriteAsync(frames, false, token).ConfigureAwait(false);
+            await State.Stream.WriteAsync(frames, completeWrites: false, token).ConfigureAwait(false);
             State.Context.Metrics.OnSent(payloadBytes);
             State.SampleRtt();
         }

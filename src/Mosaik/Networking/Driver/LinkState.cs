@@ -100,8 +100,8 @@ internal sealed class LinkState
         var lastSampledAt = Volatile.Read(ref _rttSampledAt);
         if (lastSampledAt != 0 && Context.TimeProvider.GetElapsedTime(lastSampledAt, now) < RttInterval)
             return;
-        if (Interlocked.CompareExchange(ref _rttSampledAt, now == 0 ? 1 : now, lastSampledAt) == lastSampledAt
-            && Connection.Rtt is { } rtt)
+        var wonRace = Interlocked.CompareExchange(ref _rttSampledAt, now == 0 ? 1 : now, lastSampledAt) == lastSampledAt;
+        if (wonRace && Connection.Rtt is { } rtt)
             observer(RemoteId, rtt);
     }
 

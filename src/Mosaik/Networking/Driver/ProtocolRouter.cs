@@ -47,13 +47,7 @@ internal sealed class ProtocolRouter(
     /// <summary>Starts accepting connections. Unregistered protocol names are rejected during the handshake.</summary>
     public void Start()
     {
-        _routes = _handlers
-            .SelectMany(h =>
-            {
-                var route = new Route(h.Key, h.Value, new ConnectionSlots(h.Key, context.Scheduler));
-                return h.Key.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route));
-            })
-            .ToFrozenDictionary(StringComparer.Ordinal);
+        _routes = _handlers.SelectMany(entry => CreateRoutes(entry.Key, entry.Value)).ToFrozenDictionary(StringComparer.Ordinal);
         _acceptedAlpn.AddRange(WireProtocol.All.Where(_handlers.ContainsKey).SelectMany(p => p.AcceptedAlpn));
         transport.SetAcceptedAlpn([.. _acceptedAlpn]);
         _acceptLoop = context.Scheduler.Start(RunAcceptLoopAsync);
@@ -70,8 +64,7 @@ internal sealed class ProtocolRouter(
                 throw new NetworkClosedException();
             if (_routes.ContainsKey(protocol.Alpn))
                 return false;
-            var route = new Route(protocol, handler, new ConnectionSlots(protocol, context.Scheduler));
-            _routes = _routes.Concat(protocol.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route))).ToFrozenDictionary(StringComparer.Ordinal);
+            _routes = _routes.Concat(CreateRoutes(protocol, handler)).ToFrozenDictionary(StringComparer.Ordinal);
             _acceptedAlpn.AddRange(protocol.AcceptedAlpn.Reverse()); // a peer that offers several names gets the first in this list
             transport.SetAcceptedAlpn([.. _acceptedAlpn]);
             return true;
@@ -108,6 +101,12 @@ internal sealed class ProtocolRouter(
         await _acceptLoop.ConfigureAwait(false);
         await _connectionTasks.WhenEmptyAsync().ConfigureAwait(false);
         _acceptCancellation.Dispose();
+    }
+
+    private IEnumerable<KeyValuePair<string, Route>> CreateRoutes(WireProtocol protocol, IProtocolHandler handler)
+    {
+        var route = new Route(protocol, handler, new ConnectionSlots(protocol, context.Scheduler));
+        return protocol.AcceptedAlpn.Select(alpn => KeyValuePair.Create(alpn, route)); // all names share one connection limit
     }
 
     private async Task RunAcceptLoopAsync()

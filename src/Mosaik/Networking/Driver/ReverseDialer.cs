@@ -20,10 +20,6 @@ internal sealed class ReverseDialer(ITransport transport, TimeProvider timeProvi
     private readonly HashSet<PeerId> _activePeers = [];
 
     /// <summary>Keeps connecting to a peer while it has any relayed inbound connection to this node. At most one loop runs per peer.</summary>
-    /// <param name="peer">The peer.</param>
-    /// <param name="isRelayed">Returns whether the peer has a relayed inbound connection.</param>
-    /// <param name="addresses">Returns the peer's currently known addresses.</param>
-    /// <param name="cancellationToken">Stops the loop.</param>
     public async Task RunAsync(
         PeerId peer, Func<bool> isRelayed, Func<IReadOnlyList<TransportAddress>> addresses, CancellationToken cancellationToken)
     {

@@ -8,7 +8,7 @@ namespace Mosaik.Networking.Frames;
 /// Thread-safe. Frames are reused in LIFO order for CPU cache locality. Once the pool has grown to the peak number of frames in use,
 /// neither renting nor returning allocates.
 /// </remarks>
-internal sealed class FramePool
+internal sealed class FramePool(ArrayPool<byte>? largeBuffers = null, int maxFrames = FramePool.DefaultMaxFrames)
 {
     /// <summary>The default capacity, which amounts to about 5 MB.</summary>
     private const int DefaultMaxFrames = 8192;
@@ -21,22 +21,12 @@ internal sealed class FramePool
 
     private readonly Lock _lock = new();
     private readonly List<SharedFrame> _freeFrames = [];
-    private readonly ArrayPool<byte> _largeBuffers;
-    private readonly int _maxFrames;
+    private readonly ArrayPool<byte> _largeBuffers = largeBuffers ?? ArrayPool<byte>.Shared; // for messages that outgrow a frame's own buffer
 
     /// <summary>The process-wide pool, for messages that no single node owns.</summary>
     public static FramePool Shared { get; } = new();
 
-    /// <summary>
-    /// Creates an empty pool. Large messages rent from <paramref name="largeBuffers"/>, or from the shared array pool if it is null.
-    /// </summary>
-    public FramePool(ArrayPool<byte>? largeBuffers = null, int maxFrames = DefaultMaxFrames)
-    {
-        _largeBuffers = largeBuffers ?? ArrayPool<byte>.Shared;
-        _maxFrames = maxFrames;
-    }
-
-    /// <summary>Rents an empty frame with one reference. The caller writes the payload and then seals the frame.</summary>
+    /// <summary>Rents an empty frame with one reference. The caller writes the payload, and then calls Seal to add the length prefix.</summary>
     public SharedFrame Rent()
     {
         SharedFrame frame = null!; // stays null if the pool is empty
@@ -65,7 +55,7 @@ internal sealed class FramePool
     public void Return(ReadOnlySpan<SharedFrame> frames)
     {
         lock (_lock)
-            _freeFrames.AddRange(frames[..Math.Min(frames.Length, _maxFrames - _freeFrames.Count)]);
+            _freeFrames.AddRange(frames[..Math.Min(frames.Length, maxFrames - _freeFrames.Count)]);
     }
 
     private SharedFrame PrepareFrame(SharedFrame? frame)
@@ -79,7 +69,8 @@ internal sealed class FramePool
     {
         if (cache.Count > 0)
             cache.Pool?.Return(cache.Frames.AsSpan(0, cache.Count));
-        (cache.Pool, cache.Count) = (this, TakeFreeFrames(cache.Frames));
+        cache.Count = TakeFreeFrames(cache.Frames);
+        cache.Pool = this;
     }
 
     private int TakeFreeFrames(Span<SharedFrame> frames)

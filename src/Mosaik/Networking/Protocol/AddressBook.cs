@@ -6,17 +6,15 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Networking.Protocol;
 
 /// <summary>
-/// Stores the known addresses of peers, each with a source and an expiry. The addresses are used only for connecting, and are never
-/// published. A path is an address that a connection has used. All times are monotonic.
+/// Stores the addresses at which this node can try to connect to each peer. The addresses are never published. Each has an expiry and a
+/// source: the configuration (Explicit), the entry that the peer has signed and published (Signed), a "path" that a connection has used,
+/// or a "hint" from gossip, the DHT or mDNS.
 /// </summary>
 /// <remarks>
-/// <para>The class performs no I/O: the caller passes the current time and must hold a lock. Addresses of the same peer and source are
-/// merged, and each address expires separately. Addresses from gossip, the DHT and mDNS are called hints, and their number is limited per
-/// peer and source. The number of peers known only from hints or past connections is also limited; the least recently updated peer is
-/// evicted first.</para> <para>Addresses in the peer catalog are looked up on demand, because copies of them would take up most of the
-/// book's memory.</para> <para><see cref="Resolve"/> returns current or recent paths first, and then the other addresses ordered by source.
-/// Expired addresses are never returned. They are removed when their peer is updated, or by a sweep of all peers. An update triggers a
-/// sweep if 30 s or <see cref="MaxChangesBetweenSweeps"/> updates have passed since the last sweep.</para>
+/// <para>The class performs no I/O: the caller passes the current monotonic time and must hold a lock.</para>
+/// <para>To bound memory, the addresses per peer and source are limited. So is the number of peers without an open connection or an
+/// explicit address; the least recently updated one is evicted. Signed entries that are in the catalog (the membership list) are looked up
+/// on demand instead of copied. Expired addresses are removed when their peer is updated, and by an occasional sweep of all peers.</para>
 /// </remarks>
 internal sealed class AddressBook
 {
@@ -111,21 +109,23 @@ internal sealed class AddressBook
     }
 
     /// <summary>Returns the most recent unexpired path to the peer, preferring open connections.</summary>
-    public TransportAddress? GetLastPath(PeerId peer, TimeSpan now) => !_peers.TryGetValue(peer, out var entry) ? null : entry.Items
-        .Where(i => i.Source is OutboundPathSource or (int)AddressSource.Inbound && i.IsUnexpired(now))
+    public TransportAddress? GetLastPath(PeerId peer, TimeSpan now) => _peers.GetValueOrDefault(peer)?.Items
+        .Where(i => (i.Source is OutboundPathSource or (int)AddressSource.Inbound) && i.IsUnexpired(now))
         .OrderByDescending(static i => i.OpenConnectionCount > 0).ThenByDescending(static i => i.Updated)
         .FirstOrDefault()?.Address;
 
     /// <summary>Returns at most <see cref="MaxResolvedAddresses"/> addresses of the peer, best first.</summary>
     public IReadOnlyList<TransportAddress> Resolve(PeerId peer, TimeSpan now)
     {
-        // Never is TimeSpan.MaxValue, so catalog addresses sort as the most recently updated of their source.
-        var catalogAddresses = CatalogLookup(peer).Where(IsUsable).Select(static a => (Source: (int)AddressSource.Signed, Updated: Never, Address: a));
+        // Outbound paths and open connections come first, then the sources in enum order. Within a source, newer addresses come first,
+        // and catalog addresses count as the newest.
+        var catalogAddresses = CatalogLookup(peer).Where(IsUsable)
+            .Select(static address => (Rank: (int)AddressSource.Signed, Updated: TimeSpan.MaxValue, Address: address));
         var storedAddresses = !_peers.TryGetValue(peer, out var entry) ? [] : entry.Items
             .Where(i => i.IsUnexpired(now))
-            .Select(static i => (Source: i.Source == OutboundPathSource || i.OpenConnectionCount > 0 ? OutboundPathSource : i.Source, i.Updated, i.Address));
+            .Select(static i => (Rank: i.OpenConnectionCount > 0 ? OutboundPathSource : i.Source, i.Updated, i.Address));
         return [.. catalogAddresses.Concat(storedAddresses)
-            .OrderBy(static i => i.Source)
+            .OrderBy(static i => i.Rank)
             .ThenByDescending(static i => i.Updated)
             .Select(static i => i.Address)
             .Distinct()
@@ -169,7 +169,8 @@ internal sealed class AddressBook
     /// <summary>Evicts the oldest addresses of a source that exceeds its limit. A hint source keeps only its newest relay.</summary>
     private static void EvictExcessAddresses(PeerAddressList entry, int source, bool isRelay)
     {
-        var limit = !IsHint(source) ? MaxAddresses : isRelay ? 1 : MaxHintAddresses;
+        var hintLimit = isRelay ? 1 : MaxHintAddresses;
+        var limit = IsHint(source) ? hintLimit : MaxAddresses;
         while (true)
         {
             StoredAddress? oldest = null;
@@ -177,7 +178,7 @@ internal sealed class AddressBook
             for (var i = 0; i < entry.Items.Count - 1; i++) // skip the last item, which was just added
             {
                 var item = entry.Items[i];
-                if (item.Source != source || item.Address is TransportAddress.Relay != isRelay)
+                if (item.Source != source || (item.Address is TransportAddress.Relay) != isRelay) // relays and UDP addresses count separately
                     continue;
                 count++;
                 if (item.OpenConnectionCount == 0 && (oldest is null || item.Updated < oldest.Updated))

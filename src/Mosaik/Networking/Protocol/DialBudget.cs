@@ -32,6 +32,7 @@ internal sealed class DialBudget
     private TimeSpan _refilledAt;
 
     /// <summary>Returns the time until the next attempt to a peer is allowed, or zero if it is allowed now.</summary>
+    /// <remarks>Each attempt adds one interval to the time until the burst is restored. That time must stay within one full burst.</remarks>
     public TimeSpan GetPeerDelay(PeerId peer, TimeSpan now) =>
         TimeMath.Max(TimeSpan.Zero, GetTimeUntilRestored(peer, now) - (PeerInterval * (PeerBurstSize - 1)));
 

@@ -10,7 +10,12 @@ namespace Mosaik.Networking.Protocol;
 /// bytes actually received, never with the declared length, which is checked against the limit as soon as the header is complete. The
 /// buffer starts small, doubles when full, and shrinks after a large frame. The caller handles I/O and timeouts.</para>
 /// </remarks>
-internal sealed class FrameBuffer : IDisposable
+/// <param name="pool">The pool to rent from, on first use. Null means the shared pool.</param>
+/// <param name="initialCapacity">The size of the first buffer.</param>
+/// <param name="maxRetainedCapacity">The largest size kept while empty. Up to this size, the buffer grows whenever a read fills it.</param>
+internal sealed class FrameBuffer(
+    ArrayPool<byte>? pool = null, int initialCapacity = FrameBuffer.InitialCapacity, int maxRetainedCapacity = FrameBuffer.MaxRetainedCapacity)
+    : IDisposable
 {
     internal const int HeaderLength = 4;
 
@@ -19,27 +24,13 @@ internal sealed class FrameBuffer : IDisposable
     /// <summary>The largest buffer that is retained while empty. A read of this size can hold a whole batch.</summary>
     internal const int MaxRetainedCapacity = 64 * 1024;
 
-    private readonly ArrayPool<byte> _pool;
-    private readonly int _initialCapacity;
-    private readonly int _maxRetainedCapacity;
+    private readonly ArrayPool<byte> _pool = pool ?? ArrayPool<byte>.Shared;
+    private readonly int _initialCapacity = initialCapacity;
+    private readonly int _maxRetainedCapacity = maxRetainedCapacity;
     private byte[] _buffer = [];
     private int _start;
     private int _end;
     private bool _wasFilled;
-
-    /// <summary>Creates an empty buffer. No memory is rented until it is used.</summary>
-    /// <param name="pool">The pool to rent from. Null means the shared pool.</param>
-    /// <param name="initialCapacity">The size of the first buffer.</param>
-    /// <param name="maxRetainedCapacity">
-    /// The largest size that the buffer keeps while empty. Up to this size, the buffer also grows whenever a read fills it.
-    /// </param>
-    public FrameBuffer(
-        ArrayPool<byte>? pool = null, int initialCapacity = InitialCapacity, int maxRetainedCapacity = MaxRetainedCapacity)
-    {
-        _pool = pool ?? ArrayPool<byte>.Shared;
-        _initialCapacity = initialCapacity;
-        _maxRetainedCapacity = maxRetainedCapacity;
-    }
 
     /// <summary>The number of bytes received but not yet consumed.</summary>
     public int BufferedBytes => _end - _start;

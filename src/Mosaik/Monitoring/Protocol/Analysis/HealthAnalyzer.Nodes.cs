@@ -4,61 +4,76 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for nodes that are down or cannot reach each other. Explained nodes and groups are already part of an earlier rule's problem. A
-// group with Quorum == 0 needs no quorum or, if it has a MissingVotersText, is not bootstrapped yet. A group with a Store is a collection.
+// Health rules for nodes that are down or cannot reach each other. Each rule reads _overview, the network as seen by the watcher (the node
+// that runs this analysis), and adds at most one Problem(level, summary, cause, impact, fix). A problem's Subjects are the Raft groups and
+// streams that it affects. A node or group is "explained" if an earlier rule has reported it, and is not reported again.
+// A "degraded" group is missing voters but still has its quorum. A group with Quorum == 0 needs no quorum or is not bootstrapped yet.
 internal sealed partial class HealthAnalyzer
 {
     private const string CheckNetworkHint = "check firewalls, network policies and routes";
 
-    /// <summary>
-    /// Reports a single problem and returns true if all nodes have stopped responding. In that case the watcher (the monitoring node) has
-    /// probably lost its own connection.
-    /// </summary>
+    /// <summary>If no node responds, reports that the watcher has probably lost its own connection, and returns true.</summary>
     private bool TryReportIsolatedWatcher()
     {
         var nodes = _overview.Nodes;
-        if (nodes.Count < 2 || !nodes.All(static node => node.Outage?.Why is OutageReason.NoResponse or OutageReason.NoAddress) || nodes.All(node => _explainedNodes.Contains(node.Id)))
+        var areAllUnreachable = nodes.All(static node => node.Outage?.Why is OutageReason.NoResponse or OutageReason.NoAddress);
+        if (nodes.Count < 2 || !areAllUnreachable || nodes.All(node => _explainedNodes.Contains(node.Id)))
             return false;
         _problems.Add(new Problem(
             Level.Degraded,
             "No node answers.",
-            $"All {nodes.Count} nodes have stopped answering. It is more likely that {_overview.WatcherName} has lost its connection than that all of them have failed.",
+            $"All {nodes.Count} nodes have stopped answering. "
+                + $"It is more likely that {_overview.WatcherName} has lost its connection than that all of them have failed.",
             "The current state of the network is unknown.",
             "Check the network connection of this host, or run the command on another host.")
         { Code = "node-unreachable", Since = nodes.Max(static node => node.Outage?.Since) });
         return true;
     }
 
+    /// <summary>Reports broken paths: pairs of running nodes whose probes to each other fail.</summary>
     private void FindPartition()
     {
-        if (_brokenPaths.FailingProbes.All(path => _explainedNodes.Contains(path.From) || _explainedNodes.Contains(path.To)))
+        var failingProbes = _brokenPaths.FailingProbes;
+        if (failingProbes.All(path => _explainedNodes.Contains(path.From) || _explainedNodes.Contains(path.To)))
             return;
-        var sides = _brokenPaths.FindPartitionSides();
-        var partitionedGroups = _overview.Groups.Where(group => _brokenPaths.FailingProbes.Any(path => IsMember(group, path.From) && IsMember(group, path.To))).ToList();
-        var (groupsWithoutQuorum, degradedGroups) = (partitionedGroups.FindAll(LacksQuorum), partitionedGroups.FindAll(IsDegraded));
-        var splitBrainGroups = sides.Count == 0 ? [] : partitionedGroups.FindAll(static group => group.Quorum == 0 && group.MissingVotersText is null);
-        var streams = _overview.Streams.Where(stream => stream.Consumers.Any(c => stream.Producers.Any(p => _brokenPaths.IsBrokenBetween(p, c.Node)))).ToList();
+        var sides = _brokenPaths.FindPartitionSides(); // empty if the broken paths do not divide the nodes cleanly
+        var partitionedGroups = _overview.Groups
+            .Where(group => failingProbes.Any(path => IsMember(group, path.From) && IsMember(group, path.To))).ToList();
+        var groupsWithoutQuorum = partitionedGroups.FindAll(LacksQuorum);
+
+        // A group that needs no quorum accepts writes on every side. With a MissingVotersText, the group is only waiting to bootstrap.
+        var splitBrainGroups = sides.Count == 0 ? [] : partitionedGroups.FindAll(static group => group is { Quorum: 0, MissingVotersText: null });
+        var splitCollections = splitBrainGroups.FindAll(static group => group.Store is not null);
+        var splitStateMachines = splitBrainGroups.FindAll(static group => group.Store is null);
+        var streams = _overview.Streams
+            .Where(stream => stream.Consumers.Any(c => stream.Producers.Any(p => _brokenPaths.IsBrokenBetween(p, c.Node)))).ToList();
+
+        static string AcceptWrites(List<GroupView> groups, string ending) =>
+            FormatGroupSentence(groups, singular: $"accepts writes {ending}", plural: $"accept writes {ending}");
         var impact = Phrases.JoinSentences(
             FormatGroupSentence(groupsWithoutQuorum, "cannot accept writes: no side has a quorum.", "cannot accept writes: no side has a quorum."),
-            FormatGroupSentence(splitBrainGroups.FindAll(static group => group.Store is not null), "accepts writes on each side; they are merged when the partition heals.", "accept writes on each side; they are merged when the partition heals."),
-            FormatGroupSentence(splitBrainGroups.FindAll(static group => group.Store is null), "accepts writes on each side (split brain); only one side's writes will be kept.", "accept writes on each side (split brain); only one side's writes will be kept."),
-            FormatGroupSentence(degradedGroups, "accepts writes only on the side that has a quorum.", "accept writes only on the side that has a quorum."),
-            streams.Count == 0 ? "" : $"Messages of {Phrases.FormatList(streams.Select(static stream => stream.Name))} do not reach the other side.");
+            AcceptWrites(splitCollections, "on each side; they are merged when the partition heals."),
+            AcceptWrites(splitStateMachines, "on each side (split brain); only one side's writes will be kept."),
+            AcceptWrites(partitionedGroups.FindAll(IsDegraded), "only on the side that has a quorum."),
+            streams.Count == 0 ? "" : $"Messages of {Phrases.FormatList(streams.Select(static s => s.Name))} do not reach the other side.");
+
         var (summary, parties, isPartition) = DescribePartition(sides);
-        var level = isPartition || groupsWithoutQuorum.Count + splitBrainGroups.Count > 0 ? Level.Unhealthy : Level.Degraded;
-        var reason = _brokenPaths.FailingProbes.Max(static path => path.Reason);
+        var mostSpecificReason = failingProbes.Max(static path => path.Reason);
+        var cause = mostSpecificReason == OutageReason.NoResponse
+            ? "Requests between these nodes time out."
+            : $"When one node connects to the other, {Phrases.DescribeOutage(mostSpecificReason)}.";
+
+        // If a single node is cut off from several others, the problem lists only that node.
+        var isolatedSide = !isPartition && _brokenPaths.Count > 1 ? sides.Find(static side => side.Count == 1) : null;
         _problems.Add(new Problem(
-            level,
+            isPartition || groupsWithoutQuorum.Count + splitBrainGroups.Count > 0 ? Level.Unhealthy : Level.Degraded,
             summary,
-            (reason == OutageReason.NoResponse ? "Requests between these nodes time out." : $"When one node connects to the other, {Phrases.DescribeOutage(reason)}.")
-                + $" The nodes are running: they answer {_overview.WatcherName} or other nodes.",
+            $"{cause} The nodes are running: they answer {_overview.WatcherName} or other nodes.",
             impact.Length > 0 ? impact : "No group or stream currently needs this connection.",
             $"Allow UDP between {parties}: {CheckNetworkHint}. Alternatively, configure a relay that all nodes can reach.")
         {
-            Since = _brokenPaths.FailingProbes.Min(static path => path.Since),
-            Nodes = sides.Find(static side => side.Count == 1) is { } isolatedNode && !isPartition && _brokenPaths.Count > 1
-                ? isolatedNode
-                : [.. _brokenPaths.FailingProbes.SelectMany(static path => new[] { path.From, path.To }).Distinct()],
+            Since = failingProbes.Min(static path => path.Since),
+            Nodes = isolatedSide ?? [.. failingProbes.SelectMany(static path => new[] { path.From, path.To }).Distinct()],
             Subjects =
             [
                 .. ToSubjects(groupsWithoutQuorum.Concat(splitBrainGroups), Level.Unhealthy), .. ToSubjects(partitionedGroups, Level.Degraded),
@@ -81,15 +96,21 @@ internal sealed partial class HealthAnalyzer
                 : ($"{Phrases.FormatCount(_brokenPaths.Count)} pairs of nodes cannot reach each other, for example {first}.", "those nodes", false);
         }
 
-        if (sides.Count == 2 && sides.Find(static side => side.Count == 1) is [var isolatedNode] side)
+        if (sides.Count == 2 && sides.Find(static side => side.Count == 1) is { } isolatedSide)
         {
-            var others = FormatNames(sides.Single(other => other != side));
-            return ($"{_overview.GetNodeName(isolatedNode)} cannot reach {others}.", $"{_overview.GetNodeName(isolatedNode)} and the other nodes", false);
+            var others = FormatNames(sides.Single(side => side != isolatedSide));
+            var name = _overview.GetNodeName(isolatedSide[0]);
+            return ($"{name} cannot reach {others}.", $"{name} and the other nodes", IsPartition: false);
         }
 
-        var tags = sides.ConvertAll(currentSide => FindDistinguishingTag(currentSide, sides.Where(other => other != currentSide).SelectMany(static other => other)));
+        // Prefer to name each side after a tag (a node label, such as "eu-west") that only the nodes of that side have.
+        var tags = sides.ConvertAll(side => FindDistinguishingTag(side, sides.Where(other => other != side).SelectMany(static other => other)));
         if (!tags.Contains(null))
-            return ($"The network is partitioned: {Phrases.FormatList(tags.OfType<string>())} cannot reach each other.", Phrases.FormatList(tags.OfType<string>()), true);
+        {
+            var tagList = Phrases.FormatList(tags.OfType<string>());
+            return ($"The network is partitioned: {tagList} cannot reach each other.", tagList, IsPartition: true);
+        }
+
         var nameLists = sides.Select(FormatNames).Order(Phrases.NaturalOrder).ToList();
         return nameLists.Count == 2
             ? ($"The network is partitioned: {nameLists[0]} cannot reach {nameLists[1]}.", "the two sides", true)
@@ -98,20 +119,32 @@ internal sealed partial class HealthAnalyzer
 
     private void FindUnresponsiveNodes()
     {
-        var unresponsiveNodes = _overview.Nodes.Where(node => node.State == NodeState.Unresponsive && !_explainedNodes.Contains(node.Id)).Select(static node => node.Id).ToList();
+        var unresponsiveNodes = _overview.Nodes.Select(static node => node.Id).Where(IsUnresponsive).Except(_explainedNodes).ToList();
         if (unresponsiveNodes.Count == 0)
             return;
-        var affectedGroups = UnexplainedGroups.Where(group => group.Voters.Any(IsUnresponsive) || group.Members.Any(member => IsUnresponsive(member.Node))).ToList();
-        var (groupsWithoutQuorum, degradedGroups) = (affectedGroups.FindAll(group => LacksQuorum(group) && group.Voters.Any(IsUnresponsive)), affectedGroups.FindAll(IsDegraded));
+
+        // Find the groups and streams that depend on these nodes.
+        var affectedGroups = UnexplainedGroups
+            .Where(group => group.Voters.Any(IsUnresponsive) || group.Members.Any(member => IsUnresponsive(member.Node))).ToList();
+        var groupsWithoutQuorum = affectedGroups.FindAll(group => LacksQuorum(group) && group.Voters.Any(IsUnresponsive));
+        var degradedGroups = affectedGroups.FindAll(IsDegraded);
         var groupsWithoutMembers = affectedGroups.FindAll(group => group.Members.All(member => IsUnresponsive(member.Node)));
-        var singleCopyGroups = affectedGroups.FindAll(group => group is { Quorum: 0, IsStored: false } && group.Members.Count(member => !IsUnresponsive(member.Node)) == 1);
-        var streamsWithoutProducer = _overview.Streams.Where(stream => stream.Producers.Count > 0 && stream.Producers.All(IsUnresponsive) && stream.Consumers.Count > 0).ToList();
+        var singleCopyGroups = affectedGroups
+            .FindAll(group => group is { Quorum: 0, IsStored: false } && group.Members.Count(member => !IsUnresponsive(member.Node)) == 1);
+        var streamsWithoutProducer = _overview.Streams
+            .Where(stream => stream is { Producers.Count: > 0, Consumers.Count: > 0 } && stream.Producers.All(IsUnresponsive)).ToList();
+
+        var streamNames = Phrases.FormatList(streamsWithoutProducer.Select(static stream => stream.Name));
+        var streamVerb = Phrases.Pluralize(streamsWithoutProducer.Count, "has", "have");
         var consequences = Phrases.JoinSentences(
             FormatGroupSentence(groupsWithoutMembers, "has no other member.", "have no other member."),
-            streamsWithoutProducer.Count == 0 ? "" : $"{Phrases.FormatList(streamsWithoutProducer.Select(static stream => stream.Name))} {Phrases.Pluralize(streamsWithoutProducer.Count, "has", "have")} no other producer.",
+            streamsWithoutProducer.Count == 0 ? "" : $"{streamNames} {streamVerb} no other producer.",
             DescribeQuorumRisk(degradedGroups),
-            FormatGroupSentence(singleCopyGroups, "is held in memory by a single node; its data is lost if that node fails.", "are held in memory by a single node; their data is lost if that node fails."));
-        var (names, pronoun) = (FormatNames(unresponsiveNodes), Phrases.Pluralize(unresponsiveNodes.Count, "it", "them"));
+            FormatGroupSentence(singleCopyGroups,
+                singular: "is held in memory by a single node; its data is lost if that node fails.",
+                plural: "are held in memory by a single node; their data is lost if that node fails."));
+        var names = FormatNames(unresponsiveNodes);
+        var pronoun = Phrases.Pluralize(unresponsiveNodes.Count, "it", "them");
         var problem = new Problem(
             groupsWithoutMembers.Count + streamsWithoutProducer.Count > 0 ? Level.Unhealthy : Level.Degraded,
             $"{names} {Phrases.Pluralize(unresponsiveNodes.Count, "does", "do")} not answer.",
@@ -125,26 +158,28 @@ internal sealed partial class HealthAnalyzer
             Nodes = unresponsiveNodes,
             Subjects =
             [
-                .. ToSubjects(groupsWithoutQuorum.Concat(groupsWithoutMembers), Level.Unhealthy), .. ToSubjects(degradedGroups.Concat(singleCopyGroups), Level.Degraded),
+                .. ToSubjects(groupsWithoutQuorum.Concat(groupsWithoutMembers), Level.Unhealthy),
+                .. ToSubjects(degradedGroups.Concat(singleCopyGroups), Level.Degraded),
                 .. streamsWithoutProducer.Select(static stream => ((UniqueId)stream.Id, Level.Unhealthy)),
             ],
         };
+
+        // If a group has lost its quorum, that loss becomes the headline, and the unresponsive nodes remain as its cause.
+        var lostVoters = unresponsiveNodes.Where(node => groupsWithoutQuorum.Exists(group => group.Voters.Contains(node)));
         _problems.Add(groupsWithoutQuorum.Count == 0 ? problem : problem with
         {
             Code = "quorum-lost",
             Level = Level.Unhealthy,
             Summary = FormatQuorumLossSummary(groupsWithoutQuorum),
             Impact = Phrases.JoinSentences(FormatQuorumLossImpact(groupsWithoutQuorum), consequences),
-            Fix = FormatQuorumLossFix(groupsWithoutQuorum, [.. unresponsiveNodes.Where(node => groupsWithoutQuorum.Exists(group => group.Voters.Contains(node)))]),
+            Fix = FormatQuorumLossFix(groupsWithoutQuorum, [.. lostVoters]),
         });
     }
 
-    /// <summary>
-    /// Returns the fix for unresponsive nodes. A paused process cannot be distinguished remotely from a failed or unreachable host, so the
-    /// text covers all of these cases.
-    /// </summary>
+    // A paused process cannot be distinguished remotely from a failed or unreachable host, so the text covers all of these cases.
     private string FormatUnresponsiveFix(IReadOnlyList<PeerId> unresponsiveNodes) =>
-        $"Check the {Phrases.Pluralize(unresponsiveNodes.Count, "process", "processes")} of {FormatNames(unresponsiveNodes)}. Resume a process that is paused (SIGSTOP, debugger, frozen container), "
+        $"Check the {Phrases.Pluralize(unresponsiveNodes.Count, "process", "processes")} of {FormatNames(unresponsiveNodes)}. "
+        + "Resume a process that is paused (SIGSTOP, debugger, frozen container), "
         + $"and restart one that hangs or has exited. If it runs normally, UDP does not reach it: {CheckNetworkHint}.";
 
     private bool HaveExited(IReadOnlyList<PeerId> nodes) =>
@@ -154,16 +189,18 @@ internal sealed partial class HealthAnalyzer
     {
         var reasons = unresponsiveNodes.GroupBy(node => _nodes[node].Outage?.Why ?? default).OrderByDescending(static grouping => grouping.Key)
             .Select(grouping => $"{FormatNames(grouping)}: {Phrases.DescribeOutage(grouping.Key, grouping.Count())}.");
-        var tag = unresponsiveNodes.Count > 1 && !HaveExited(unresponsiveNodes) ? FindDistinguishingTag(unresponsiveNodes, _nodes.Keys.Where(node => !IsUnresponsive(node))) : null;
+        var mayShareConnection = unresponsiveNodes.Count > 1 && !HaveExited(unresponsiveNodes);
+        var tag = mayShareConnection ? FindDistinguishingTag(unresponsiveNodes, _nodes.Keys.Where(node => !IsUnresponsive(node))) : null;
         return Phrases.JoinSentences([.. reasons, tag is null ? "" : $"They all have the tag {tag}, so the connection to {tag} may be down."]);
     }
 
     private void FindUnreachableFromWatcher()
     {
-        var unreachableNodes = _overview.Nodes.Where(node => node.State == NodeState.UnreachableFromWatcher && !_explainedNodes.Contains(node.Id)).ToList();
+        var unreachableNodes = _overview.Nodes.Where(n => n.State == NodeState.UnreachableFromWatcher && !_explainedNodes.Contains(n.Id)).ToList();
         if (unreachableNodes.Count == 0)
             return;
-        var (names, pronoun) = (FormatNames(unreachableNodes.Select(static node => node.Id)), Phrases.Pluralize(unreachableNodes.Count, "it", "them"));
+        var names = FormatNames(unreachableNodes.Select(static node => node.Id));
+        var pronoun = Phrases.Pluralize(unreachableNodes.Count, "it", "them");
         _problems.Add(new Problem(
             Level.Degraded,
             $"{names} cannot be reached from this host.",

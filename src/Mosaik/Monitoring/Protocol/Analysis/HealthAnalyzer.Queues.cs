@@ -2,7 +2,8 @@ using Mosaik.Jobs;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for work queues whose jobs are not being processed. A problem with Level.Healthy is only a notice.
+// Health rules for work queues whose jobs are not being processed. Each queue is stored in one Raft group and processed by consumer groups
+// of workers. A rule reports a Problem(level, summary, cause, impact, fix), which is only a notice if the level is Healthy.
 internal sealed partial class HealthAnalyzer
 {
     // How long the oldest job must have waited before missing workers or a backlog count as a problem. The thresholds avoid false alarms
@@ -14,14 +15,16 @@ internal sealed partial class HealthAnalyzer
         if (queue.Bytes >= ConsumerGroupHealth.NearlyFullRatio * queue.MaxBytes)
         {
             yield return new Problem(
-                Level.Degraded, $"The work queue {name} is full or nearly full.", $"It uses {Phrases.FormatCount(queue.Bytes)} of {Phrases.FormatCount(queue.MaxBytes)} bytes.",
+                Level.Degraded, $"The work queue {name} is full or nearly full.",
+                $"It uses {Phrases.FormatCount(queue.Bytes)} of {Phrases.FormatCount(queue.MaxBytes)} bytes.",
                 "Enqueuing waits and then fails when there is no room.", "Add workers, remove dead letters and unused consumer groups, or raise MaxBytes.")
             { Code = "queue-full" };
         }
 
         foreach (var group in queue.ConsumerGroups)
         {
-            var (subject, backlog) = (ConsumerGroupHealth.FormatSubject(name, group), ConsumerGroupHealth.DescribeBacklog(group));
+            var subject = ConsumerGroupHealth.FormatSubject(name, group);
+            var backlog = ConsumerGroupHealth.DescribeBacklog(group);
             if (group.Workers == 0)
             {
                 yield return new Problem(
@@ -34,7 +37,9 @@ internal sealed partial class HealthAnalyzer
             {
                 yield return new Problem(
                     Level.Degraded, $"{subject} has a growing backlog.",
-                    $"{Phrases.FormatRounded(60 * group.EnqueuedPerSecond)} jobs arrive per minute, and {Phrases.FormatRounded(60 * group.CompletedPerSecond)} are completed.", backlog,
+                    $"{Phrases.FormatRounded(60 * group.EnqueuedPerSecond)} jobs arrive per minute, "
+                        + $"and {Phrases.FormatRounded(60 * group.CompletedPerSecond)} are completed.",
+                    backlog,
                     "Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running', and for failing jobs in the log.")
                 { Code = "jobs-backlog" };
             }
@@ -49,7 +54,9 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    private bool IsBacklogExplained(string subject) => _problems.Exists(problem => problem.Code is "jobs-failing" or "jobs-hung" or "jobs-paused" or "jobs-stalled"
+    /// <summary>Whether an earlier problem already gives a cause for the backlog of the consumer group with this display name.</summary>
+    private bool IsBacklogExplained(string subject) => _problems.Exists(problem =>
+        problem.Code is "jobs-failing" or "jobs-hung" or "jobs-paused" or "jobs-stalled"
         && problem.Summary.StartsWith($"{subject} ", StringComparison.Ordinal));
 
     private void FindQueueProblems()
@@ -58,7 +65,7 @@ internal sealed partial class HealthAnalyzer
         {
             // Skip queues without a leader. Their root cause is the lost quorum, which another rule reports.
             if (group is { Leader: not null, Queue: { } queue })
-                _problems.AddRange(GetQueueProblems(group.Name, queue).Select(problem => problem with { Subjects = ToSubjects([group], problem.Level) }).ToList());
+                _problems.AddRange(GetQueueProblems(group.Name, queue).Select(p => p with { Subjects = ToSubjects([group], p.Level) }).ToList());
         }
     }
 }

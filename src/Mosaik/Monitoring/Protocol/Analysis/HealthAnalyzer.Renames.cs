@@ -12,12 +12,20 @@ internal sealed partial class HealthAnalyzer
 
     private static bool IsHub(StreamView stream) => stream.Name.StartsWith("broadcast/signalr/", StringComparison.Ordinal);
 
-    private static bool IsNamedAfterClass(StreamView stream) => IsHub(stream) || (stream.Type.Length > 0 && !stream.Name.Contains('/', StringComparison.Ordinal)
-        && (stream.Name.Contains("::", StringComparison.Ordinal) || stream.Name.StartsWith(stream.Type, StringComparison.Ordinal)));
+    private static bool IsNamedAfterClass(StreamView stream)
+    {
+        if (IsHub(stream))
+            return true;
+        if (stream.Type.Length == 0 || stream.Name.Contains('/', StringComparison.Ordinal))
+            return false;
+
+        // A name that is derived from a class looks like "Shop::Order" or "Order".
+        return stream.Name.Contains("::", StringComparison.Ordinal) || stream.Name.StartsWith(stream.Type, StringComparison.Ordinal);
+    }
 
     /// <summary>
-    /// Finds two streams that appear to be the same stream before and after a rename. The finding is only a notice, because unrelated
-    /// streams can match the same pattern.
+    /// Looks for two streams that have no node in common, and that either complement each other (one lacks producers, the other lacks
+    /// consumers) or run on replicas of one service. The result is only a notice (Level.Healthy), because unrelated streams can match too.
     /// </summary>
     private void FindRenamedStreams()
     {
@@ -25,11 +33,12 @@ internal sealed partial class HealthAnalyzer
             .Select(stream => (View: stream, Nodes: stream.Producers.Union(stream.Consumers.Select(static c => c.Node)).Where(IsUp).ToList()))
             .Where(static stream => stream.Nodes.Count > 0).OrderBy(static stream => stream.Nodes.Count).Take(MaxRenameCandidates).ToList();
         var pairs =
-            from first in streams.Index()
-            from second in streams.Skip(first.Index + 1)
-            where IsHub(first.Item.View) == IsHub(second.View) && !first.Item.Nodes.Intersect(second.Nodes).Any()
-            where AreComplementary(first.Item.View, second.View) || AreComplementary(second.View, first.Item.View) || AreReplicas(first.Item.View, second.View)
-            select (first.Item, second);
+            from index in Enumerable.Range(0, streams.Count)
+            let first = streams[index]
+            from second in streams.Skip(index + 1)
+            where IsHub(first.View) == IsHub(second.View) && !first.Nodes.Intersect(second.Nodes).Any()
+            where AreComplementary(first.View, second.View) || AreComplementary(second.View, first.View) || AreReplicas(first.View, second.View)
+            select (first, second);
         foreach (var (first, second) in pairs.Take(1))
         {
             _problems.Add(new Problem(
@@ -41,13 +50,21 @@ internal sealed partial class HealthAnalyzer
             { Nodes = [.. first.Nodes, .. second.Nodes] });
         }
 
-        static bool AreComplementary(StreamView consumedStream, StreamView producedStream) => consumedStream.Producers.Count == 0 && producedStream.Consumers.Count == 0;
+        static bool AreComplementary(StreamView consumed, StreamView produced) => consumed.Producers.Count == 0 && produced.Consumers.Count == 0;
     }
 
-    /// <summary>Whether the producers of two streams look like replicas of one service.</summary>
-    private bool AreReplicas(StreamView first, StreamView second) => first.Producers is [var firstProducer, ..] && second.Producers is [var secondProducer, ..] && IsUp(firstProducer) && IsUp(secondProducer)
-        && (IsHub(first) || (Consumes(first, firstProducer) && Consumes(second, secondProducer)))
-        && _nodes[firstProducer].Tags.SequenceEqual(_nodes[secondProducer].Tags) && _overview.Groups.All(group => IsMember(group, firstProducer) == IsMember(group, secondProducer));
+    /// <summary>Whether the producers look like replicas: each also consumes its stream, and they have the same tags and groups.</summary>
+    private bool AreReplicas(StreamView first, StreamView second)
+    {
+        if (first.Producers is not [var firstProducer, ..] || second.Producers is not [var secondProducer, ..])
+            return false;
+        if (!IsUp(firstProducer) || !IsUp(secondProducer))
+            return false;
+        var consumeOwnStreams = IsHub(first) || (Consumes(first, firstProducer) && Consumes(second, secondProducer));
+        return consumeOwnStreams
+            && _nodes[firstProducer].Tags.SequenceEqual(_nodes[secondProducer].Tags)
+            && _overview.Groups.All(group => IsMember(group, firstProducer) == IsMember(group, secondProducer));
+    }
 
     private static bool Consumes(StreamView stream, PeerId node) => stream.Consumers.Any(consumer => consumer.Node == node);
 }

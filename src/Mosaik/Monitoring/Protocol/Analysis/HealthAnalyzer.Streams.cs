@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for consumers that lose messages.
+// Health rules for stream consumers that lose messages, because they are too slow or cannot deserialize them. Each rule reads _overview,
+// the state of the network at the time _overview.At, and adds a Problem(level, summary, cause, impact, fix) for each case.
 internal sealed partial class HealthAnalyzer
 {
     /// <summary>A consumer that reads less than this fraction of a stream's rate is falling behind.</summary>
@@ -28,13 +29,15 @@ internal sealed partial class HealthAnalyzer
         var slowConsumers =
             from stream in _overview.Streams
             from consumer in stream.Consumers
-            let timeSinceLastMiss = _overview.At - consumer.LastMissPeriod?.Last
+            let timeSinceLastMiss = _overview.At - consumer.LastMissPeriod?.Last // null, and filtered out, if nothing was ever missed
             where timeSinceLastMiss < RecentWindow || (timeSinceLastMiss < MaxMissInterval && consumer.ReadRate < MinReadRatio * stream.Rate)
-            where _nodes.ContainsKey(consumer.Node) && !IsUnresponsive(consumer.Node) && !stream.Producers.Any(producer => _brokenPaths.IsBrokenBetween(producer, consumer.Node))
+            where _nodes.ContainsKey(consumer.Node) && !IsUnresponsive(consumer.Node) // other rules report outages and broken paths
+            where !stream.Producers.Any(producer => _brokenPaths.IsBrokenBetween(producer, consumer.Node))
             group (Stream: stream, Consumer: consumer) by consumer.Node;
         foreach (var node in slowConsumers)
         {
-            var (name, (stream, consumer)) = (_overview.GetNodeName(node.Key), node.First());
+            var name = _overview.GetNodeName(node.Key);
+            var (stream, consumer) = node.First();
             var cause = consumer.ReadRate is { } readRate && stream.Rate > readRate
                 ? $"{name} reads about {Phrases.FormatRounded(readRate)} of {Phrases.FormatRounded(stream.Rate.Value)} messages per second."
                 : $"{name} is further behind than its producer allows.";
@@ -56,6 +59,7 @@ internal sealed partial class HealthAnalyzer
     {
         foreach (var item in GetRecentEvents(NodeEventKind.Undecodable, OngoingEventAge).DistinctBy(static item => item.Data.Subject))
         {
+            // Consumers report this event. A consumer or producer that has restarted since may have been updated, so it is ignored.
             var consumers = item.Reporters.Where(node => HasRunSince(node, item)).ToList();
             if (consumers.Count == 0 || item.Data is not { Peer: { } producer, Subject: { } stream } || !HasRunSince(producer, item))
                 continue;
@@ -73,5 +77,6 @@ internal sealed partial class HealthAnalyzer
         _overview.Events.Where(item => item.Data.Kind == kind && _overview.At - item.At < maxAge);
 
     /// <summary>Whether a node has run without a restart since an event, with <see cref="RecentWindow"/> as the tolerance.</summary>
-    private bool HasRunSince(PeerId node, EventView item) => _overview.At - item.At <= _nodes.GetValueOrDefault(node)?.Uptime + RecentWindow;
+    private bool HasRunSince(PeerId node, EventView item) =>
+        _nodes.GetValueOrDefault(node)?.Uptime is { } uptime && _overview.At - item.At <= uptime + RecentWindow;
 }

@@ -21,8 +21,12 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Nodes whose absence an earlier rule has explained.</summary>
     private readonly HashSet<PeerId> _explainedNodes = [];
 
-    private HealthAnalyzer(NetworkOverview overview) =>
-        (_overview, _nodes, _brokenPaths) = (overview, overview.Nodes.ToDictionary(static node => node.Id), new BrokenPaths(overview.Nodes, overview.Paths));
+    private HealthAnalyzer(NetworkOverview overview)
+    {
+        _overview = overview;
+        _nodes = overview.Nodes.ToDictionary(static node => node.Id);
+        _brokenPaths = new BrokenPaths(overview.Nodes, overview.Paths);
+    }
 
     private IEnumerable<GroupView> UnexplainedGroups => _overview.Groups.Where(group => !HasReportedProblem(group.Id));
 
@@ -56,13 +60,13 @@ internal sealed partial class HealthAnalyzer
             analyzer.RunRule("clock-skew", analyzer.FindClockSkew);
             analyzer.RunRule("single-zone", analyzer.FindQuorumsInOneZone);
             analyzer.RunRule("no-disks", analyzer.FindQuorumsWithoutDisks);
-            analyzer.FindFullNodes();
+            analyzer.FindFullNodes(); // rules that are called without RunRule assign their own codes
             analyzer.AddRemainingFindings();
             analyzer.FindQueueProblems();
             analyzer.RunRule("node-unreachable", analyzer.FindUnreachableFromWatcher);
         }
 
-        return new HealthAssessment([.. analyzer._problems.Where(static problem => problem.Level > Level.Healthy).OrderByDescending(static problem => problem.Level)])
+        return new HealthAssessment([.. analyzer._problems.Where(static p => p.Level > Level.Healthy).OrderByDescending(static p => p.Level)])
         {
             Notices = analyzer._problems.FindAll(static problem => problem.Level == Level.Healthy),
         };
@@ -75,9 +79,14 @@ internal sealed partial class HealthAnalyzer
     private static bool IsMember(GroupView group, PeerId node) => group.Members.Any(member => member.Node == node);
 
     /// <summary>Returns the number of additional voters that a group needs in order to bootstrap or to reach its full size.</summary>
-    private static int CountMissingVoters(GroupView group) => group.BootstrapProgress is var (presentCount, requiredCount) ? requiredCount - presentCount
-        : LacksQuorum(group) ? group.Voters.Count - group.PresentVoterCount
-        : IsDegraded(group) ? group.TargetVoterCount - group.PresentVoterCount : 0;
+    private static int CountMissingVoters(GroupView group)
+    {
+        if (group.BootstrapProgress is { } progress)
+            return progress.Needed - progress.Present;
+        if (LacksQuorum(group))
+            return group.Voters.Count - group.PresentVoterCount;
+        return IsDegraded(group) ? group.TargetVoterCount - group.PresentVoterCount : 0;
+    }
 
     private static string FormatNames(IEnumerable<GroupView> groups) => Phrases.FormatList(groups.Select(static group => group.Name));
 
@@ -92,11 +101,11 @@ internal sealed partial class HealthAnalyzer
     {
         if (degradedGroups.MinBy(static group => group.PresentVoterCount - group.Quorum) is not { } worstGroup)
             return "";
-        var worstGroups = degradedGroups.FindAll(group => (group.PresentVoterCount, group.Quorum, group.TargetVoterCount) == (worstGroup.PresentVoterCount, worstGroup.Quorum, worstGroup.TargetVoterCount));
+        var worstCounts = (worstGroup.PresentVoterCount, worstGroup.Quorum, worstGroup.TargetVoterCount);
+        var worstGroups = degradedGroups.FindAll(group => (group.PresentVoterCount, group.Quorum, group.TargetVoterCount) == worstCounts);
         var voters = $"{worstGroup.PresentVoterCount} of {worstGroup.TargetVoterCount} voters";
-        return worstGroup.PresentVoterCount == worstGroup.Quorum
-            ? FormatGroupSentence(worstGroups, $"still accepts writes with {voters}, but cannot lose another one.", $"still accept writes with {voters}, but cannot lose another one.")
-            : FormatGroupSentence(worstGroups, $"still accepts writes with {voters}; the quorum is {worstGroup.Quorum}.", $"still accept writes with {voters}; the quorum is {worstGroup.Quorum}.");
+        var risk = worstGroup.PresentVoterCount == worstGroup.Quorum ? ", but cannot lose another one." : $"; the quorum is {worstGroup.Quorum}.";
+        return FormatGroupSentence(worstGroups, $"still accepts writes with {voters}{risk}", $"still accept writes with {voters}{risk}");
     }
 
     /// <summary>Runs a rule, and assigns <paramref name="code"/> to each problem that it adds without a code.</summary>
@@ -113,28 +122,28 @@ internal sealed partial class HealthAnalyzer
 
     private string FormatNames(IEnumerable<PeerId> nodes) => Phrases.FormatList(nodes.Select(_overview.GetNodeName));
 
-    /// <summary>
-    /// Returns the groups that are missing at least one and at most <paramref name="nodes"/> voters, for no other known reason.
-    /// </summary>
+    /// <summary>Returns the groups that are missing between 1 and <paramref name="nodes"/> voters, for no other known reason.</summary>
     private List<GroupView> FindGroupsMissingVotersUpTo(int nodes) =>
-        [.. UnexplainedGroups.Where(group => CountMissingVoters(group) is > 0 and var missingCount && missingCount <= nodes && !HasUnexplainedOutage(group))];
+        [.. UnexplainedGroups.Where(group => CountMissingVoters(group) > 0 && CountMissingVoters(group) <= nodes && !HasUnexplainedOutage(group))];
 
     private bool HasUnexplainedOutage(GroupView group) => group.Voters.Any(voter => IsUnresponsive(voter) && !_explainedNodes.Contains(voter));
 
     /// <summary>Adds a root cause, and extends its impact text with the consequences for the affected groups.</summary>
     private void AddRootCause(Problem cause, List<GroupView> affectedGroups)
     {
-        var (bootstrappingGroups, degradedGroups) = (affectedGroups.FindAll(static group => group.BootstrapProgress is not null), affectedGroups.FindAll(IsDegraded));
+        var bootstrappingGroups = affectedGroups.FindAll(static group => group.BootstrapProgress is not null);
+        var degradedGroups = affectedGroups.FindAll(IsDegraded);
         var groupsWithoutQuorum = affectedGroups.Except(bootstrappingGroups).Except(degradedGroups).ToList();
+        var unavailableGroups = groupsWithoutQuorum.Concat(bootstrappingGroups).ToList();
         _problems.Add(cause with
         {
-            Level = groupsWithoutQuorum.Count + bootstrappingGroups.Count > 0 ? Level.Unhealthy : cause.Level,
+            Level = unavailableGroups.Count > 0 ? Level.Unhealthy : cause.Level,
             Impact = Phrases.JoinSentences(
                 cause.Impact,
                 FormatGroupSentence(groupsWithoutQuorum, "has no quorum and cannot accept writes.", "have no quorum and cannot accept writes."),
                 FormatGroupSentence(bootstrappingGroups, "cannot be bootstrapped.", "cannot be bootstrapped."),
                 DescribeQuorumRisk(degradedGroups)),
-            Subjects = [.. cause.Subjects, .. ToSubjects(groupsWithoutQuorum.Concat(bootstrappingGroups), Level.Unhealthy), .. ToSubjects(degradedGroups, Level.Degraded)],
+            Subjects = [.. cause.Subjects, .. ToSubjects(unavailableGroups, Level.Unhealthy), .. ToSubjects(degradedGroups, Level.Degraded)],
         });
     }
 

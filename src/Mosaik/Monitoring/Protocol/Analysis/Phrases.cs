@@ -24,8 +24,7 @@ internal static class Phrases
     /// <summary>Joins up to four lists of names with semicolons.</summary>
     public static string JoinLists(IReadOnlyList<string> lists) => string.Join("; ", lists.Take(4)) + (lists.Count > 4 ? "; and more" : "");
 
-    /// <summary>Selects the singular form (<paramref name="first"/>) or the plural form for a count.</summary>
-    public static string Pluralize(long count, string first, string plural) => count == 1 ? first : plural;
+    public static string Pluralize(long count, string singular, string plural) => count == 1 ? singular : plural;
 
     /// <summary>Formats a number with the matching form of a noun: <c>1 voter</c>, <c>3 voters</c>.</summary>
     public static string FormatCount(long number, string noun) => $"{FormatCount(number)} {noun}{Pluralize(number, "", "s")}";
@@ -66,11 +65,13 @@ internal static class Phrases
     /// The code from <see cref="NodeEvent.Number"/>: 0 for an application failure, <c>OutOfMemory</c>, or a <c>StorageProblem</c> plus 1.
     /// </param>
     /// <param name="node">The node's name.</param>
-    public static (string Reason, string Fix) DescribeGroupFailure(long number, string node) => number == NodeEvent.OutOfMemory
-        ? ("the process ran out of memory", $"Raise the memory limit of {node} or reduce the application's own allocations, then restart it.")
-        : number is < 1 or > byte.MaxValue
-        ? ("its state machine threw an exception", $"Fix the cause of the exception in the log of {node} (event 4003), then restart {node}.")
-        : (StorageProblem)(number - 1) switch
+    public static (string Reason, string Fix) DescribeGroupFailure(long number, string node)
+    {
+        if (number == NodeEvent.OutOfMemory)
+            return ("the process ran out of memory", $"Raise the memory limit of {node} or reduce the application's own allocations, then restart it.");
+        if (number is < 1 or > byte.MaxValue)
+            return ("its state machine threw an exception", $"Fix the cause of the exception in the log of {node} (event 4003), then restart {node}.");
+        return (StorageProblem)(number - 1) switch
         {
             StorageProblem.Full => ("its disk is full", $"Free up disk space on {node}, then restart it. No acknowledged write is lost."),
             StorageProblem.Damaged => ("its data is corrupted", $"Delete the group's directory on {node} or restore it from a backup, then restart {node}."),
@@ -78,16 +79,19 @@ internal static class Phrases
             StorageProblem.NewerFormat => ("a later version of Mosaik has written its data", $"Run that version on {node}."),
             _ => ("its disk has failed", $"Repair or replace the disk of {node}, then restart it."),
         };
+    }
 
-    /// <summary>
-    /// Compares two strings in natural order. The comparison is culture-independent, so every process sorts names identically.
-    /// </summary>
+    /// <summary>Compares in natural order, independently of the culture, so that every process sorts names identically.</summary>
     private static int Compare(ReadOnlySpan<char> first, ReadOnlySpan<char> second)
     {
         var prefixLength = first.CommonPrefixLength(second);
-        var digitCountOrder = CountLeadingDigits(first[prefixLength..]).CompareTo(CountLeadingDigits(second[prefixLength..]));
-        var isNumber = (prefixLength > 0 && char.IsAsciiDigit(first[prefixLength - 1])) || (CountLeadingDigits(first[prefixLength..]) > 0 && CountLeadingDigits(second[prefixLength..]) > 0);
-        return isNumber && digitCountOrder != 0 ? digitCountOrder : first.SequenceCompareTo(second);
+        var firstDigits = CountLeadingDigits(first[prefixLength..]);
+        var secondDigits = CountLeadingDigits(second[prefixLength..]);
+        var prefixEndsInDigit = prefixLength > 0 && char.IsAsciiDigit(first[prefixLength - 1]);
+
+        // If the strings first differ within a number, the shorter number is smaller. Otherwise, the ordinal order is correct.
+        var differInNumber = prefixEndsInDigit || (firstDigits > 0 && secondDigits > 0);
+        return differInNumber && firstDigits != secondDigits ? firstDigits.CompareTo(secondDigits) : first.SequenceCompareTo(second);
 
         static int CountLeadingDigits(ReadOnlySpan<char> text) => text.IndexOfAnyExceptInRange('0', '9') is >= 0 and var end ? end : text.Length;
     }

@@ -7,6 +7,8 @@ namespace Mosaik.Monitoring.Protocol.Details;
 
 /// <summary>
 /// Encodes the configuration section of a status report, which follows the details section (docs/protocol/figures.md#configuration).
+/// A fault is a configuration error that prevents contact with a peer. A suspended group is open on the node, but the node does not
+/// participate in it. An optional id is encoded as 0, or as 1 followed by the id.
 /// </summary>
 internal static class ConfigurationCodec
 {
@@ -59,8 +61,8 @@ internal static class ConfigurationCodec
             FirstSeenAt = r.ReadDuration(),
             LastSeenAt = r.ReadDuration(),
         }),
-        Groups = reader.ReadList(
-            StatusCodec.MaxListLength, static (ref r) => new GroupConfiguration(r.ReadClampedUInt16(), r.ReadClampedUInt16(), r.ReadNumber() % 2 == 1)),
+        Groups = reader.ReadList(StatusCodec.MaxListLength, static (ref r) => new GroupConfiguration(
+            ConfiguredVoterCount: r.ReadClampedUInt16(), TargetVoterCount: r.ReadClampedUInt16(), AllowBootstrap: (r.ReadNumber() & 1) != 0)),
         SuspendedGroups = reader.ReadList(MaxListLength, ReadSuspendedGroup),
     };
 

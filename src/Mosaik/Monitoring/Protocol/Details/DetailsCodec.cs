@@ -10,8 +10,9 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 namespace Mosaik.Monitoring.Protocol.Details;
 
 /// <summary>
-/// Encodes the optional sections of a status report, from the node's name onward (docs/protocol/figures.md#details). Each section starts
-/// with a tag byte.
+/// Encodes the optional sections of <see cref="NodeFigures"/>, a node's status report (docs/protocol/figures.md#details). The sections have
+/// a fixed order, and each starts with a tag byte, which lets a reader detect an omitted section. Fields have no tags, so the order of the
+/// arguments and initializers in each Read method is the wire order. A failed read does not throw: it marks the reader as invalid.
 /// </summary>
 internal static class DetailsCodec
 {
@@ -85,9 +86,11 @@ internal static class DetailsCodec
         Events = reader.ReadList(NodeEventLog.Capacity, ReadEvent),
         Configuration = reader.TryReadSectionTag(ConfigurationTag) ? ConfigurationCodec.Read(ref reader) : null,
         Queues = reader.TryReadSectionTag(QueuesCodec.SectionTag) ? reader.ReadList(MaxListLength, QueuesCodec.ReadQueue) : [],
-        AbsentVoters = reader.TryReadSectionTag(AbsentVotersTag) ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), ReadVoter(ref r))) : [],
+        AbsentVoters = reader.TryReadSectionTag(AbsentVotersTag)
+            ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), ReadVoter(ref r))) : [],
         Conflicts = ReadConflicts(ref reader),
-        FullMissingVotersTexts = reader.TryReadSectionTag(LongReasonsTag) ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxLongTextLength))) : [],
+        FullMissingVotersTexts = reader.TryReadSectionTag(LongReasonsTag)
+            ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxLongTextLength))) : [],
         Quotas = reader.TryReadSectionTag(QuotasTag) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
         Findings = reader.TryReadSectionTag(FindingsTag) ? reader.ReadList(FindingSources.MaxFindings, ReadFinding) : [],
     };
@@ -121,7 +124,10 @@ internal static class DetailsCodec
     }
 
     private static GroupDetails ReadGroup(ref PostcardReader reader) => new(
-        reader.ReadText(), reader.ReadClampedUInt16(), reader.ReadClampedUInt16(), reader.ReadClampedUInt16(), reader.ReadDuration(), reader.ReadNumber(), reader.ReadDuration(), reader.ReadNumber());
+        Name: reader.ReadText(),
+        Quorum: reader.ReadClampedUInt16(), PresentVoterCount: reader.ReadClampedUInt16(), LostStateVoterCount: reader.ReadClampedUInt16(),
+        TimeSinceLeaderChange: reader.ReadDuration(),
+        TimedWriteCount: reader.ReadNumber(), TotalWriteLatency: reader.ReadDuration(), LogBytes: reader.ReadNumber());
 
     private static void Write(ref PostcardWriter writer, PeerProbeResult probe)
     {
@@ -133,7 +139,8 @@ internal static class DetailsCodec
         WriteText(ref writer, probe.Name);
     }
 
-    private static PeerProbeResult ReadProbe(ref PostcardReader reader) => new(reader.ReadPeerUnchecked(), (PeerProbeState)reader.ReadNumber((long)PeerProbeState.Pending), reader.ReadDuration())
+    private static PeerProbeResult ReadProbe(ref PostcardReader reader) => new(
+        reader.ReadPeerUnchecked(), (PeerProbeState)reader.ReadNumber(max: (long)PeerProbeState.Pending), Age: reader.ReadDuration())
     {
         Rtt = reader.ReadDuration(),
         Reason = (OutageReason)reader.ReadNumber(byte.MaxValue),
@@ -145,7 +152,9 @@ internal static class DetailsCodec
         writer.WriteUInt32((uint)nodeEvent.Kind);
         writer.WriteUInt64(nodeEvent.Sequence);
         WriteDuration(ref writer, nodeEvent.At);
-        writer.WriteUInt32((uint)((nodeEvent.Peer is null ? 0 : HasPeerFlag) | (nodeEvent.OtherPeer is null ? 0 : HasOtherPeerFlag) | (nodeEvent.Subject is null ? 0 : HasSubjectFlag)));
+        writer.WriteUInt32((uint)((nodeEvent.Peer is null ? 0 : HasPeerFlag)
+            | (nodeEvent.OtherPeer is null ? 0 : HasOtherPeerFlag)
+            | (nodeEvent.Subject is null ? 0 : HasSubjectFlag)));
         if (nodeEvent.Peer is { } peer)
             writer.WriteRaw(peer.AsSpan());
         if (nodeEvent.OtherPeer is { } other)
@@ -160,7 +169,10 @@ internal static class DetailsCodec
 
     private static NodeEvent ReadEvent(ref PostcardReader reader)
     {
-        var (kind, sequence, time, flags) = (reader.ReadNumber(byte.MaxValue), reader.ReadNumber(), reader.ReadDuration(), reader.ReadNumber());
+        var kind = reader.ReadNumber(max: byte.MaxValue);
+        var sequence = reader.ReadNumber();
+        var time = reader.ReadDuration();
+        var flags = reader.ReadNumber();
         return new NodeEvent((NodeEventKind)kind, (flags & HasPeerFlag) == 0 ? null : reader.ReadPeerUnchecked())
         {
             Sequence = (ulong)sequence,
@@ -187,6 +199,7 @@ internal static class DetailsCodec
         reader.ReadText() is { Length: > 0 } name ? name : null,
         reader.ReadNumber() switch { 0 => false, 1 => true, _ => null });
 
+    // A conflict is a member's report of a split brain. It reuses the encoding of ClusterReply.Member; any other reply type is invalid.
     private static MemberReport[] ReadConflicts(ref PostcardReader reader)
     {
         var replies = reader.TryReadSectionTag(ConflictsTag) ? reader.ReadList(MaxListLength, static (ref r) => ClusterReply.Decode(r.ReadBytes())) : [];
@@ -220,8 +233,9 @@ internal static class DetailsCodec
     }
 
     private static Finding ReadFinding(ref PostcardReader reader) => new(
-        reader.ReadText(), (FindingLevel)reader.ReadNumber((long)FindingLevel.Unhealthy),
-        reader.ReadText(MaxLongTextLength), reader.ReadText(MaxLongTextLength), reader.ReadText(MaxLongTextLength), reader.ReadText(MaxLongTextLength))
+        Code: reader.ReadText(), (FindingLevel)reader.ReadNumber(max: (long)FindingLevel.Unhealthy),
+        Summary: reader.ReadText(MaxLongTextLength), Cause: reader.ReadText(MaxLongTextLength),
+        Impact: reader.ReadText(MaxLongTextLength), Fix: reader.ReadText(MaxLongTextLength))
     {
         Group = reader.ReadByte() == 0 ? default(GroupId?) : (GroupId)reader.ReadId(),
     };

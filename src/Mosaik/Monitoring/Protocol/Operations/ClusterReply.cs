@@ -9,11 +9,15 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
 
-/// <summary>One message in a node's response to a <see cref="ClusterRequest"/> (docs/protocol/cluster.md#replies).</summary>
+/// <summary>
+/// One message in a node's response to a <see cref="ClusterRequest"/>, with which the CLI inspects, repairs, exports or restores a Raft
+/// group (docs/protocol/cluster.md#replies). Each message is a tag byte followed by the fields of one of the nested records.
+/// </summary>
 internal abstract record ClusterReply
 {
     public const int MaxItemsPerBatch = 4096;
 
+    private const byte EndTag = 0, MemberTag = 1, ExportHeaderTag = 2, BatchTag = 3, RestorePlanTag = 4, ProgressTag = 5;
     private const int MaxTextLength = 4096, MaxNameLength = 256, MaxVoters = 64, MaxPartsPerItem = 3;
     private const long MaxUnixMilliseconds = 253_402_300_799_999; // the end of the year 9999
 
@@ -23,13 +27,14 @@ internal abstract record ClusterReply
         var reader = new PostcardReader(bytes);
         ClusterReply? reply = reader.ReadByte() switch
         {
-            0 => new End(reader.ReadText(MaxTextLength) is [_, ..] rejectionReason ? rejectionReason : null),
-            1 => new Member(ReadReport(ref reader)),
-            2 => new ExportHeader(reader.ReadText(MaxTextLength), reader.ReadString(2 * GroupLayouts.MaxBytes), (int)reader.ReadUInt32(int.MaxValue)),
-            3 => new Batch(reader.ReadList(MaxItemsPerBatch, static (ref r) =>
+            EndTag => new End(ReadOptionalText(ref reader)),
+            MemberTag => new Member(ReadReport(ref reader)),
+            ExportHeaderTag => new ExportHeader(
+                reader.ReadText(MaxTextLength), Layout: reader.ReadString(2 * GroupLayouts.MaxBytes), Count: (int)reader.ReadUInt32(int.MaxValue)),
+            BatchTag => new Batch(reader.ReadList(MaxItemsPerBatch, static (ref r) =>
                 new ExportedItem(r.ReadList(MaxPartsPerItem, static (ref part) => part.ReadBytes().ToArray()), r.ReadNumber(MaxUnixMilliseconds)))),
-            4 => new RestorePlan(reader.ReadNumber(MaxUnixMilliseconds), reader.ReadText(MaxTextLength) is [_, ..] exclusion ? exclusion : null),
-            5 => new Progress(),
+            RestorePlanTag => new RestorePlan(reader.ReadNumber(MaxUnixMilliseconds), ReadOptionalText(ref reader)),
+            ProgressTag => new Progress(),
             _ => null,
         };
         return reader.IsValid() ? reply : null;
@@ -44,8 +49,16 @@ internal abstract record ClusterReply
 
     protected abstract void Write(ref PostcardWriter writer);
 
-    private static MemberReport ReadReport(ref PostcardReader reader) =>
-        new(reader.Require(GroupMember.TryRead(ref reader, out var member)) ? member.PeerId : default, (GroupId)reader.ReadId(), (MemberReportFlags)reader.ReadUInt32(int.MaxValue))
+    private static string? ReadOptionalText(ref PostcardReader reader) => reader.ReadText(MaxTextLength) is { Length: > 0 } text ? text : null;
+
+    // Require(false) marks the reader as invalid instead of throwing. Decode then discards the whole reply.
+    private static GroupMember ReadMember(ref PostcardReader reader) =>
+        reader.Require(GroupMember.TryRead(ref reader, out var member)) ? member : default;
+
+    private static MemberReport ReadReport(ref PostcardReader reader)
+    {
+        var member = ReadMember(ref reader);
+        return new(member.PeerId, (GroupId)reader.ReadId(), (MemberReportFlags)reader.ReadUInt32(int.MaxValue))
         {
             Incarnation = member.Incarnation,
             Name = reader.ReadText(MaxNameLength),
@@ -56,8 +69,9 @@ internal abstract record ClusterReply
             LastLogPosition = new LogCursor(new Term((ulong)reader.ReadNumber()), new LogIndex((ulong)reader.ReadNumber())),
             CommitIndex = new LogIndex((ulong)reader.ReadNumber()),
             QuorumShortfall = reader.ReadClampedUInt16(),
-            DisconnectedVoters = reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length),
+            DisconnectedVoters = reader.ReadList(MaxVoters, ReadMember, GroupMember.Length),
         };
+    }
 
     private static GroupHistory? ReadHistory(ref PostcardReader reader)
     {
@@ -71,7 +85,7 @@ internal abstract record ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
         {
-            writer.WriteByte(0);
+            writer.WriteByte(EndTag);
             WriteText(ref writer, RejectionReason ?? "", MaxTextLength);
         }
     }
@@ -81,7 +95,7 @@ internal abstract record ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
         {
-            writer.WriteByte(1);
+            writer.WriteByte(MemberTag);
             new GroupMember(Report.Node, Report.Incarnation).Write(ref writer);
             writer.WriteRaw(Report.Group.ToByteArray());
             writer.WriteUInt32((uint)Report.Flags);
@@ -94,8 +108,10 @@ internal abstract record ClusterReply
             }
 
             writer.WriteBytes(Report.History?.Encode());
-            foreach (var number in (ReadOnlySpan<ulong>)[Report.LastLogPosition.Term.Value, Report.LastLogPosition.Index.Value, Report.CommitIndex.Value, (ulong)Report.QuorumShortfall])
-                writer.WriteUInt64(number);
+            writer.WriteUInt64(Report.LastLogPosition.Term.Value);
+            writer.WriteUInt64(Report.LastLogPosition.Index.Value);
+            writer.WriteUInt64(Report.CommitIndex.Value);
+            writer.WriteUInt64((ulong)Report.QuorumShortfall);
             foreach (var voter in BeginList(ref writer, Report.DisconnectedVoters, MaxVoters))
                 voter.Write(ref writer);
         }
@@ -109,7 +125,7 @@ internal abstract record ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
         {
-            writer.WriteByte(2);
+            writer.WriteByte(ExportHeaderTag);
             WriteText(ref writer, Description, MaxTextLength);
             writer.WriteString(Layout);
             writer.WriteUInt32((uint)Count);
@@ -124,7 +140,7 @@ internal abstract record ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
         {
-            writer.WriteByte(4);
+            writer.WriteByte(RestorePlanTag);
             writer.WriteUInt64((ulong)Time);
             WriteText(ref writer, ExclusionReason ?? "", MaxTextLength);
         }
@@ -133,14 +149,14 @@ internal abstract record ClusterReply
     /// <summary>Reports that the node is still working on a restore request.</summary>
     internal sealed record Progress : ClusterReply
     {
-        protected override void Write(ref PostcardWriter writer) => writer.WriteByte(5);
+        protected override void Write(ref PostcardWriter writer) => writer.WriteByte(ProgressTag);
     }
 
     internal sealed record Batch(IReadOnlyList<ExportedItem> Items) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
         {
-            writer.WriteByte(3);
+            writer.WriteByte(BatchTag);
             foreach (var item in BeginList(ref writer, Items, MaxItemsPerBatch))
             {
                 foreach (var part in BeginList(ref writer, item.Parts, MaxPartsPerItem))

@@ -6,8 +6,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Operations;
 
 /// <summary>
-/// A request from the CLI to inspect, repair or export a group on one node (docs/protocol/cluster.md#requests). A history is a lineage of a
-/// group's log, which starts when the group is bootstrapped or recovered.
+/// A request from the CLI to inspect, repair or export a Raft group on one node (docs/protocol/cluster.md#requests). Each bootstrap or
+/// recovery of a group starts a new "history" of its log, with a new id. Two independently started histories conflict (split brain).
 /// </summary>
 /// <param name="Network">The target network.</param>
 /// <param name="Operation">The operation to perform.</param>
@@ -18,7 +18,8 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 /// </param>
 /// <param name="Proof">Proves that the client knows the group key. Checked only if the group has a secret key.</param>
 /// <param name="HistoriesToDiscard">For <see cref="ClusterOperation.Keep"/>, the ids of the conflicting histories to discard.</param>
-internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operation, GroupId Group, UniqueId ExpectedHistoryId, UniqueId Proof, IReadOnlyList<UniqueId> HistoriesToDiscard)
+internal sealed record ClusterRequest(
+    NetworkId Network, ClusterOperation Operation, GroupId Group, UniqueId ExpectedHistoryId, UniqueId Proof, IReadOnlyList<UniqueId> HistoriesToDiscard)
 {
     public const int MaxBytes = 4096;
 

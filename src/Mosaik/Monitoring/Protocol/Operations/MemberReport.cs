@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
 
-/// <summary>A running node's report on its copy of a quorum-based group (docs/protocol/cluster.md#reports).</summary>
+/// <summary>
+/// A running node's report on its copy of a quorum-based Raft group (docs/protocol/cluster.md#reports). Each bootstrap or recovery of the
+/// group starts a new "history" of its log, with a new id. A recovery's history supersedes the old one. Independent histories conflict.
+/// </summary>
 internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlags Flags)
 {
     /// <summary>The name of the group; empty if it is unknown or secret.</summary>
@@ -16,7 +19,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     /// <summary>A fingerprint of the group key, which lets a client select the matching key. Null if the group key is not secret.</summary>
     public UniqueId? KeyFingerprint { get; init; }
 
-    /// <summary>The lineage of the member's log, which starts at a bootstrap or recovery. Null if it has no id yet.</summary>
+    /// <summary>The history to which the member's log belongs, or null if that history has no id yet.</summary>
     public GroupHistory? History { get; init; }
 
     /// <summary>The id of another history that conflicts with this member's history, or null if there is no conflict.</summary>
@@ -47,7 +50,8 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     /// </summary>
     public static List<MemberReport> GetMembersWithData(IReadOnlyList<MemberReport> members) =>
     [
-        .. members.Where(member => member.HasFlag(MemberReportFlags.HasData) && !members.Any(other => other.SupersedesHistoryOf(member) && !member.SupersedesHistoryOf(other)))
+        .. members.Where(static member => member.HasFlag(MemberReportFlags.HasData))
+            .Where(member => !members.Any(other => other.Supersedes(member.HistoryId) && !member.Supersedes(other.HistoryId)))
             .OrderByDescending(static member => member.LastLogPosition)
             .ThenByDescending(static member => member.HasFlag(MemberReportFlags.IsStored))
             .ThenBy(static member => member.Node),
@@ -55,9 +59,7 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
 
     public bool HasFlag(MemberReportFlags flag) => (Flags & flag) != MemberReportFlags.None;
 
-    public bool Supersedes(UniqueId history) => History?.Supersedes(history) == true;
-
-    private bool SupersedesHistoryOf(MemberReport other) => Supersedes(other.HistoryId);
+    public bool Supersedes(UniqueId history) => History is { } ownHistory && ownHistory.Supersedes(history);
 }
 
 [Flags]

@@ -5,7 +5,7 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 
 /// <summary>
 /// Decides whether a group that may have lost its quorum can be recovered, and which surviving member should become the only voter
-/// (docs/protocol/cluster.md#choosing-a-survivor).
+/// (docs/protocol/cluster.md#choosing-a-survivor). A log's "history" identifies the bootstrap or recovery from which the log descends.
 /// </summary>
 /// <param name="Verdict">The decision.</param>
 /// <param name="Survivor">The member to promote; null unless the group can be recovered.</param>
@@ -25,7 +25,10 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
         var histories = voters.Where(static member => member.History is { HasRetroactiveId: false }).DistinctBy(static member => member.HistoryId);
         if (voters.Exists(static member => member.ConflictingHistoryId is not null) || histories.Skip(1).Any())
             return new(RecoveryVerdict.Conflict);
-        if (members.Any(member => member.HasFlag(MemberReportFlags.HasLeader) && (membersWithData.Contains(member) || !member.HasFlag(MemberReportFlags.HasData))))
+
+        // A known leader proves a quorum, unless the member that knows it holds data from a history that has since been replaced.
+        var currentMembers = members.Where(member => membersWithData.Contains(member) || !member.HasFlag(MemberReportFlags.HasData));
+        if (currentMembers.Any(static member => member.HasFlag(MemberReportFlags.HasLeader)))
             return new(RecoveryVerdict.HasQuorum);
         if (voters.Find(static member => !member.HasFlag(MemberReportFlags.IsSuspended)) is not { } survivor)
             return new(RecoveryVerdict.NoSurvivor);
@@ -34,11 +37,14 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
         // voters could not elect a leader.
         if (survivor.QuorumShortfall == 0)
             return new(RecoveryVerdict.HasQuorum);
+
+        // QuorumShortfall is the number of voters that the survivor lacks. If that many have responded, only their connections are missing.
         if (members.Count(member => survivor.DisconnectedVoters.Contains(new GroupMember(member.Node, member.Incarnation))) >= survivor.QuorumShortfall)
             return new(RecoveryVerdict.Disconnected);
         if (survivor.DisconnectedVoters.Any(voter => runningNodes.Contains(voter.PeerId) && !members.Any(member => member.Node == voter.PeerId && member.HasFlag(MemberReportFlags.HasData))))
             return new(RecoveryVerdict.VoterLogNotLoaded);
-        return new(RecoveryVerdict.Recover, survivor, survivor.LastLogPosition.IsBehind(membersWithData[0].LastLogPosition) ? membersWithData[0] : null);
+        var memberAhead = survivor.LastLogPosition.IsBehind(membersWithData[0].LastLogPosition) ? membersWithData[0] : null;
+        return new(RecoveryVerdict.Recover, survivor, memberAhead);
     }
 }
 

@@ -11,7 +11,7 @@ namespace Mosaik.Monitoring.Protocol.Presentation;
 /// <summary>
 /// Produces the messages for one open dashboard. The first message is a complete JSON document, and later messages are merge patches.
 /// Health changes are sent immediately. Statistics are rounded and sent every few seconds, which avoids flicker and keeps the messages
-/// small.
+/// small. JsonTree omits null values, so NullIfZero leaves a field out. The field "trouble" is an item's health level, unless it is healthy.
 /// </summary>
 /// <param name="history">The time series for the first message.</param>
 /// <param name="joinAddress">
@@ -27,7 +27,8 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     public string CreateNextMessage(NetworkOverview overview)
     {
         var fingerprint = ComputeFingerprint(overview);
-        if (_lastSentDocument is not null && fingerprint == _fingerprint && (overview.At - _lastSentAt).Duration() < TimeSeriesHistory.SampleInterval)
+        var areStatisticsFresh = (overview.At - _lastSentAt).Duration() < TimeSeriesHistory.SampleInterval;
+        if (_lastSentDocument is not null && fingerprint == _fingerprint && areStatisticsFresh)
             return "{}";
         var document = BuildDocument(overview);
         if (_lastSentDocument is null)
@@ -39,7 +40,9 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         }
 
         var message = document.CreatePatch(_lastSentDocument ?? new JsonTree());
-        (_lastSentDocument, _lastSentAt, _fingerprint) = (document, overview.At, fingerprint);
+        _lastSentDocument = document;
+        _lastSentAt = overview.At;
+        _fingerprint = fingerprint;
         return message;
     }
 
@@ -74,7 +77,8 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     private static JsonTree ToJson(NodeView node, HealthAssessment health) => new JsonTree()
         .Add("id", node.Id.ToString(null, null)).Add("name", node.Name).Add("trouble", NullIfZero((int)health.GetLevel(node.Id)))
         .AddList("tags", node.Tags.Select(static tag => tag.Name))
-        .Add("state", OverviewJson.GetJsonValue(node.State)).Add("since", node.Outage?.Since).Add("why", node.Outage is { } outage ? Phrases.DescribeOutage(outage.Why) : null)
+        .Add("state", OverviewJson.GetJsonValue(node.State))
+        .Add("since", node.Outage?.Since).Add("why", node.Outage is { } outage ? Phrases.DescribeOutage(outage.Why) : null)
         .Add("zone", node.Zone).Add("address", node.Address).Add("path", OverviewJson.GetJsonValue(node.Path)).Add("via", node.Path?.ToString())
         .Add("rtt", Round(node.Rtt?.TotalMilliseconds)).Add("started", node.Uptime is null ? null : node.StartedAt).Add("version", node.Version)
         .Add("cpu", node.CpuPercent is { } percent ? Math.Round(percent) : null).Add("memory", Round(node.WorkingSetBytes))
@@ -85,11 +89,12 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     private static JsonTree ToJson(GroupView group, HealthAssessment health, Dictionary<PeerId, string> nodeKeys) => new JsonTree()
         .Add("name", group.Name).Add("type", group.Type).Add("trouble", NullIfZero((int)health.GetLevel(group.Id)))
         .Add("leader", group.Leader is { } leader ? nodeKeys.GetValueOrDefault(leader) : null)
-        .Add("voters", group.Quorum > 0 ? group.PresentVoterCount : null).Add("of", group.Quorum > 0 ? group.TargetVoterCount : null).Add("needed", NullIfZero(group.Quorum))
-        .Add("writes", Round(group.Rate)).Add("writeMs", Round(group.WriteLatency?.TotalMilliseconds)).Add("items", group.ItemCount).Add("log", Round(NullIfZero(group.LogBytes)))
-        .Add("bytes", NullIfZero(group.StateBytes))
-        .Add("members", JsonTree.FromItems(
-            group.Members, member => nodeKeys[member.Node], static member => new JsonTree().Add("role", member.Role).Add("behind", Round(NullIfZero(member.Lag)))));
+        .Add("voters", group.Quorum > 0 ? group.PresentVoterCount : null).Add("of", group.Quorum > 0 ? group.TargetVoterCount : null)
+        .Add("needed", NullIfZero(group.Quorum)).Add("writes", Round(group.Rate)).Add("writeMs", Round(group.WriteLatency?.TotalMilliseconds))
+        .Add("items", group.ItemCount).Add("log", Round(NullIfZero(group.LogBytes))).Add("bytes", NullIfZero(group.StateBytes))
+        .Add("members", JsonTree.FromItems(group.Members, member => nodeKeys[member.Node], ToJson));
+
+    private static JsonTree ToJson(MemberView member) => new JsonTree().Add("role", member.Role).Add("behind", Round(NullIfZero(member.Lag)));
 
     private static JsonTree ToJson(string queue, ConsumerGroupStatistics group) => new JsonTree()
         .Add("name", queue).Add("group", group.Name).Add("workers", group.Workers).Add("waiting", group.Waiting).Add("delayed", group.Delayed)
@@ -100,10 +105,10 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         .Add("name", stream.Name).Add("type", stream.Type).Add("trouble", NullIfZero((int)health.GetLevel(stream.Id)))
         .Add("rate", Round(stream.Rate)).Add("bytes", Round(stream.BytesPerSecond)).Add("missed", Round(stream.MissedCount))
         .AddJson("producers", JsonTree.EncodeArray(stream.Producers.Select(node => nodeKeys[node])))
-        .Add("consumers", JsonTree.FromItems(
-            stream.Consumers.Where(consumer => nodeKeys.ContainsKey(consumer.Node)),
-            consumer => nodeKeys[consumer.Node],
-            static consumer => new JsonTree().Add("taken", Round(consumer.ReadRate)).Add("behind", Round(NullIfZero(consumer.QueuedCount))).Add("missed", Round(NullIfZero(consumer.MissedCount)))));
+        .Add("consumers", JsonTree.FromItems(stream.Consumers.Where(c => nodeKeys.ContainsKey(c.Node)), c => nodeKeys[c.Node], ToJson));
+
+    private static JsonTree ToJson(ConsumerView consumer) => new JsonTree().Add("taken", Round(consumer.ReadRate))
+        .Add("behind", Round(NullIfZero(consumer.QueuedCount))).Add("missed", Round(NullIfZero(consumer.MissedCount)));
 
     /// <summary>
     /// Encodes the network paths from one node. A direct path is encoded as its round-trip time in milliseconds, a relayed path as an array
@@ -126,25 +131,27 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         return tree;
     }
 
-    /// <summary>
-    /// Builds the whole document, in which nodes are keyed by <see cref="NodeView.Number"/>. The dashboard's scripts depend on the field
-    /// names.
-    /// </summary>
+    /// <summary>Builds the whole document. The dashboard's scripts depend on the field names.</summary>
     private JsonTree BuildDocument(NetworkOverview overview)
     {
-        var (health, nodeKeys) = (overview.Health, overview.Nodes.ToDictionary(static node => node.Id, static node => ToKey(node.Number)));
+        var health = overview.Health;
+        var nodeKeys = overview.Nodes.ToDictionary(static node => node.Id, static node => ToKey(node.Number));
+        var problems = health.Problems.Concat(health.Notices).Index();
+        var pathsBySource = overview.Paths.GroupBy(static path => path.From);
+        var jobRows =
+            from queue in overview.Groups
+            from consumerGroup in queue.Queue?.ConsumerGroups.Index() ?? []
+            select (Key: $"{queue.Id:S}/{ToKey(consumerGroup.Index)}", Json: ToJson(queue.Name, consumerGroup.Item));
         return new JsonTree()
-            .Add("at", overview.At).Add("network", overview.Network.Name ?? overview.Network.ToString("S", null)).Add("seenFrom", overview.WatcherName).Add("here", joinAddress)
-            .Add("settled", overview.IsSettled ? 1 : 0).Add("sentence", health.Headline).Add("quietSince", health.Level == Level.Healthy ? overview.HealthySince : null)
-            .Add("problems", JsonTree.FromItems(health.Problems.Concat(health.Notices).Index(), static problem => ToKey(problem.Index), static problem => ToJson(problem.Item)))
+            .Add("at", overview.At).Add("network", overview.Network.Name ?? overview.Network.ToString("S", null))
+            .Add("seenFrom", overview.WatcherName).Add("here", joinAddress).Add("settled", overview.IsSettled ? 1 : 0)
+            .Add("sentence", health.Headline).Add("quietSince", health.Level == Level.Healthy ? overview.HealthySince : null)
+            .Add("problems", JsonTree.FromItems(problems, static problem => ToKey(problem.Index), static problem => ToJson(problem.Item)))
             .Add("nodes", JsonTree.FromItems(overview.Nodes, node => nodeKeys[node.Id], node => ToJson(node, health)))
-            .Add("paths", JsonTree.FromItems(overview.Paths.GroupBy(static path => path.From), nodePaths => nodeKeys[nodePaths.Key], nodePaths => ToJson(nodePaths, nodeKeys)))
-            .Add("groups", JsonTree.FromItems(overview.Groups, static group => group.Id.ToString("S", null), group => ToJson(group, health, nodeKeys)))
-            .Add("streams", JsonTree.FromItems(overview.Streams, static stream => stream.Id.ToString("S", null), stream => ToJson(stream, health, nodeKeys)))
-            .Add("jobs", JsonTree.FromItems(
-                overview.Groups.SelectMany(static queue => queue.Queue?.ConsumerGroups.Index() ?? [], static (queue, group) => (queue, group)),
-                static row => $"{row.queue.Id:S}/{ToKey(row.group.Index)}",
-                static row => ToJson(row.queue.Name, row.group.Item)))
+            .Add("paths", JsonTree.FromItems(pathsBySource, paths => nodeKeys[paths.Key], paths => ToJson(paths, nodeKeys)))
+            .Add("groups", JsonTree.FromItems(overview.Groups, static group => $"{group.Id:S}", group => ToJson(group, health, nodeKeys)))
+            .Add("streams", JsonTree.FromItems(overview.Streams, static stream => $"{stream.Id:S}", stream => ToJson(stream, health, nodeKeys)))
+            .Add("jobs", JsonTree.FromItems(jobRows, static row => row.Key, static row => row.Json))
             .Add("events", JsonTree.FromItems(overview.MergedEvents, static item => ToKey(item.Number), ToJson));
     }
 }

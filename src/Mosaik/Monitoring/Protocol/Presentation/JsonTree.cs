@@ -66,7 +66,8 @@ internal sealed class JsonTree
         var start = patch.Append('{').Length;
         foreach (var (name, value) in _members)
         {
-            var (previousValue, memberStart) = (previous?._members.GetValueOrDefault(name), patch.Length);
+            var previousValue = previous?._members.GetValueOrDefault(name);
+            var memberStart = patch.Length;
             if (value.Equals(previousValue))
                 continue;
             WriteName(name);
@@ -79,11 +80,11 @@ internal sealed class JsonTree
             var valueStart = patch.Length;
             tree.Write(patch, previousValue as JsonTree);
             if (previousValue is JsonTree && patch.Length == valueStart + "{}".Length)
-                patch.Length = memberStart;
+                patch.Length = memberStart; // the nested object is unchanged, so remove it from the patch again
         }
 
         foreach (var name in previous?._members.Keys.Where(name => !_members.ContainsKey(name)) ?? [])
-            WriteName(name).Append("null");
+            WriteName(name).Append("null"); // in a merge patch, null deletes a member
         patch.Append('}');
 
         StringBuilder WriteName(string name) => patch.Append(patch.Length > start ? "," : "").Append(EncodeString(name)).Append(':');

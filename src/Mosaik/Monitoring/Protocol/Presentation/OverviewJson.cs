@@ -41,9 +41,16 @@ internal static class OverviewJson
     public static string GetJsonValue(GroupView group, NetworkOverview overview) =>
         group.Store is { } store && overview.UserSuppliedNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
 
-    public static IEnumerable<(string Node, string Resource, Usage Usage)> GetQuotas(NetworkOverview overview) => overview.Nodes
-        .SelectMany(static node => node.Quotas is { } quotas ? new[] { (node.Name, "memory", Usage: quotas.Memory), (node.Name, "disk", Usage: quotas.Disk) } : [])
-        .Where(static quota => quota.Usage.HasLimit);
+    public static IEnumerable<(string Node, string Resource, Usage Usage)> GetQuotas(NetworkOverview overview)
+    {
+        foreach (var node in overview.Nodes)
+        {
+            if (node.Quotas?.Memory is { HasLimit: true } memory)
+                yield return (node.Name, "memory", memory);
+            if (node.Quotas?.Disk is { HasLimit: true } disk)
+                yield return (node.Name, "disk", disk);
+        }
+    }
 
     public static string FormatHealth(Level level) =>
         level switch { Level.Healthy => "healthy", Level.Degraded => "degraded", _ => "unhealthy" };

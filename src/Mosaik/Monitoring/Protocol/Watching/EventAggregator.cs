@@ -4,7 +4,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>Collects the recent events of a whole network. Reports of the same event from several nodes are merged.</summary>
+/// <summary>
+/// Collects the recent events of a whole network, and merges the reports that several nodes (the reporters) send for the same event. An
+/// event's <c>Peer</c> is the node that it concerns, its <c>Subject</c> is the group or stream, and <c>Number</c> is a count or code. The
+/// kind <c>Silent</c> starts a peer's outage, and <c>Back</c> ends it.
+/// </summary>
 internal sealed class EventAggregator(PeerId localId)
 {
     private const int MaxReporters = 256;
@@ -22,16 +26,20 @@ internal sealed class EventAggregator(PeerId localId)
         if (!Enum.IsDefined(item.Kind))
             return; // an unknown event kind from a newer Mosaik version
         if (item.Kind is NodeEventKind.GroupEnded or NodeEventKind.IdentityShared or NodeEventKind.IdentityFree)
-            item = item with { Peer = reporter };
+            item = item with { Peer = reporter }; // these events concern the reporter itself
         if (_entries.FindLast(entry => IsSameEvent(entry, item, time)) is { } existingEntry)
         {
             if (existingEntry.Reporters.Count < MaxReporters && !existingEntry.Reporters.Contains(reporter))
                 existingEntry.Reporters.Add(reporter);
-            existingEntry.Data = existingEntry.Data with { Number = Math.Max(existingEntry.Data.Number, item.Number), OtherPeer = existingEntry.Data.OtherPeer ?? item.OtherPeer };
+            var known = existingEntry.Data;
+            existingEntry.Data = known with { Number = Math.Max(known.Number, item.Number), OtherPeer = known.OtherPeer ?? item.OtherPeer };
             return;
         }
 
-        _entries.Insert(_entries.FindLastIndex(entry => entry.At <= time) + 1, new Entry(++_lastSequenceNumber, time, [reporter]) { Data = item });
+        var index = _entries.FindLastIndex(entry => entry.At <= time) + 1;
+        _entries.Insert(index, new Entry(++_lastSequenceNumber, time, [reporter]) { Data = item });
+
+        // Evict the oldest event. If routine events (joins, departures, elections) fill over half the list, evict the oldest of those.
         if (_entries.Count > NodeEventLog.Capacity)
             _entries.RemoveAt(_entries.Count(IsRoutine) > NodeEventLog.Capacity / 2 ? _entries.FindIndex(IsRoutine) : 0);
     }
@@ -49,12 +57,14 @@ internal sealed class EventAggregator(PeerId localId)
         var includesLocalNode = overview.Nodes.Any(node => node.Id == localId);
         var events = _entries.Where(entry => includesLocalNode || entry.Data.Peer != localId).Reverse()
             .Select(entry => new EventView(entry.SequenceNumber, epoch + entry.At, entry.Data, [.. entry.Reporters])).ToList();
-        var (formatter, departures) = (new EventFormatter(overview, events, localId), events.Where(static item => NodeEventLog.IsTransientDeparture(item.Data)).ToLookup(static item => item.Data.Peer));
-        // Mark the presence events (the kinds Joined to Back) of nodes that stayed for only seconds, such as CLI commands.
-        return events.ConvertAll(item => formatter.Format([item]) with
-        {
-            IsTransient = item.Data.Kind <= NodeEventKind.Back && departures[item.Data.Peer].Any(departure => (departure.At - item.At).Duration() < OutageMergeWindow),
-        });
+        var formatter = new EventFormatter(overview, events, localId);
+        var departures = events.Where(static item => NodeEventLog.IsTransientDeparture(item.Data)).ToLookup(static item => item.Data.Peer);
+        return events.ConvertAll(item => formatter.Format([item]) with { IsTransient = IsTransient(item) });
+
+        // Whether the event is the coming or going of a node that stayed for only seconds, such as a CLI command.
+        bool IsTransient(EventView item) =>
+            item.Data.Kind is NodeEventKind.Joined or NodeEventKind.Left or NodeEventKind.Forgotten or NodeEventKind.Silent or NodeEventKind.Back
+            && departures[item.Data.Peer].Any(departure => (departure.At - item.At).Duration() < OutageMergeWindow);
     }
 
     /// <summary>Combines events that differ only in their group or stream.</summary>
@@ -63,7 +73,8 @@ internal sealed class EventAggregator(PeerId localId)
         var eventGroups = new List<List<EventView>>();
         foreach (var item in overview.Events.Reverse())
         {
-            if (item.Data.Subject is not null && eventGroups.FindLast(eventGroup => IsSimilar(eventGroup[0], item)) is { } similarEvents && !similarEvents.Exists(other => other.Data.Subject == item.Data.Subject))
+            var similarEvents = item.Data.Subject is null ? null : eventGroups.FindLast(eventGroup => IsSimilar(eventGroup[0], item));
+            if (similarEvents is not null && !similarEvents.Exists(other => other.Data.Subject == item.Data.Subject))
                 similarEvents.Add(item);
             else
                 eventGroups.Add([item]);
@@ -73,16 +84,17 @@ internal sealed class EventAggregator(PeerId localId)
         return [.. eventGroups.Select(eventGroup => eventGroup.Count == 1 ? eventGroup[0] : formatter.Format(eventGroup)).Reverse()];
     }
 
-    private static bool IsSimilar(EventView first, EventView second) =>
-        first.Data.Kind == second.Data.Kind && second.At - first.At <= MergeWindow && (first.Data.Peer, first.Data.Number, first.Level) == (second.Data.Peer, second.Data.Number, second.Level)
-        && first.Reason == second.Reason;
+    private static bool IsSimilar(EventView first, EventView second) => second.At - first.At <= MergeWindow
+        && (first.Data.Kind, first.Data.Peer, first.Data.Number) == (second.Data.Kind, second.Data.Peer, second.Data.Number)
+        && (first.Level, first.Reason) == (second.Level, second.Reason);
 
     private static bool IsRoutine(Entry entry) => NodeEventLog.IsRoutine(entry.Data);
 
     private bool IsSameEvent(Entry entry, NodeEvent item, TimeSpan time)
     {
-        if (entry.Data.Kind != item.Kind || entry.Data.Peer != item.Peer || entry.Data.Subject != item.Subject
-            || (entry.At - time).Duration() > (item.Kind == NodeEventKind.Silent ? OutageMergeWindow : MergeWindow))
+        var hasSameContent = entry.Data.Kind == item.Kind && entry.Data.Peer == item.Peer && entry.Data.Subject == item.Subject;
+        var window = item.Kind == NodeEventKind.Silent ? OutageMergeWindow : MergeWindow;
+        if (!hasSameContent || (entry.At - time).Duration() > window)
             return false;
 
         // Do not merge two reports if the opposite event occurred between them, such as a departure between two joins.
@@ -94,7 +106,7 @@ internal sealed class EventAggregator(PeerId localId)
             NodeEventKind.Direct => NodeEventKind.Relayed,
             NodeEventKind.Joined => NodeEventKind.Left,
             NodeEventKind.Left => NodeEventKind.Joined,
-            _ => default,
+            _ => default, // not a defined kind, so no entry matches
         };
         return !_entries.Exists(other => other.Data.Kind == oppositeKind && other.Data.Peer == item.Peer && other.At > entry.At && other.At <= time);
     }

@@ -84,10 +84,7 @@ internal enum NodeState
     Unresponsive,
 }
 
-/// <summary>The state of a node. Live values, such as the uptime, are null while the node is unresponsive.</summary>
-/// <param name="Id">The node's id.</param>
-/// <param name="Name">A name that is unique within the overview.</param>
-/// <param name="State">Whether the node responds.</param>
+/// <summary>The state of a node, under a name that is unique in the overview. Live values are null while the node is unresponsive.</summary>
 internal sealed record NodeView(PeerId Id, string Name, NodeState State)
 {
     /// <summary>A small integer that identifies the node for as long as it is monitored.</summary>
@@ -133,22 +130,13 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
     public IReadOnlyList<Finding> Findings { get; init; } = [];
 }
 
-/// <summary>A fault that a node currently reports.</summary>
-/// <param name="Node">The reporting node, which may be the watcher.</param>
-/// <param name="Data">The fault.</param>
-/// <param name="Since">The time at which the fault first occurred.</param>
+/// <summary>A configuration error that prevents contact with a peer. <c>Node</c> is the reporting node, which may be the watcher.</summary>
 internal sealed record FaultView(PeerId Node, ContactFault Data, DateTimeOffset Since);
 
-/// <summary>A group that is suspended on a node.</summary>
-/// <param name="Node">The node.</param>
-/// <param name="Name">The name of the group; never empty.</param>
-/// <param name="Data">The node's report of the suspension.</param>
+/// <summary>A group that is suspended on a node. <c>Name</c> is the group's name, and is never empty.</summary>
 internal sealed record SuspensionView(PeerId Node, string Name, SuspendedGroup Data);
 
-/// <summary>The network path from one node to another.</summary>
-/// <param name="From">The node that probed the path.</param>
-/// <param name="To">The target node.</param>
-/// <param name="State">The probe result. Never <see cref="PeerProbeState.Pending"/>.</param>
+/// <summary>The result of one node's probe of another node. <c>State</c> is never <see cref="PeerProbeState.Pending"/>.</summary>
 internal sealed record PathView(PeerId From, PeerId To, PeerProbeState State)
 {
     public TimeSpan Rtt { get; init; }
@@ -160,9 +148,7 @@ internal sealed record PathView(PeerId From, PeerId To, PeerProbeState State)
     public OutageReason Reason { get; init; }
 }
 
-/// <summary>The state of a stream across all nodes. Rates are per second, and null until they are known.</summary>
-/// <param name="Id">The stream.</param>
-/// <param name="Name">A non-empty name that is unique among the streams.</param>
+/// <summary>The state of a stream across all nodes, under a unique, non-empty name. Rates are per second, and null until known.</summary>
 internal sealed record StreamView(StreamId Id, string Name)
 {
     /// <summary>The message type, or empty if unknown.</summary>
@@ -198,9 +184,7 @@ internal sealed record StreamView(StreamId Id, string Name)
 /// <param name="LastMissPeriod">The most recent period in which the node missed messages, or null if it has never missed a message.</param>
 internal sealed record ConsumerView(PeerId Node, double? ReadRate, long QueuedCount = 0, long MissedCount = 0, (DateTimeOffset First, DateTimeOffset Last)? LastMissPeriod = null);
 
-/// <summary>The state of a group or collection across all nodes.</summary>
-/// <param name="Id">The group.</param>
-/// <param name="Name">A non-empty name that is unique among the groups.</param>
+/// <summary>The state of a Raft group or collection across all nodes, under a unique, non-empty name.</summary>
 internal sealed record GroupView(GroupId Id, string Name)
 {
     /// <summary>

@@ -5,18 +5,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
-/// Builds the node and path views of a network overview, and provides shared helpers for the other view builders. The watcher is the local
-/// node, which monitors the network.
+/// Decides which nodes and network paths a monitoring overview shows, and in which state. The watcher (the local, monitoring node) has three
+/// sources: the <c>Entry</c> that each node publishes through discovery, the <c>Reachability</c> from the watcher's own polling, and the
+/// nodes' status reports (samples), which include the results of their probes to each other. A TimeSpan timestamp is the watcher's uptime.
 /// </summary>
 /// <param name="epoch">The wall-clock time at which the watcher's uptime was zero.</param>
 /// <param name="now">The watcher's uptime.</param>
 /// <param name="userSuppliedNames">The names that the user has supplied, by id.</param>
 internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadOnlyDictionary<UniqueId, string> userSuppliedNames)
 {
-    /// <summary>
-    /// The uncertainty of observation times. Nodes are polled at different times, so the order of two observations within this margin is
-    /// unknown.
-    /// </summary>
+    /// <summary>Nodes are polled at different times, so the order of two observations within this margin is unknown.</summary>
     private static readonly TimeSpan TimingMargin = TimeSpan.FromSeconds(1);
 
     public DateTimeOffset Now => epoch + now;
@@ -32,14 +30,19 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     {
         var duplicates = names.CountBy(static name => name, StringComparer.Ordinal).Where(static name => name.Value > 1)
             .Select(static name => name.Key).ToHashSet(StringComparer.Ordinal);
-        return (name, id) => name.Length == 0 ? id : duplicates.Contains(name) ? $"{name}-{id[..4]}" : name;
+        return (name, id) => name switch
+        {
+            "" => id,
+            _ when duplicates.Contains(name) => $"{name}-{id[..4]}",
+            _ => name,
+        };
     }
 
     public DateTimeOffset ToWallClock(TimeSpan time) => epoch + time;
 
-    /// <summary>Returns the first non-empty name in <paramref name="report"/>, else the user-supplied name, else "".</summary>
-    public string ResolveName(UniqueId? id, IEnumerable<string?> report) =>
-        report.FirstOrDefault(static name => name?.Length > 0) ?? (id is { } knownId ? userSuppliedNames.GetValueOrDefault(knownId) : null) ?? "";
+    public string ResolveName(UniqueId? id, IEnumerable<string?> reportedNames) =>
+        reportedNames.FirstOrDefault(static name => !string.IsNullOrEmpty(name))
+        ?? (id is { } knownId ? userSuppliedNames.GetValueOrDefault(knownId, "") : "");
 
     /// <summary>Returns a node's state according to the watcher's own polling.</summary>
     public NodeState GetState(PeerObservation observation, NodeSamples samples) => observation.Reachability switch
@@ -51,22 +54,29 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     };
 
     /// <summary>Whether a graceful departure of the node was reported, and the watcher has received nothing from the node since.</summary>
-    public bool HasLeft(ObservedNode node, EventAggregator events) => events.FindLastEventTime(NodeEventKind.Left, node.Id) + TimingMargin is { } time
-        && (node.PeerObservation.Reachability?.RespondedAt is { } respondedAt ? time > respondedAt : ToWallClock(time) > node.Entry.UpdatedAt);
+    public bool HasLeft(ObservedNode node, EventAggregator events)
+    {
+        if (events.FindLastEventTime(NodeEventKind.Left, node.Id) is not { } leftAt)
+            return false;
+        var lastSeenAt = node.PeerObservation.Reachability?.RespondedAt is { } respondedAt ? ToWallClock(respondedAt) : node.Entry.UpdatedAt;
+        return lastSeenAt < ToWallClock(leftAt + TimingMargin);
+    }
 
     /// <summary>Completes the views of the nodes. Omits nodes that have left, and crashed nodes that a new process has replaced.</summary>
-    /// <param name="discoveredNodes">
-    /// The discovered nodes, whose views so far contain only the node's id, its number and the state from <see cref="GetState"/>.
-    /// </param>
-    /// <param name="names">The known node names.</param>
-    /// <param name="events">The events that the nodes have reported.</param>
+    /// <remarks>The incoming views contain only the node's id, its number and the state from <see cref="GetState"/>.</remarks>
     public List<ObservedNode> BuildNodes(List<ObservedNode> discoveredNodes, IReadOnlyDictionary<PeerId, string> names, EventAggregator events)
     {
-        var successfulProbeTimes = GetReportedProbes(discoveredNodes).Where(static report => report.Probe.State is PeerProbeState.Direct or PeerProbeState.Relayed)
+        // A node that has answered another node after it stopped answering the watcher is still running.
+        var successfulProbeTimes = GetReportedProbes(discoveredNodes)
+            .Where(static report => report.Probe.State is PeerProbeState.Direct or PeerProbeState.Relayed)
             .ToLookup(static report => report.Probe.Peer, static report => report.At);
-        var nodes = discoveredNodes.ConvertAll(node => node.View.State == NodeState.Unresponsive && successfulProbeTimes[node.Id].Any(time => time > node.PeerObservation.Reachability?.PendingSince + TimingMargin)
+        bool AnswersOthers(ObservedNode node) => node.PeerObservation.Reachability?.PendingSince is { } unansweredSince
+            && successfulProbeTimes[node.Id].Any(time => time > unansweredSince + TimingMargin);
+        var nodes = discoveredNodes.ConvertAll(node => node.View.State == NodeState.Unresponsive && AnswersOthers(node)
             ? node with { View = node.View with { State = NodeState.UnreachableFromWatcher } }
             : node);
+
+        // Remove the nodes that have left or were replaced. Each running node replaces at most one crashed node.
         nodes.RemoveAll(node => node.View.State == NodeState.Unresponsive && HasLeft(node, events));
         var replacementCandidates = nodes.FindAll(static node => node.View.State is NodeState.Up or NodeState.UpWithoutStatus);
         foreach (var crashedNode in nodes.FindAll(static node => node.View.State == NodeState.Unresponsive))
@@ -77,6 +87,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             nodes.Remove(crashedNode);
         }
 
+        // A peer entry has only the ids of its tags. The names come from any node that reports them.
         var tags = nodes.SelectMany(static node => node.Samples.Newest?.Status.Details?.Tags ?? []).ToLookup(static tag => tag.Id, static tag => tag.Name);
         var makeUnique = CreateDisambiguator(nodes.Select(node => names.GetValueOrDefault(node.Id, "")));
         return nodes.ConvertAll(node => node with
@@ -106,17 +117,16 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
                let probe = report.Probe
                let target = byId.GetValueOrDefault(probe.Peer)
                where target is not null && target.Id != report.From && probe.State != PeerProbeState.Pending
-               where probe.State == PeerProbeState.Unresponsive
-                   ? target.View.State is NodeState.Unresponsive or NodeState.UnreachableFromWatcher || target.PeerObservation.Reachability?.RespondedAt > report.At + TimingMargin
-                   : target.View.State != NodeState.Unresponsive
+               where probe.State == PeerProbeState.Unresponsive ? IsStateKnownAfter(target, report.At) : target.View.State != NodeState.Unresponsive
                select new PathView(report.From, target.Id, probe.State) { Rtt = probe.Rtt, Since = ToWallClock(report.At), Reason = probe.Reason },
         ];
+
+        static bool IsStateKnownAfter(ObservedNode node, TimeSpan time) =>
+            node.View.State is NodeState.Unresponsive or NodeState.UnreachableFromWatcher
+            || (node.PeerObservation.Reachability?.RespondedAt is { } respondedAt && respondedAt > time + TimingMargin);
     }
 
-    /// <summary>
-    /// Returns the probe results that the responsive nodes have reported. <c>At</c> is the time of each result, expressed as the watcher's
-    /// uptime.
-    /// </summary>
+    /// <summary>Returns the probe results that the responsive nodes have reported, each with the time of the result.</summary>
     private static IEnumerable<(PeerId From, PeerProbeResult Probe, TimeSpan At)> GetReportedProbes(List<ObservedNode> nodes) =>
         from node in nodes
         let sample = node.CurrentSample
@@ -131,35 +141,45 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// </summary>
     private bool Replaces(ObservedNode node, ObservedNode crashedNode, IReadOnlyDictionary<PeerId, string> names)
     {
-        var (entry, crashedEntry) = (node.Entry, crashedNode.Entry);
-        if (entry.StartedAt <= crashedEntry.UpdatedAt || node.CurrentSample?.Status.Uptime > now - crashedNode.PeerObservation.Reachability?.RespondedAt
-            || !entry.Tags.SetEquals(crashedEntry.Tags) || !entry.Groups.SetEquals(crashedEntry.Groups) || !entry.Streams.SetEquals(crashedEntry.Streams))
+        var (entry, oldEntry) = (node.Entry, crashedNode.Entry);
+        var status = node.CurrentSample?.Status;
+        var lastResponseAt = crashedNode.PeerObservation.Reachability?.RespondedAt;
+        var ranConcurrently = status is not null && lastResponseAt is not null && now - status.Uptime < lastResponseAt;
+        if (entry.StartedAt <= oldEntry.UpdatedAt || ranConcurrently)
             return false;
-        if (node.CurrentSample?.Status.Groups.Any(group => group.Persistence?.Voters is { } voters && voters.Contains(node.Id) && voters.Contains(crashedNode.Id)) == true)
+        if (!entry.Tags.SetEquals(oldEntry.Tags) || !entry.Groups.SetEquals(oldEntry.Groups) || !entry.Streams.SetEquals(oldEntry.Streams))
             return false;
-        return names.TryGetValue(crashedNode.Id, out var name)
-            ? name == names.GetValueOrDefault(node.Id)
-            : crashedEntry.Tags.Count + crashedEntry.Groups.Count + crashedEntry.Streams.Count > 0 || entry.Address.EndPoints.Intersect(crashedEntry.Address.EndPoints).Any();
+
+        // If a group counts both nodes as voters, the crashed node is still missing from that group.
+        var voterSets = status?.Groups.Select(static group => group.Persistence?.Voters ?? []) ?? [];
+        if (voterSets.Any(voters => voters.Contains(node.Id) && voters.Contains(crashedNode.Id)))
+            return false;
+        if (names.TryGetValue(crashedNode.Id, out var name))
+            return name == names.GetValueOrDefault(node.Id);
+        return oldEntry.Tags.Count + oldEntry.Groups.Count + oldEntry.Streams.Count > 0
+            || entry.Address.EndPoints.Intersect(oldEntry.Address.EndPoints).Any();
     }
 
     private NodeView CompleteView(ObservedNode node, EventAggregator events)
     {
-        var ((entry, reachability, path, rtt), status) = (node.PeerObservation, node.CurrentSample?.Status);
+        var (entry, reachability, path, rtt) = node.PeerObservation;
+        var status = node.CurrentSample?.Status;
         var view = node.View with
         {
-            Address = entry.Address.EndPoints.OrderBy(static e => e.Address.GetAddressBytes().Length).FirstOrDefault()?.ToString(),
+            Address = entry.Address.EndPoints.MinBy(static e => e.Address.GetAddressBytes().Length)?.ToString(), // prefer IPv4
             StartedAt = entry.StartedAt,
             Configuration = node.Samples.Newest?.Status.Details?.Configuration,
             Version = node.Samples.Newest?.Status.Version,
         };
         if (reachability?.GetOutageReason(now) is not { } reason)
         {
+            var reportsCpuTime = status?.Details?.CpuTime > TimeSpan.Zero;
             return view with
             {
                 Path = path,
                 Rtt = rtt,
                 Uptime = status?.Uptime ?? entry.UptimeAt(Now),
-                CpuPercent = status?.Details?.CpuTime > TimeSpan.Zero ? 100 * node.Samples.GetRate(static s => s.Status.Details?.CpuTime.TotalSeconds) : null,
+                CpuPercent = reportsCpuTime ? 100 * node.Samples.GetRate(static s => s.Status.Details?.CpuTime.TotalSeconds) : null,
                 Quotas = status?.Details?.Quotas,
                 Findings = status?.Details?.Findings ?? [],
                 WorkingSetBytes = status?.Details?.WorkingSetBytes is > 0 and var memory ? memory : null,
@@ -170,7 +190,12 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         // reported the outage, and fall back to the last update of the node's peer entry.
         var outageStartedAt = ToWallClock(reachability.PendingSince ?? now);
         if (reachability.RespondedAt is null && entry.UpdatedAt < outageStartedAt)
-            outageStartedAt = events.FindLastEventTime(NodeEventKind.Silent, node.Id) is { } reportedAt && ToWallClock(reportedAt) is var time && time > entry.UpdatedAt && time < outageStartedAt ? time : entry.UpdatedAt;
+        {
+            var reportedAt = events.FindLastEventTime(NodeEventKind.Silent, node.Id) is { } time ? ToWallClock(time) : entry.UpdatedAt;
+            var isPlausible = entry.UpdatedAt < reportedAt && reportedAt < outageStartedAt;
+            outageStartedAt = isPlausible ? reportedAt : entry.UpdatedAt;
+        }
+
         return view with { Outage = (outageStartedAt, reason) };
     }
 }

@@ -4,62 +4,88 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
-/// Aggregates producers and consumers into one view per stream. For nodes that send no status reports, the producers are taken from
-/// discovery. In a report, <c>Datum</c> is the name of the message type, and <c>Datums</c> is the message count. A producer counts a
-/// message once per consumer, so the stream's <c>Rate</c> divides by the number of connected consumers.
+/// Merges the nodes' status reports (samples) into one monitoring view per publish/subscribe stream. A node's discovery <c>Entry</c> lists
+/// the streams that it produces, even if it sends no reports. In a report, <c>Datum</c> is the name of the message type, and <c>Datums</c>
+/// is the message count. Rates are per second, and null while unknown.
 /// </summary>
 internal static class StreamViewBuilder
 {
     public static List<StreamView> Build(List<ObservedNode> nodes, NodeViewBuilder builder)
     {
-        var views = nodes
-            .SelectMany(static node => node.Entry.Streams.Concat(node.Samples.Newest?.Status.Streams.Select(static participant => participant.Id) ?? []).Distinct(), static (node, id) => (node, id))
-            .GroupBy(static pair => pair.id, static pair => pair.node).OrderBy(static stream => stream.Key)
-            .Select(stream => BuildView(stream.Key, [.. stream], builder)).ToList();
+        var nodesByStream =
+            from node in nodes
+            from id in node.Entry.Streams.Union(node.Samples.Newest?.Status.Streams.Select(static status => status.Id) ?? [])
+            group node by id;
+        var views = nodesByStream.OrderBy(static stream => stream.Key).Select(stream => BuildView(stream.Key, [.. stream], builder)).ToList();
         var makeUnique = NodeViewBuilder.CreateDisambiguator(views.Select(static view => view.Name));
         return views.ConvertAll(view => view with { Name = makeUnique(view.Name, view.Id.ToString("S", null)) });
     }
 
     private static StreamView BuildView(StreamId id, List<ObservedNode> nodes, NodeViewBuilder builder)
     {
-        var (producers, consumers) = (GetParticipants(id, nodes, isProducer: true), GetParticipants(id, nodes, isProducer: false));
+        var producers = GetParticipants(id, nodes, isProducer: true).ToList();
+        var consumers = GetParticipants(id, nodes, isProducer: false).ToList();
         var lastSamples = nodes.Select(static node => node.Samples.Newest).OfType<StatusSample>().ToList(); // includes unresponsive nodes
-        var type = lastSamples.Select(s => (s.FindStream(id, true) ?? s.FindStream(id, false))?.Datum).FirstOrDefault(static typeName => typeName is not null) ?? "";
-        var name = builder.ResolveName(id, lastSamples.Select(s => (s.FindDetails(id, true) ?? s.FindDetails(id, false))?.Name));
-        var lags = producers.SelectMany(participant => participant.Sample.FindDetails(id, true)?.Consumers ?? [], static (participant, lag) => (participant.Sample.ReceivedAt, Lag: lag))
-            .ToLookup(static reportedLag => reportedLag.Lag.Peer);
-        var readRate = consumers.ToDictionary(static participant => participant.Node.Id, static participant => participant.GetRate(static status => status.Datums));
+        var statuses = lastSamples.Select(sample => sample.FindStream(id, isProducer: true) ?? sample.FindStream(id, isProducer: false));
+        var details = lastSamples.Select(sample => sample.FindDetails(id, isProducer: true) ?? sample.FindDetails(id, isProducer: false));
+        var type = statuses.OfType<StreamFigures>().FirstOrDefault()?.Datum ?? "";
+        var name = builder.ResolveName(id, details.Select(static detail => detail?.Name));
+
+        // A consumer reports its own read rate. Its lag (queued and missed messages) is reported by each of its producers.
+        var readRates = consumers.ToDictionary(static consumer => consumer.Node.Id, static consumer => consumer.MessageRate);
+        var lagReports =
+            from producer in producers
+            from lag in producer.Sample.FindDetails(id, isProducer: true)?.Consumers ?? []
+            select (At: producer.Sample.ReceivedAt, Lag: lag);
+        var lags = lagReports.ToLookup(static report => report.Lag.Peer);
+        var consumerIds = readRates.Keys.Union(lags.Select(static reports => reports.Key)).Order();
+
+        // A producer counts each message once per connected consumer.
+        var publishRate = SumKnownRates(producers.Select(static producer => producer.MessageRate / Math.Max(1, producer.Status.Connected)));
+        var reportingSide = producers.Count > 0 ? producers : consumers; // both sides count the same subscriptions
         return new StreamView(id, name.Length > 0 ? name : type)
         {
             Type = type,
             Producers = [.. nodes.Where(node => node.Entry.Streams.Contains(id)).Select(static node => node.Id)],
-            Consumers = [.. readRate.Keys.Union(lags.Select(static lag => lag.Key)).Order().Select(peer => BuildView(peer, readRate.GetValueOrDefault(peer), [.. lags[peer]], builder))],
-            SubscriptionCount = NodeViewBuilder.SaturatingSum((producers.Count > 0 ? producers : consumers).Select(static participant => (long)participant.Status.Connected)),
-            Rate = readRate.Values.Append(SumKnownRates(producers.Select(static participant => participant.GetRate(static status => status.Datums) / Math.Max(1, participant.Status.Connected)))).Max(),
-            SendRate = SumKnownRates(producers.Select(static participant => participant.GetRate(static status => status.Datums))),
-            ReadRate = SumKnownRates(readRate.Values),
+            Consumers = [.. consumerIds.Select(peer => BuildConsumerView(peer, readRates.GetValueOrDefault(peer), [.. lags[peer]], builder))],
+            SubscriptionCount = NodeViewBuilder.SaturatingSum(reportingSide.Select(static participant => (long)participant.Status.Connected)),
+            Rate = readRates.Values.Append(publishRate).Max(), // a read rate can be higher, because some producers may not report
+            SendRate = SumKnownRates(producers.Select(static producer => producer.MessageRate)),
+            ReadRate = SumKnownRates(readRates.Values),
             BytesPerSecond = SumKnownRates(producers.Select(static participant => participant.GetRate(static status => status.Bytes))),
             MissedCount = NodeViewBuilder.SaturatingSum(producers.Select(static participant => participant.Status.Missed)),
         };
     }
 
-    private static ConsumerView BuildView(PeerId peer, double? readRate, List<(TimeSpan At, ConsumerDetails Lag)> reportedLag, NodeViewBuilder builder)
+    private static ConsumerView BuildConsumerView(
+        PeerId peer, double? readRate, List<(TimeSpan At, ConsumerDetails Lag)> reports, NodeViewBuilder builder)
     {
-        var reportsWithMisses = reportedLag.FindAll(static report => report.Lag.MissedCount > 0);
-        return new ConsumerView(
-            peer, readRate, NodeViewBuilder.SaturatingSum(reportedLag.Select(static report => report.Lag.QueuedCount)), NodeViewBuilder.SaturatingSum(reportedLag.Select(static report => report.Lag.MissedCount)),
-            reportsWithMisses.Count == 0
-                ? null
-                : (builder.ToWallClock(reportsWithMisses.Min(static report => report.At - report.Lag.TimeSinceFirstMiss)), builder.ToWallClock(reportsWithMisses.Max(static report => report.At - report.Lag.TimeSinceLastMiss))));
+        var queuedCount = NodeViewBuilder.SaturatingSum(reports.Select(static report => report.Lag.QueuedCount));
+        var missedCount = NodeViewBuilder.SaturatingSum(reports.Select(static report => report.Lag.MissedCount));
+        var reportsWithMisses = reports.FindAll(static report => report.Lag.MissedCount > 0);
+        if (reportsWithMisses.Count == 0)
+            return new ConsumerView(peer, readRate, queuedCount, missedCount);
+        var firstMissAt = builder.ToWallClock(reportsWithMisses.Min(static report => report.At - report.Lag.TimeSinceFirstMiss));
+        var lastMissAt = builder.ToWallClock(reportsWithMisses.Max(static report => report.At - report.Lag.TimeSinceLastMiss));
+        return new ConsumerView(peer, readRate, queuedCount, missedCount, (firstMissAt, lastMissAt));
     }
 
-    private static List<StreamParticipant> GetParticipants(StreamId id, List<ObservedNode> nodes, bool isProducer) =>
-        [.. nodes.Select(node => node.CurrentSample is { } sample && sample.FindStream(id, isProducer) is { } report ? new StreamParticipant(node, sample, report) : null).OfType<StreamParticipant>()];
+    private static IEnumerable<StreamParticipant> GetParticipants(StreamId id, List<ObservedNode> nodes, bool isProducer)
+    {
+        foreach (var node in nodes)
+        {
+            if (node.CurrentSample is { } sample && sample.FindStream(id, isProducer) is { } status)
+                yield return new StreamParticipant(node, sample, status);
+        }
+    }
 
-    private static double? SumKnownRates(IEnumerable<double?> rates) => rates.Aggregate(default(double?), static (sum, rate) => rate is null ? sum : (sum ?? 0) + rate);
+    private static double? SumKnownRates(IEnumerable<double?> rates) =>
+        rates.Aggregate(default(double?), static (sum, rate) => rate is null ? sum : (sum ?? 0) + rate);
 
     private sealed record StreamParticipant(ObservedNode Node, StatusSample Sample, StreamFigures Status)
     {
+        public double? MessageRate => GetRate(static status => status.Datums);
+
         public double? GetRate(Func<StreamFigures, long> counter) =>
             Node.Samples.GetRate(sample => sample.FindStream(Status.Id, Status.IsProducer) is { } participant ? counter(participant) : null);
     }

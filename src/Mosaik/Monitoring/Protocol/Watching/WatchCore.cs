@@ -7,8 +7,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
-/// Builds network overviews from discovery data and status reports (docs/protocol/figures.md). It retains names, events and time series
-/// between overviews. <paramref name="userSuppliedNames"/> label the streams, collections and tags for which no node reports a name.
+/// The state of a network monitor, without I/O (docs/protocol/figures.md). The caller polls the nodes and passes each status report to
+/// <see cref="OnReport"/>, which stores it as a sample. <see cref="BuildOverview"/> combines the samples with the catalog (the peers known
+/// from discovery). <paramref name="userSuppliedNames"/> label the streams, collections and tags for which no node reports a name.
 /// </summary>
 internal sealed class WatchCore(NetworkId network, PeerId localId, string localName, IEnumerable<string> userSuppliedNames)
 {
@@ -20,7 +21,8 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     /// <summary>If the wall clock and the monotonic uptime diverge by more than this, the wall clock is assumed to have jumped.</summary>
     private static readonly TimeSpan MaxClockDrift = TimeSpan.FromSeconds(2);
 
-    private readonly Dictionary<UniqueId, string> _userSuppliedNames = userSuppliedNames.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
+    private readonly Dictionary<UniqueId, string> _userSuppliedNames =
+        userSuppliedNames.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
     private readonly Dictionary<PeerId, ObservedNode> _nodes = [];
     private readonly Dictionary<PeerId, NodeSamples> _samples = [];
     private readonly Dictionary<PeerId, string> _nodeNames = [];
@@ -47,7 +49,8 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         {
             if (item.Peer is { } peer)
                 AddReportedName(peer, item.PeerName);
-            _events.Add(report.Peer, item, item.At < report.Uptime ? now - (report.Uptime - item.At) : now);
+            var age = TimeMath.Max(TimeSpan.Zero, report.Uptime - item.At); // item.At is the reporter's uptime
+            _events.Add(report.Peer, item, now - age);
         }
     }
 
@@ -59,20 +62,26 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     /// The peer catalogs of other nodes. Available only if the local node is an observer, which reads those catalogs without joining the
     /// network.
     /// </param>
-    public NetworkOverview BuildOverview(IReadOnlyList<PeerObservation> observations, TimeSpan now, DateTimeOffset wallTime, IReadOnlyList<RemoteCatalog>? catalogs = null)
+    public NetworkOverview BuildOverview(
+        IReadOnlyList<PeerObservation> observations, TimeSpan now, DateTimeOffset wallTime, IReadOnlyList<RemoteCatalog>? catalogs = null)
     {
         if (_lastOverview is null || (wallTime - now - _wallTimeAtStart).Duration() > MaxClockDrift)
             _wallTimeAtStart = wallTime - now;
         var builder = new NodeViewBuilder(_wallTimeAtStart, now, _userSuppliedNames);
         UpdateNodes(observations, builder, now);
-        foreach (var (_, voter) in _nodes.Values.OrderBy(static node => node.Id).SelectMany(static node => node.CurrentSample?.Status.Details?.AbsentVoters ?? []))
+
+        // Name the nodes. An absent voter cannot report its name, but the other members of its group remember it.
+        var knownNodes = _nodes.Values.OrderBy(static node => node.Id).ToList();
+        foreach (var (_, voter) in knownNodes.SelectMany(static node => node.CurrentSample?.Status.Details?.AbsentVoters ?? []))
             AddReportedName(voter.Member.PeerId, voter.Name ?? "");
-        var nodes = builder.BuildNodes([.. _nodes.Values.OrderBy(static node => node.Id)], _nodeNames, _events);
+        var nodes = builder.BuildNodes(knownNodes, _nodeNames, _events);
         var names = new Dictionary<PeerId, string>(_nodeNames);
         foreach (var node in nodes)
             names[node.Id] = node.View.Name;
+
         var paths = builder.BuildPaths(nodes);
-        var reports = nodes.Where(node => node.Id != localId).Select(static node => node.CurrentSample).Append(GetOrAddSamples(localId).Newest).OfType<StatusSample>();
+        var peerSamples = nodes.Where(node => node.Id != localId).Select(static node => node.CurrentSample);
+        var reports = peerSamples.Append(GetOrAddSamples(localId).Newest).OfType<StatusSample>(); // the local node counts even if it is not shown
         var overview = new NetworkOverview(network, _wallTimeAtStart + now)
         {
             WatcherName = localName,
@@ -88,35 +97,43 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             UserSuppliedNames = _userSuppliedNames,
             IsSettled = nodes.Count > 0 && now - _lastNodeAddedAt >= SettleTime && nodes.TrueForAll(IsInitialPollingComplete),
         };
+
+        // The event texts need the views above, and the health analysis needs the events.
         var events = _events.Read(overview, _wallTimeAtStart);
-        overview = overview with { Events = events.FindAll(static item => !item.IsTransient), TransientEvents = events.FindAll(static item => item.IsTransient) };
-        overview = overview with { MergedEvents = _events.CombineAcrossSubjects(overview), Health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_lastOverview?.Health) };
-        var lastProblemAt = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
-        var healthySince = overview.Health.Level > Level.Healthy ? overview.At : _lastOverview?.HealthySince;
-        _lastOverview = overview with { HealthySince = healthySince is null || lastProblemAt > healthySince ? lastProblemAt : healthySince };
+        overview = overview with { Events = events.FindAll(static e => !e.IsTransient), TransientEvents = events.FindAll(static e => e.IsTransient) };
+        var mergedEvents = _events.CombineAcrossSubjects(overview);
+        var health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_lastOverview?.Health);
+
+        // The network has been healthy since the last problem or the last unhealthy event, whichever is later. Max ignores nulls.
+        var lastProblemAt = health.Level > Level.Healthy ? overview.At : _lastOverview?.HealthySince;
+        var lastBadEventAt = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
+        _lastOverview = overview with { MergedEvents = mergedEvents, Health = health, HealthySince = new[] { lastProblemAt, lastBadEventAt }.Max() };
         History.Add(_lastOverview, now);
         return _lastOverview;
     }
 
     private bool IsInitialPollingComplete(ObservedNode node) => node.View.State switch
     {
-        NodeState.Unknown => node.PeerObservation.Reachability is null,
-        NodeState.Up => node.Samples.All.Count > 1
-            && node.CurrentSample?.Status.Details?.Probes.Any(c => c.State == PeerProbeState.Pending && _nodes.ContainsKey(c.Peer)) != true,
+        NodeState.Unknown => node.PeerObservation.Reachability is null, // the node is not polled at all
+        NodeState.Up => node.Samples.All.Count > 1 && !HasPendingProbe(node), // rates need two samples
         _ => true,
     };
+
+    private bool HasPendingProbe(ObservedNode node) => node.CurrentSample?.Status.Details is { } details
+        && details.Probes.Any(probe => probe.State == PeerProbeState.Pending && _nodes.ContainsKey(probe.Peer));
 
     private void UpdateNodes(IReadOnlyList<PeerObservation> observations, NodeViewBuilder builder, TimeSpan now)
     {
         foreach (var observation in observations)
         {
-            var (id, samples) = (observation.Entry.Id, GetOrAddSamples(observation.Entry.Id));
-            var isKnown = _nodes.TryGetValue(id, out var previousNode);
-            if (!isKnown)
+            var id = observation.Entry.Id;
+            var samples = GetOrAddSamples(id);
+            if (!_nodes.TryGetValue(id, out var previousNode))
                 _lastNodeAddedAt = now;
-            else if (previousNode?.Entry.StartedAt != observation.Entry.StartedAt)
-                samples.Clear();
-            _nodes[id] = new ObservedNode(observation, samples, new NodeView(id, "", builder.GetState(observation, samples)) { Number = previousNode?.View.Number ?? ++_lastNodeNumber });
+            else if (previousNode.Entry.StartedAt != observation.Entry.StartedAt)
+                samples.Clear(); // the node has restarted, which has reset its counters
+            var view = new NodeView(id, Name: "", builder.GetState(observation, samples)) { Number = previousNode?.View.Number ?? ++_lastNodeNumber };
+            _nodes[id] = new ObservedNode(observation, samples, view);
         }
 
         // If the local node is cut off from the network, all entries in its catalog expire after a few minutes. In that case, keep the last
@@ -126,8 +143,9 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         foreach (var removedNode in _nodes.Values.Where(node => !isIsolated && !presentIds.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
         {
             _nodes.Remove(removedNode.Id);
-            if (!builder.HasLeft(removedNode, _events))
-                _events.Add(localId, new NodeEvent(removedNode.View.State == NodeState.Unresponsive ? NodeEventKind.Forgotten : NodeEventKind.Left, removedNode.Id), now);
+            var kind = removedNode.View.State == NodeState.Unresponsive ? NodeEventKind.Forgotten : NodeEventKind.Left;
+            if (!builder.HasLeft(removedNode, _events)) // no node has reported the departure yet
+                _events.Add(localId, new NodeEvent(kind, removedNode.Id), now);
         }
 
         foreach (var id in _samples.Keys.Where(id => id != localId && !_nodes.ContainsKey(id)).ToList())

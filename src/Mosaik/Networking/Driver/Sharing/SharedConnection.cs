@@ -6,9 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver.Sharing;
 
 /// <summary>
-/// A connection that multiplexes links, one link per stream (docs/protocol/links.md#shared-connections). Either side may open a link. The
-/// connection closes after a period without links, or when a link times out and none of the remaining links has ever received data.
-/// Thread-safe.
+/// A QUIC connection that carries many links (message channels), one per stream (docs/protocol/links.md#shared-connections). Either side
+/// may open a link. An inbound link is "admitted" once the protocol's handler has completed its handshake. The connection closes after a
+/// period without links, or when a link times out and none of the remaining links has ever received data. Thread-safe.
 /// </summary>
 internal sealed class SharedConnection
 {
@@ -48,7 +48,10 @@ internal sealed class SharedConnection
     /// <summary>Takes ownership of a connection. Call <see cref="RunAsync"/> to serve it.</summary>
     public SharedConnection(LinkContext context, WireProtocol linkProtocol, ITransportConnection connection, TimeSpan idleTimeout)
     {
-        (Context, LinkProtocol, Connection, _idleTimeout) = (context, linkProtocol, connection, idleTimeout);
+        Context = context;
+        LinkProtocol = linkProtocol;
+        Connection = connection;
+        _idleTimeout = idleTimeout;
         CreatedAt = _lastReceivedAt = context.TimeProvider.GetTimestamp();
         _idleTimer = context.TimeProvider.StartTimer(static self => ((SharedConnection)self!).OnIdle(), this, idleTimeout, Timeout.InfiniteTimeSpan);
         (connection as QuicTransportConnection)?.SetPortClosedHandler(OnPortClosed);
@@ -58,7 +61,8 @@ internal sealed class SharedConnection
     public event EventHandler? PortClosed;
 
     /// <summary>Whether the peer's host has reported that the peer's UDP port is closed, and no data has been received since.</summary>
-    public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var closedAt && Context.TimeProvider.GetElapsedTime(closedAt, LastReceivedAt) < MaxReadLag;
+    public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var closedAt
+        && Context.TimeProvider.GetElapsedTime(closedAt, LastReceivedAt) < MaxReadLag; // negative if the last data came before the report
 
     public LinkContext Context { get; }
 
@@ -80,16 +84,19 @@ internal sealed class SharedConnection
     /// </exception>
     public async ValueTask<StreamConnection> OpenAsync(CancellationToken cancellationToken)
     {
-        var (peer, lastReceivedAt) = (Connection.RemoteId, LastReceivedAt);
-        using var deadline = new Deadline(Context.TimeProvider, OpenTimeout, "Opening a stream", peer, null, cancellationToken);
+        var peer = Connection.RemoteId;
+        var lastReceivedAt = LastReceivedAt;
+        using var deadline = new Deadline(Context.TimeProvider, OpenTimeout, "Opening a stream", peer, stallTimeout: null, cancellationToken);
         lock (_lock)
             _pendingOpenCount++;
         try
         {
-            return AddLink(await Connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, deadline.Token).ConfigureAwait(false), isDialler: true);
+            var stream = await Connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, deadline.Token).ConfigureAwait(false);
+            return AddLink(stream, isDialler: true);
         }
         catch (OperationCanceledException e) when (deadline.IsExpired)
         {
+            // If other links received data during the wait, the peer is alive, so its stream limit caused the timeout.
             throw LastReceivedAt == lastReceivedAt
                 ? deadline.ToException(e)
                 : new LinkException(LinkPhase.Open, LinkErrorKind.Io, peer,
@@ -110,8 +117,6 @@ internal sealed class SharedConnection
     }
 
     /// <summary>Serves inbound links until the connection closes.</summary>
-    /// <param name="handler">The handler of the link protocol.</param>
-    /// <param name="onFirstLink">Called when the first inbound link arrives.</param>
     public async Task RunAsync(IProtocolHandler handler, Action? onFirstLink)
     {
         var tasks = new TaskSet(Context.Scheduler);
@@ -119,11 +124,12 @@ internal sealed class SharedConnection
         tasks.Start(RejectUnidirectionalStreamsAsync);
         try
         {
-            for (; ; onFirstLink = null)
+            while (true)
             {
                 var link = AddLink(await Connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional).ConfigureAwait(false), isDialler: false);
                 var inbound = new InboundConnection(Context, LinkProtocol, link, Context.TimeProvider.GetTimestamp());
                 onFirstLink?.Invoke();
+                onFirstLink = null;
                 tasks.Start(() => ServeAsync(handler, inbound, link));
             }
         }

@@ -7,7 +7,8 @@ namespace Mosaik.Networking.Driver.Sharing;
 
 /// <summary>
 /// Multiplexes the links (message channels) of one protocol over one connection per peer, regardless of which side opened it. A peer that
-/// does not support sharing gets one connection per link (docs/protocol/links.md#shared-connections). Thread-safe.
+/// does not support sharing gets one connection per link (docs/protocol/links.md#shared-connections). Thread-safe. If several callers need
+/// a connection to the same peer, the first caller dials (connects), and the others join that pending dial: they wait for its result.
 /// </summary>
 /// <param name="node">This node.</param>
 /// <param name="connectionProtocol">The protocol of the shared connections.</param>
@@ -54,7 +55,8 @@ internal sealed class SharedConnections(
                 _pendingDials.Remove(inbound.RemoteId, out dial);
             }
 
-            dial?.Completed.TrySetResult(new SharedDialResult(CanShare: true, null));
+            // Callers that wait for an outbound dial can use this inbound connection instead.
+            dial?.Completed.TrySetResult(new SharedDialResult(CanShare: true, Failure: null));
         }).ConfigureAwait(false);
     }
 
@@ -62,15 +64,21 @@ internal sealed class SharedConnections(
     private async ValueTask<ITransportConnection> ConnectAsync(EndpointAddress address, CancellationToken cancellationToken)
     {
         var peer = address.Id;
-        for (var canJoinPendingDial = true; ;)
+        var canJoinPendingDial = true; // false once the peer has turned out not to support sharing
+        while (true)
         {
             SharedConnection? sharedConnection;
             PendingDial? existingDial = null, newDial = null;
             lock (_lock)
             {
                 sharedConnection = SelectConnection(peer);
-                if (sharedConnection is null && canJoinPendingDial && (!_pendingDials.TryGetValue(peer, out existingDial) || node.Now - existingDial.StartedAt >= MaxJoinableDialAge))
-                    (existingDial, newDial) = (null, _pendingDials[peer] = new PendingDial(node.Now, new Completion<SharedDialResult>(node.Links.Scheduler)));
+                if (sharedConnection is null && canJoinPendingDial)
+                {
+                    if (_pendingDials.TryGetValue(peer, out var dial) && node.Now - dial.StartedAt < MaxJoinableDialAge)
+                        existingDial = dial;
+                    else
+                        _pendingDials[peer] = newDial = new PendingDial(node.Now, new Completion<SharedDialResult>(node.Links.Scheduler));
+                }
             }
 
             if (sharedConnection is not null)
@@ -79,7 +87,7 @@ internal sealed class SharedConnections(
             {
                 if (await DialAsync(address, newDial, cancellationToken).ConfigureAwait(false) is { } dedicatedConnection)
                     return dedicatedConnection;
-                continue;
+                continue; // a shared connection exists now
             }
 
             var outcome = await existingDial.Completed.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -92,13 +100,13 @@ internal sealed class SharedConnections(
     /// <returns>A dedicated connection if the peer does not support sharing, or null if a shared connection now exists.</returns>
     private async ValueTask<ITransportConnection?> DialAsync(EndpointAddress address, PendingDial? dial, CancellationToken cancellationToken)
     {
-        var outcome = new SharedDialResult(CanShare: true, null); // if this caller cancels, a waiter takes over
+        var outcome = new SharedDialResult(CanShare: true, Failure: null); // if this caller cancels, a waiter takes over
         try
         {
             var connection = await node.ConnectAsync(linkProtocol, address, preferredProtocol: connectionProtocol, cancellationToken).ConfigureAwait(false);
             if (connection.Alpn != connectionProtocol.Alpn)
             {
-                outcome = new SharedDialResult(CanShare: false, null);
+                outcome = new SharedDialResult(CanShare: false, Failure: null);
                 return connection;
             }
 
@@ -136,7 +144,7 @@ internal sealed class SharedConnections(
         if (sharedConnection is null)
             connection.Abort(CloseCode.None, ""); // another connection was registered first
         else
-            node.StartBackgroundTask(() => RunAsync(sharedConnection, null));
+            node.StartBackgroundTask(() => RunAsync(sharedConnection, onFirstLink: null));
     }
 
     private async Task RunAsync(SharedConnection sharedConnection, Action? onFirstLink)
@@ -173,7 +181,8 @@ internal sealed class SharedConnections(
         if (!_connectionsByPeer.TryGetValue(peer, out var connections) || connections.FindLast(static c => c.IsOpen) is not { } newest)
             return null;
         var liveConnections = connections.FindAll(c => c.IsOpen && c.LastReceivedAt >= newest.CreatedAt);
-        return liveConnections.Find(c => c.Connection.IsDialler == node.Id < peer) ?? liveConnections.FirstOrDefault();
+        var prefersOutbound = node.Id < peer;
+        return liveConnections.Find(c => c.Connection.IsDialler == prefersOutbound) ?? liveConnections.FirstOrDefault();
     }
 
     private sealed record PendingDial(TimeSpan StartedAt, Completion<SharedDialResult> Completed);

@@ -11,7 +11,10 @@ namespace Mosaik.Networking.Driver.Sharing;
 /// Adapts one stream of a <see cref="SharedConnection"/> so that a link can use it like a dedicated connection, with its own close code and
 /// keying material (docs/protocol/links.md#shared-connections).
 /// </summary>
-/// <remarks>A close by the peer is detected only during a read or write.</remarks>
+/// <remarks>
+/// A link is a message channel with exactly one stream, so this object is both the connection and that stream, and hands itself out once.
+/// Closing it resets the stream with the close code. A close by the peer is detected only during a read or write.
+/// </remarks>
 internal sealed class StreamConnection(SharedConnection shared, ITransportStream stream, bool isDialler) : ITransportConnection, ITransportStream
 {
     private static long LastId;
@@ -63,7 +66,7 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
         return ValueTask.CompletedTask;
     }
 
-    public void Abort(CloseCode code, string reason) => Close(new TransportCloseInfo(TransportCloseKind.Application, false, code, reason));
+    public void Abort(CloseCode code, string reason) => Close(new TransportCloseInfo(TransportCloseKind.Application, IsRemote: false, code, reason));
 
     public ValueTask<TransportCloseInfo> WaitClosedAsync(CancellationToken cancellationToken = default) => _closed.WaitAsync(cancellationToken);
 
@@ -142,7 +145,7 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     private TransportException TranslateException(TransportException error)
     {
         if (error.Kind is TransportErrorKind.StreamReset or TransportErrorKind.StreamStopped)
-            Close(new TransportCloseInfo(TransportCloseKind.Application, true, error.StreamCode, error.StreamCode.Name));
+            Close(new TransportCloseInfo(TransportCloseKind.Application, IsRemote: true, error.StreamCode, error.StreamCode.Name));
         else if (error.CloseInfo is { } closeInfo)
             OnConnectionClosed(closeInfo);
         return CloseInfo is { } info && info != error.CloseInfo ? CreateClosedException(info, error) : error;
