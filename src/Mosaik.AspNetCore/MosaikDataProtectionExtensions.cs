@@ -53,9 +53,14 @@ public static class MosaikDataProtectionExtensions
             nameof(PersistKeysToMosaik), static (provider, inner) => new ReloadingKeyManager(inner, provider.GetRequiredService<KeyRepository>()));
         services.AddSingleton(new CollectionInUse(name));
         services.AddSingleton(provider => new KeyRepository(provider, name, configure));
-        services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) => (keys.ReplacedRepository, options.XmlRepository) = (options.XmlRepository, keys));
+        services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) =>
+        {
+            keys.ReplacedRepository = options.XmlRepository;
+            options.XmlRepository = keys;
+        });
         // Wrap the built-in provider, which keeps returning the old key ring, including revoked keys, while it refreshes.
-        if (services.LastOrDefault(static s => s.ServiceType == typeof(IKeyRingProvider) && !s.IsKeyedService) is { ImplementationType: { } providerType } builtInDescriptor)
+        var builtInDescriptor = services.LastOrDefault(static s => s.ServiceType == typeof(IKeyRingProvider) && !s.IsKeyedService);
+        if (builtInDescriptor is { ImplementationType: { } providerType })
         {
             services.Remove(builtInDescriptor);
             services.AddKeyedTransient(typeof(IKeyRingProvider), typeof(CurrentKeyRing), providerType);

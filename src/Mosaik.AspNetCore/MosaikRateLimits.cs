@@ -67,7 +67,7 @@ public sealed partial class MosaikRateLimits
         ValidateQueueLimit(options.QueueLimit, options.QueueProcessingOrder));
 
     internal static (Limit Limit, int Queue) CreateRule(FixedWindowRateLimiterOptions options) => (
-        new Limit(LimitKind.Window, ValidatePositive(options.PermitLimit), ValidatePeriod(options.Window), 1),
+        new Limit(LimitKind.Window, ValidatePositive(options.PermitLimit), ValidatePeriod(options.Window), Parts: 1),
         ValidateQueueLimit(options.QueueLimit, options.QueueProcessingOrder));
 
     internal static (Limit Limit, int Queue) CreateRule(SlidingWindowRateLimiterOptions options) => (
@@ -78,7 +78,8 @@ public sealed partial class MosaikRateLimits
     {
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(name);
-        if (name.Length == 0 && optionsFactory is not null && _batcher.Context.Policy.IsStrict)
+        var isUnnamedPolicy = name.Length == 0 && optionsFactory is not null; // only ASP.NET Core policies pass a factory
+        if (isUnnamedPolicy && _batcher.Context.Policy.IsStrict)
         {
             throw new ArgumentException(
                 "A shared rate limit must have a name, because unnamed policies with equal options share their permits. "
@@ -87,7 +88,7 @@ public sealed partial class MosaikRateLimits
 
         var limit = rule.Limit;
 
-        // Hash the UTF-16 code units, so that a malformed string is also a valid key.
+        // Limiters with the same hash share one bucket of permits. Hash the UTF-16 code units, so that a malformed string is also a valid key.
         var text = FormattableString.Invariant($"{(int)limit.Kind} {limit.Permits} {limit.Period} {limit.Parts} {name.Length} {name}{key}");
         var hash = UniqueId.Hash(MemoryMarshal.AsBytes(text.AsSpan()));
         var bucket = new BucketKey(BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()), BinaryPrimitives.ReadUInt64LittleEndian(hash.AsSpan()[8..]));
@@ -105,11 +106,14 @@ public sealed partial class MosaikRateLimits
             ? value.Ticks
             : throw new ArgumentException($"{name} is {value}; it must be between 1 millisecond and 10 years.", name);
 
-    private static int ValidateQueueLimit(int limit, QueueProcessingOrder order) =>
-        limit < 0 ? throw new ArgumentException($"options.QueueLimit is {limit}; it must not be negative.", nameof(limit))
-        : limit > 0 && order != QueueProcessingOrder.OldestFirst
-            ? throw new ArgumentException("options.QueueProcessingOrder must be OldestFirst for a shared rate limit.", nameof(order))
-        : limit;
+    private static int ValidateQueueLimit(int limit, QueueProcessingOrder order)
+    {
+        if (limit < 0)
+            throw new ArgumentException($"options.QueueLimit is {limit}; it must not be negative.", nameof(limit));
+        if (limit > 0 && order != QueueProcessingOrder.OldestFirst)
+            throw new ArgumentException("options.QueueProcessingOrder must be OldestFirst for a shared rate limit.", nameof(order));
+        return limit;
+    }
 
     [LoggerMessage(7552, LogLevel.Warning,
         "Two unnamed rate limits with {Permits} permits have identical options, so they share their permits for each partition key. "
@@ -129,7 +133,8 @@ public sealed partial class MosaikRateLimits
         _recentLimiters[bucket] = limiter;
         if (!_factories.TryGetValue(limit, out var firstFactory) && _factories.Count < MaxTrackedLimits)
             firstFactory = _factories.GetOrAdd(limit, optionsFactory);
-        if (firstFactory is not null && (firstFactory != optionsFactory || hasDuplicate) && _factories.TryUpdate(limit, null, firstFactory))
+        var isFromAnotherPolicy = firstFactory != optionsFactory || hasDuplicate;
+        if (firstFactory is not null && isFromAnotherPolicy && _factories.TryUpdate(limit, newValue: null, firstFactory))
             DuplicateLimits(_logger, limit.Permits);
     }
 }

@@ -74,9 +74,11 @@ internal sealed class AzureBackupStore : BackupStore
         var options = new BlobClientOptions { Retry = { MaxRetries = 0 }, Diagnostics = { IsDistributedTracingEnabled = false } };
 
         // The application may use the variable for another account, which must not receive the backup.
-        return Environment.GetEnvironmentVariable(ConnectionStringVariable) is [_, ..] connectionString && new BlobServiceClient(connectionString, options) is var client && client.AccountName == account
-            ? client
-            : new BlobServiceClient(endpoint ?? new Uri($"https://{account}.blob.core.windows.net"), new DefaultAzureCredential(), options);
+        var connectionString = Environment.GetEnvironmentVariable(ConnectionStringVariable);
+        var client = string.IsNullOrEmpty(connectionString) ? null : new BlobServiceClient(connectionString, options);
+        if (client is not null && client.AccountName == account)
+            return client;
+        return new BlobServiceClient(endpoint ?? new Uri($"https://{account}.blob.core.windows.net"), new DefaultAzureCredential(), options);
     }
 
     private BlobClient GetBlob(string name) => _container.GetBlobClient(_prefix + name);

@@ -47,8 +47,10 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     {
         _store = store;
         _logger = provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
-        (_gapDetected, _shardDelay) = (new Signal(), new Signal(timeProvider: provider.Clock));
-        _broadcast = provider.RequireNode(nameof(MosaikCachingExtensions.AddMosaikOutputCache)).Streams.Broadcast<string>(broadcastName, new BroadcastOptions { Format = DatumFormat.Postcard });
+        _gapDetected = new Signal();
+        _shardDelay = new Signal(timeProvider: provider.Clock); // never set, so it serves only as a timer
+        var node = provider.RequireNode(nameof(MosaikCachingExtensions.AddMosaikOutputCache));
+        _broadcast = node.Streams.Broadcast<string>(broadcastName, new BroadcastOptions { Format = DatumFormat.Postcard });
         _loops = Task.WhenAll(TaskScheduler.Default.StartApplicationCode(ListenAsync), TaskScheduler.Default.StartApplicationCode(EvictShardsAsync));
     }
 
@@ -133,12 +135,14 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     {
         try
         {
-            for (var shard = 0; await _gapDetected.WaitAsync(_stopping.Token).ConfigureAwait(false);)
+            var shard = 0;
+            while (await _gapDetected.WaitAsync(_stopping.Token).ConfigureAwait(false))
             {
-                for (; Interlocked.Decrement(ref _remainingShardCount) >= 0; shard = (shard + 1) % ShardTags.Length)
+                while (Interlocked.Decrement(ref _remainingShardCount) >= 0)
                 {
                     await ApplyEvictionAsync(ShardTags[shard][0]).ConfigureAwait(false);
                     await _shardDelay.WaitAsync(InvalidationSpread / ShardTags.Length, _stopping.Token).ConfigureAwait(false);
+                    shard = (shard + 1) % ShardTags.Length;
                 }
             }
         }

@@ -53,12 +53,15 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
         ArgumentNullException.ThrowIfNull(options);
         if (token.IsCancellationRequested)
             return Task.FromCanceled(token);
-        var (lifetime, untilExpiration) = (options.AbsoluteExpirationRelativeToNow, options.AbsoluteExpiration - time.GetUtcNow());
+        var lifetime = options.AbsoluteExpirationRelativeToNow;
+        var untilExpiration = options.AbsoluteExpiration - time.GetUtcNow(); // null without an absolute expiration
         if (lifetime is null || untilExpiration < lifetime)
             lifetime = untilExpiration;
 
         // A value that has already expired must still replace the previous value.
-        return lifetime <= TimeSpan.Zero ? RemoveAsync(key, token) : WriteAsync(NormalizeKey(key), (cache, k) => cache.SetAsync(k, value, lifetime, options.SlidingExpiration, token));
+        if (lifetime <= TimeSpan.Zero)
+            return RemoveAsync(key, token);
+        return WriteAsync(NormalizeKey(key), (cache, k) => cache.SetAsync(k, value, lifetime, options.SlidingExpiration, token));
     }
 
     public ValueTask SetAsync(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options, CancellationToken token = default) =>

@@ -24,6 +24,10 @@ namespace Mosaik.AspNetCore.Keys;
 /// Servers that find the key ring empty race to create the map entry <c>first</c>. The losers discard their own keys and use the winner's
 /// key. The winner also stores its key under the hash. If two separately bootstrapped maps are merged later, the first key of each map
 /// therefore survives.
+/// <para>
+/// Keys of the application's previous repository reach the map in two ways. With <c>ImportExistingKeys</c>, a wrapper around both
+/// repositories calls <see cref="Import"/>. Without it, this class adopts the previous keys: it copies them only while the map is empty.
+/// </para>
 /// </remarks>
 internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
     : IDeletableXmlRepository, IHostedLifecycleService, IAsyncDisposable, IDisposable
@@ -113,15 +117,14 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// <summary>The elements that this server has, without waiting for the map.</summary>
     public IEnumerable<XElement> GetLocalElements() => HasKeys ? ParseElements(Entries).Select(static e => e.Element) : [];
 
-    /// <summary>Copies the elements that the map lacks, in the background and as soon as the map is online.</summary>
-    /// <param name="elements">The elements.</param>
-    /// <param name="areNew">
-    /// True if this server has just created the elements. The copy is then not logged, because the message would suggest that existing keys
-    /// were migrated.
-    /// </param>
+    /// <summary>
+    /// Copies the elements that the map lacks, in the background and as soon as the map is online. The copy is logged as a migration, unless
+    /// this server has just created the elements (<paramref name="areNew"/>).
+    /// </summary>
     public void Import(IEnumerable<XElement> elements, bool areNew)
     {
-        var (map, copies) = (Map, elements.Select(static element => new XElement(element)).ToArray());
+        var map = Map;
+        var copies = elements.Select(static element => new XElement(element)).ToArray();
         EnqueueAfterImports(() => ImportAsync(map, copies, areNew));
     }
 
@@ -168,9 +171,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         return true;
     }
 
-    /// <summary>
-    /// Opens the map before Data Protection's hosted service starts, because that service would only log a configuration error.
-    /// </summary>
+    /// <summary>Opens the map before Data Protection's hosted service starts, because that service would only log a configuration error.</summary>
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         _ = Map;
@@ -204,7 +205,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var network = provider.RequireNode(nameof(MosaikDataProtectionExtensions.PersistKeysToMosaik));
         var starter = provider.GetRequiredKeyedService<NodeStarter>(MosaikBuilder.RootSection);
         var options = MosaikBuilder.ReadCollectionOptions(starter, name, configure);
-        if (starter.Options?.DataDirectory is null && options.IsStored != false && !provider.IsDesignTime)
+        if (starter.Options?.DataDirectory is null && options.IsStored is true or null && !provider.IsDesignTime)
         {
             throw starter.Section.CreateException("DataDirectory", "is missing. Data Protection keys must be persisted, or a restart of all servers signs out "
                 + $"all users. Set a data directory or, if that is acceptable, set Mosaik:Collections:{name}:Stored to false");
@@ -302,8 +303,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     private async Task StoreAsync(string text, bool isFirst)
     {
-        if (!isFirst || await Map.TryCompareExchangeAsync(FirstKeyEntryName, default, text).ConfigureAwait(false))
-            await Map.SetAsync(ComputeHash(text), text).ConfigureAwait(false);
+        if (isFirst && !await Map.TryCompareExchangeAsync(FirstKeyEntryName, default, text).ConfigureAwait(false))
+            return; // another server has created the first key
+        await Map.SetAsync(ComputeHash(text), text).ConfigureAwait(false);
     }
 
     private List<DeletableElement> ParseElements(MapSnapshot<string, string> entries)
@@ -348,7 +350,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             try
             {
                 await map.When.Online().WaitAsync().ConfigureAwait(false);
-                var missingTexts = elements.ExceptBy(GetLocalElements().Select(MigratingKeyRepository.GetIdentity), MigratingKeyRepository.GetIdentity, StringComparer.Ordinal)
+                var storedIdentities = GetLocalElements().Select(MigratingKeyRepository.GetIdentity);
+                var missingTexts = elements.ExceptBy(storedIdentities, MigratingKeyRepository.GetIdentity, StringComparer.Ordinal)
                     .Select(static element => element.ToString(SaveOptions.DisableFormatting)).ToList();
                 if (missingTexts.Count == 0)
                     return;

@@ -10,8 +10,9 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.RateLimits;
 
 /// <summary>
-/// Sends permit requests (<see cref="Take"/> commands) to the rate limit group in batches. All requests in a batch share one timeout and
-/// one completion, which minimizes allocations per request.
+/// Sends permit requests (<see cref="Take"/> commands) in batches to the Raft group that counts the permits of all servers. The base class
+/// runs the send loop, with one batch in flight while the next batch collects requests. All requests in a batch share one timeout and one
+/// completion, which minimizes allocations per request.
 /// </summary>
 internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> group, TimeSpan responseTimeout, TimeProvider time, ILogger logger)
     : SessionDriver<Take, int>(group.NodeContext)
@@ -25,7 +26,7 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
 
     public TimeProvider Time => time;
 
-    protected override TimeSpan NextBatchAt => _nextBatch is null ? TimeSpan.MaxValue : TimeSpan.Zero;
+    protected override TimeSpan NextBatchAt => _nextBatch is null ? TimeSpan.MaxValue : TimeSpan.Zero; // never, or immediately
 
     protected override bool CanSend => true; // ExecuteManyAsync itself waits for a leader
 
@@ -71,7 +72,12 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
     {
         Batch batch;
         lock (SyncRoot)
-            (batch, _sentRequests, _nextBatch) = (_nextBatch!, _nextBatch!.Requests, null); // SendAsync is called only if _nextBatch is set
+        {
+            batch = _nextBatch!; // SendAsync is called only if _nextBatch is set
+            _sentRequests = batch.Requests;
+            _nextBatch = null;
+        }
+
         IReadOnlyList<ReplyAt<Decision>>? decisions = null;
         try
         {

@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.RateLimits;
 
-/// <summary>A rate limiter for one bucket that all servers share.</summary>
+/// <summary>A rate limiter for one bucket of permits that all servers share. A Raft group decides each request.</summary>
 /// <remarks>
 /// The limiter caches the bucket state from the rate limit group's last decision. Other servers can only reduce the available permits. If
 /// the cached state has too few permits, the request is therefore rejected locally, and a flood of requests puts no load on the group.
@@ -15,8 +15,8 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
 {
     private readonly Lock _lock = new();
     private readonly TimeProvider _time = batcher.Time;
-    private readonly LinkedList<Signal> _queue = [];
-    private Decision _lastDecision = new(default, batcher.Time.GetUtcNow().UtcTicks, 0);
+    private readonly LinkedList<Signal> _queue = []; // a request's signal is set when the request reaches the head
+    private Decision _lastDecision = new(Bucket: default, batcher.Time.GetUtcNow().UtcTicks, Wait: 0);
     private long _decidedAt = batcher.Time.GetTimestamp();
     private long _lastUsedAt = batcher.Time.GetTimestamp();
     private bool _isLocalDecision;
@@ -90,10 +90,14 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<RateLimitLease> AcquireOrRejectAsync(int permits, CancellationToken cancellationToken)
     {
-        long? waitTicks = null;
+        long? waitTicks = null; // null: no decision; 0: granted; otherwise denied for this long
         bool mustQueue;
         lock (_lock)
-            (mustQueue, _activeCallCount) = (_queue.Count > 0, _activeCallCount + 1);
+        {
+            mustQueue = _queue.Count > 0;
+            _activeCallCount++;
+        }
+
         try
         {
             if (!mustQueue)
@@ -106,8 +110,12 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         {
             lock (_lock)
             {
-                (_lastUsedAt, _activeCallCount) = (_time.GetTimestamp(), _activeCallCount - 1);
-                _leaseCounts = waitTicks == 0 ? (_leaseCounts.Granted + 1, _leaseCounts.Refused) : (_leaseCounts.Granted, _leaseCounts.Refused + 1);
+                _lastUsedAt = _time.GetTimestamp();
+                _activeCallCount--;
+                if (waitTicks == 0)
+                    _leaseCounts.Granted++;
+                else
+                    _leaseCounts.Refused++;
             }
         }
     }

@@ -3,7 +3,11 @@ using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <content>Operations on a client connection that another server hosts. That server must confirm each operation.</content>
+/// <content>
+/// Runs an operation, such as a group join, on a client connection that another server hosts (the owner). The request goes to every server
+/// that may be the owner. The owner accepts it, and the others reply that they lack the connection. A server that fails before it replies
+/// is unconfirmed. If the likely owner is unconfirmed, the call throws. Otherwise a connection without an owner is assumed to be closed.
+/// </content>
 internal sealed partial class Backplane
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(250);
@@ -11,40 +15,40 @@ internal sealed partial class Backplane
     /// <summary>The maximum extension of a response timeout while data is being transferred to or from the server.</summary>
     private static readonly TimeSpan MaxTimeoutExtension = TimeSpan.FromMinutes(10);
 
-    /// <summary>Returns the connected servers that may be the owner (host) of a client. <c>IsLikely</c> marks the last known owner.</summary>
-    public List<(PeerId Peer, bool IsLikely)> GetCandidateServers(string connectionId) => _broadcast.GetSubscribers(HubNames.GetTopic(HubDatumKind.Connections, connectionId));
+    /// <summary>Returns the connected servers that may be the owner. <c>IsLikely</c> marks the last known owner.</summary>
+    public List<(PeerId Peer, bool IsLikely)> GetCandidateServers(string connectionId) =>
+        _broadcast.GetSubscribers(HubNames.GetTopic(HubDatumKind.Connections, connectionId));
 
     /// <summary>Registers a request to all servers that may host the client, including servers that are still connecting.</summary>
     public async ValueTask<RemoteRequest> CreateRequestAsync(string connectionId, CancellationToken cancellationToken)
     {
-        await _broadcast.WaitForFirstCatalogAsync(cancellationToken).ConfigureAwait(false);
+        await _broadcast.WaitForFirstCatalogAsync(cancellationToken).ConfigureAwait(false); // until the other servers are discovered
         var connectingPeers = _broadcast.ExpectedPeers; // read first, so that a server that connects meanwhile is not missed
-        return Requests.Add([.. GetCandidateServers(connectionId), .. connectingPeers.Select(static peer => (peer, false))]);
+        return Requests.Add([.. GetCandidateServers(connectionId), .. connectingPeers.Select(static peer => (Peer: peer, IsLikely: false))]);
     }
 
-    /// <summary>
-    /// Asks the server that hosts a client connection to perform an operation. The connection id is the message's first target.
-    /// </summary>
-    /// <returns>False if no reachable server hosts the connection. If some server could not be asked, this outcome is also logged.</returns>
-    /// <exception cref="TimeoutException">
-    /// The outcome is unknown, because a server that probably hosts the connection does not respond.
-    /// </exception>
+    /// <summary>Asks the owner of a client connection to perform an operation. The connection id is the message's first target.</summary>
+    /// <returns>False if no reachable server hosts the connection.</returns>
+    /// <exception cref="TimeoutException">The outcome is unknown, because a possible owner does not respond.</exception>
     public async Task<bool> SendRequestAsync(RemoteRequest request, HubDatum message, CancellationToken cancellationToken)
     {
         var connectionId = message.Targets[0];
         if (request.Recipients.Count > 0)
             await SendAsync(request.Recipients, message with { Call = request.Id }, cancellationToken).ConfigureAwait(false);
         var acceptedTask = request.Acceptance.WaitAsync(cancellationToken).AsTask();
-        var (startedAt, extension) = (TimeProvider.System.GetTimestamp(), TimeSpan.Zero);
+        var startedAt = TimeProvider.System.GetTimestamp();
+        var extension = TimeSpan.Zero;
         while (true)
         {
-            await ((Task)acceptedTask).WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)acceptedTask).WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (acceptedTask.IsCompleted)
                 break;
-            if (CheckPendingServers(request) && extension < MaxTimeoutExtension)
+            var isTransferring = CheckPendingServers(request);
+            if (isTransferring && extension < MaxTimeoutExtension)
                 extension += CheckInterval;
-            if (TimeProvider.System.GetElapsedTime(startedAt) > _responseTimeout + extension && !request.Acceptance.IsCompleted
-                && Requests.GetPendingServers(request) is [var unresponsiveServer, ..])
+            var isOverdue = TimeProvider.System.GetElapsedTime(startedAt) > _responseTimeout + extension;
+            if (isOverdue && !request.Acceptance.IsCompleted && Requests.GetPendingServers(request) is [var unresponsiveServer, ..])
                 throw CreateNoResponseError(unresponsiveServer, connectionId, $"did not report within {_responseTimeout}");
         }
 
@@ -52,7 +56,10 @@ internal sealed partial class Backplane
             return true;
         if (request.UnconfirmedServers.FindAll(request.IsLikelyOwner) is [var owner, ..])
             throw CreateNoResponseError(owner, connectionId, "has crashed or is unreachable, and did not report");
-        if ((request.UnconfirmedServers.Count > 0 ? request.UnconfirmedServers : _broadcast.UnreachablePeers) is [var unreachableServer, ..])
+
+        // Assume that the connection is closed, but warn if some server could not be asked.
+        var unreachableServers = request.UnconfirmedServers.Count > 0 ? request.UnconfirmedServers : _broadcast.UnreachablePeers;
+        if (unreachableServers is [var unreachableServer, ..])
         {
             _metrics.RecordAssumedClosed();
             if (_logLimiter.ShouldLog(nameof(SignalRLog.Unconfirmed), out var suppressed))
@@ -68,9 +75,7 @@ internal sealed partial class Backplane
         return false;
     }
 
-    /// <summary>
-    /// Waits for the client's result of an invocation that a server has accepted. Null means that the client has disconnected.
-    /// </summary>
+    /// <summary>Waits for the client's result of an accepted invocation. Null means that the client has disconnected.</summary>
     /// <exception cref="IOException">The client's server has crashed or is unreachable.</exception>
     public async Task<HubPayload?> WaitForResultAsync(RemoteRequest request, string connectionId, CancellationToken cancellationToken)
     {
@@ -87,12 +92,14 @@ internal sealed partial class Backplane
     /// <summary>Polls the failure detector for the servers that owe a client result. Sleeps while no result is pending.</summary>
     private async Task WatchOwnersAsync()
     {
-        for (var hasPending = false; !Requests.IsClosed; hasPending = CheckOwners())
+        var hasPending = false;
+        while (!Requests.IsClosed)
         {
             if (!hasPending)
                 await _resultPending.WaitAsync(CancellationToken.None).ConfigureAwait(false);
             // Sleep for one interval, or until the receive loop exits.
             await _receiveLoop.WaitAsync(CheckInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            hasPending = CheckOwners();
         }
     }
 
@@ -122,7 +129,9 @@ internal sealed partial class Backplane
     /// </summary>
     private bool CheckPendingServers(RemoteRequest request)
     {
-        var (connectingPeers, connectedPeers, isTransferring) = (_broadcast.ExpectedPeers, _broadcast.Listeners, false);
+        var connectingPeers = _broadcast.ExpectedPeers;
+        var connectedPeers = _broadcast.Listeners;
+        var isTransferring = false;
         foreach (var server in Requests.GetPendingServers(request).Except(connectingPeers))
         {
             var health = connectedPeers.Contains(server) ? _detector.Check(server) : PeerHealth.Disconnected;

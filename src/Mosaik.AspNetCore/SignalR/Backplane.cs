@@ -10,7 +10,11 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>Connects a hub to the other servers: sends messages and requests, and applies received messages to the local clients.</summary>
-/// <remarks>The receive loop never waits for a client or for a send, so a slow client or server cannot block the others.</remarks>
+/// <remarks>
+/// The servers exchange messages (<see cref="HubDatum"/>) over a broadcast with one topic per connection, group and user. A request concerns
+/// one client connection, and carries its request id in <c>Call</c>. The server that hosts the connection responds with <c>Taken</c>, and the
+/// others with <c>Unknown</c>. The receive loop never waits for a client or for a send, so a slow client or server cannot block the others.
+/// </remarks>
 internal sealed partial class Backplane : IAsyncDisposable
 {
     /// <summary>
@@ -32,8 +36,11 @@ internal sealed partial class Backplane : IAsyncDisposable
 
     public Backplane(Network network, string hub, PendingInvocations invocations, MosaikSignalROptions options, ILogger logger)
     {
-        (_localId, _detector, _invocations, _logger, _responseTimeout) =
-            (network.Local.Id, network.Streams.FailureDetector, invocations, logger, options.ResponseTimeout);
+        _localId = network.Local.Id;
+        _detector = network.Streams.FailureDetector;
+        _invocations = invocations;
+        _logger = logger;
+        _responseTimeout = options.ResponseTimeout;
         Requests = new RemoteRequests((ulong)TimeProvider.System.GetUtcNow().UtcTicks);
         _broadcast = network.Streams.Broadcast<HubDatum>(
             $"signalr/1/{options.Prefix}{hub}",
@@ -99,9 +106,13 @@ internal sealed partial class Backplane : IAsyncDisposable
     {
         try
         {
-            await (servers is not null ? _broadcast.SendToAsync(servers, message, cancellationToken)
-                : message.Kind == HubDatumKind.All ? _broadcast.SendAsync(message, cancellationToken)
-                : _broadcast.PublishAsync([.. message.Targets.Select(name => HubNames.GetTopic(message.Kind, name))], message, cancellationToken)).ConfigureAwait(false);
+            var sendTask = (servers, message.Kind) switch
+            {
+                ({ } recipients, _) => _broadcast.SendToAsync(recipients, message, cancellationToken),
+                (null, HubDatumKind.All) => _broadcast.SendAsync(message, cancellationToken),
+                _ => _broadcast.PublishAsync([.. message.Targets.Select(name => HubNames.GetTopic(message.Kind, name))], message, cancellationToken),
+            };
+            await sendTask.ConfigureAwait(false);
         }
         catch (ChannelClosedException)
         {
@@ -148,7 +159,6 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
     }
 
-    // Call is the request id. A server responds to a request with Taken if it has the client connection, and otherwise with Unknown.
     private void Handle(PeerId sender, HubDatum message)
     {
         switch (message)
@@ -176,6 +186,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         }
     }
 
+    /// <summary>Invokes a method of a local client for another server, and forwards the client's result to that server.</summary>
     private void Invoke(PeerId requester, HubDatum message, HubClient? client, string invocationId)
     {
         var requestId = message.Call;

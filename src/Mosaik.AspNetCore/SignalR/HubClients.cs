@@ -132,8 +132,14 @@ internal sealed class HubClients(Broadcast<HubDatum> broadcast)
 
         public void SendTo(HubClient client)
         {
-            if (message.Excluded.Count == 0 || !(_excludedIds ??= new(message.Excluded, StringComparer.Ordinal)).Contains(client.Id))
-                client.Post(_serializedMessage ??= ToHubMessage(message.Payloads), message.Payloads);
+            if (message.Excluded.Count > 0)
+            {
+                _excludedIds ??= new(message.Excluded, StringComparer.Ordinal);
+                if (_excludedIds.Contains(client.Id))
+                    return;
+            }
+
+            client.Post(_serializedMessage ??= ToHubMessage(message.Payloads), message.Payloads);
         }
     }
 }

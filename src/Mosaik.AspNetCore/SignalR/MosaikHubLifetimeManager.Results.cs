@@ -7,7 +7,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <content>Client results. Failures throw the same exception types as SignalR does without a backplane.</content>
+/// <content>
+/// Client results: invokes a client's method and awaits its return value. If another server hosts the client, the backplane forwards the
+/// invocation and the result. Failures throw the same exception types as SignalR does without a backplane.
+/// </content>
 internal sealed partial class MosaikHubLifetimeManager<THub>
 {
     public override async Task<T> InvokeConnectionAsync<T>(string connectionId, string methodName, object?[] args, CancellationToken cancellationToken)
@@ -48,7 +51,8 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
     private async Task<CompletionMessage?> InvokeLocalAsync(
         HubClient client, Type type, string method, object?[] args, CancellationToken cancellationToken)
     {
-        var (invocationId, completion) = (Backplane.CreateInvocationId(Backplane.Requests.AllocateId()), new Completion<CompletionMessage?>());
+        var invocationId = Backplane.CreateInvocationId(Backplane.Requests.AllocateId());
+        var completion = new Completion<CompletionMessage?>();
         if (!_invocations.TryAdd(invocationId, new Invocation(client, type, Requester: null, result => completion.TrySetResult(result))))
             throw new InvalidOperationException(
                 $"This server has reached its limit of {PendingInvocations.Capacity} pending client results. "
@@ -73,7 +77,8 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         var invocationId = Backplane.CreateInvocationId(request.Id);
         try
         {
-            var message = new HubDatum(HubDatumKind.Invoke, [connectionId, invocationId], [], SerializePayloads(new InvocationMessage(invocationId, method, args)));
+            var payloads = SerializePayloads(new InvocationMessage(invocationId, method, args));
+            var message = new HubDatum(HubDatumKind.Invoke, [connectionId, invocationId], Excluded: [], payloads);
             if (!await Backplane.SendRequestAsync(request, message, cancellationToken).ConfigureAwait(false))
                 throw new IOException($"Connection '{SettingText.Visible(connectionId)}' does not exist.");
             var result = await Backplane.WaitForResultAsync(request, connectionId, cancellationToken).ConfigureAwait(false);

@@ -3,7 +3,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>Tracks pending requests for operations on client connections that another server (the owner) hosts. Thread-safe.</summary>
+/// <summary>
+/// Tracks requests for operations on a client connection that another server (the owner) hosts. A request goes to all possible owners, and
+/// is pending until one accepts it or all are ruled out. A server that becomes unreachable before it responds is unconfirmed. After
+/// accepting a method invocation, the owner also sends the client's result. Thread-safe.
+/// </summary>
 /// <param name="lastId">
 /// The initial request id. It must exceed all ids used before this node restarted, because responses to those requests may still arrive.
 /// </param>
@@ -54,7 +58,8 @@ internal sealed class RemoteRequests(ulong lastId)
     public HashSet<PeerId> GetPendingResultOwners()
     {
         lock (_lock)
-            return [.. _pendingRequests.Values.Where(static request => request.Owner is not null && !request.Result.IsCompleted).Select(static request => request.Owner.GetValueOrDefault())];
+            return [.. _pendingRequests.Values.Where(static request => request.Owner is not null && !request.Result.IsCompleted)
+                .Select(static request => request.Owner.GetValueOrDefault())];
     }
 
     /// <summary>Aborts the waits for results from a server that has crashed or is unreachable.</summary>
@@ -147,9 +152,7 @@ internal sealed class RemoteRequest(ulong id, List<(PeerId Peer, bool IsLikely)>
     /// <summary>The servers that became unreachable before they responded. Final once <see cref="Acceptance"/> completes.</summary>
     public List<PeerId> UnconfirmedServers { get; } = [];
 
-    /// <summary>
-    /// The servers that have not yet been ruled out as the connection's host. Guarded by the lock of <see cref="RemoteRequests"/>.
-    /// </summary>
+    /// <summary>The servers that have not been ruled out as the owner. Guarded by the lock of <see cref="RemoteRequests"/>.</summary>
     public HashSet<PeerId> PendingServers { get; } = [.. servers.Select(static server => server.Peer)];
 
     /// <summary>The server that hosts the connection. Guarded by the lock of <see cref="RemoteRequests"/>.</summary>

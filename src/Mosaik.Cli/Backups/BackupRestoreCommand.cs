@@ -9,7 +9,10 @@ using Mosaik.Networking;
 
 namespace Mosaik.Cli.Backups;
 
-/// <summary><c>mosaik backup restore</c>: asks the leaders of running groups to restore a point in time from their own backup.</summary>
+/// <summary>
+/// <c>mosaik backup restore</c>: returns running Raft groups to a point in time. The command asks each leader for a plan, has the operator
+/// confirm the plans, tells the leaders to load their backups, and waits until all members have copied the restored data.
+/// </summary>
 internal static class BackupRestoreCommand
 {
     // Groups are restored concurrently, so that the application sees a mix of old and restored groups only briefly.
@@ -35,7 +38,8 @@ internal static class BackupRestoreCommand
 
     public static Command Create()
     {
-        var command = ClusterCommands.Create("restore", "Returns one group of a running cluster, or all groups, to a point in time. Later writes are discarded.", RunAsync, GroupArgument);
+        var command = ClusterCommands.Create(
+            "restore", "Returns one group of a running cluster, or all groups, to a point in time. Later writes are discarded.", RunAsync, GroupArgument);
         command.Options.Add(TargetTimeOption);
         command.Options.Add(AllOption);
         command.Validators.Add(static result =>
@@ -48,11 +52,15 @@ internal static class BackupRestoreCommand
 
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
-        var (parseResult, time) = (session.Context.ParseResult, BackupLocation.ParseTime(session.Context.ParseResult.GetRequiredValue(TargetTimeOption)));
+        var parseResult = session.Context.ParseResult;
+        var time = BackupLocation.ParseTime(parseResult.GetRequiredValue(TargetTimeOption));
         List<RestoreStep> steps = [];
         foreach (var members in await session.QueryMembersAsync(parseResult.GetValue(GroupArgument), cancellation))
             steps.Add(await PlanAsync(session, members, time, cancellation));
-        ClusterCommands.PrintTable(parseResult, ["group", "id", "action"], steps.ConvertAll(static step => (string[])[step.Member.DisplayName, $"{step.Member.Group:S}", step.Action]));
+        var rows = steps.ConvertAll(static step => (string[])[step.Member.DisplayName, $"{step.Member.Group:S}", step.Action]);
+        ClusterCommands.PrintTable(parseResult, ["group", "id", "action"], rows);
+
+        // A group whose plan has an exclusion reason is skipped. A group without a plan fails the whole command.
         var leaders = steps.Where(static step => step.Plan is { ExclusionReason: null }).Select(static step => step.Member).ToList();
         if (leaders.Count == 0 || steps.Exists(static step => step.Plan is null))
             throw new ToolException($"{(leaders.Count == 0 ? "no" : "not every")} group can be restored, so nothing was changed");
@@ -62,7 +70,8 @@ internal static class BackupRestoreCommand
         var restoredCount = 0;
         foreach (var batch in leaders.Chunk(MaxConcurrentRestores))
         {
-            var results = await Task.WhenAll(batch.Select(leader => ClusterCommands.TrySendRequestAsync(session.Context, leader, () => session.Client.RestoreAsync(leader, time, cancellation))));
+            var results = await Task.WhenAll(batch.Select(leader =>
+                ClusterCommands.TrySendRequestAsync(session.Context, leader, () => session.Client.RestoreAsync(leader, time, cancellation))));
             restoredCount += results.Count(static hasSucceeded => hasSucceeded);
         }
 
@@ -77,7 +86,7 @@ internal static class BackupRestoreCommand
             await stderr.WriteLineAsync($"to undo the restore of {leader.DisplayName}, restore that group to {await DescribeUndoTimeAsync(session.Client, leader, cancellation)}");
         return ExitCode.Success;
 
-        // A restore starts a new history of the group's log, which supersedes the history that the leader had before.
+        // A restore gives the group's log a new identity (history id), so a member has the data once its id supersedes the leader's old id.
         bool HasRestoredData(MemberReport member) => member.HasFlag(MemberReportFlags.HasLeader) && !member.HasFlag(MemberReportFlags.IsSuspended)
             && leaders.Exists(leaderBeforeRestore => leaderBeforeRestore.Group == member.Group && member.Supersedes(leaderBeforeRestore.HistoryId));
     }
@@ -85,16 +94,19 @@ internal static class BackupRestoreCommand
     private static async Task<RestoreStep> PlanAsync(ClusterSession session, MemberReport[] members, DateTimeOffset time, CancellationToken cancellation)
     {
         if (members.Where(static member => member.HasFlag(MemberReportFlags.IsLeader)).MaxBy(static member => member.LastLogPosition) is not { } leader)
-            return new RestoreStep(members[0], null, "it has no leader, or its leader runs a version without continuous backup");
-        var blocker = leader.HasFlag(MemberReportFlags.NeedsTicket) ? "it admits only nodes with a ticket, so use Mosaik:RestoreFrom"
-            : leader.DisconnectedVoters is [var missingVoter, ..] ? $"its voter {session.GetNodeName(missingVoter.PeerId)} is not connected"
-            : session.FindBlocker(leader);
-        var (plan, rejectionReason) = blocker is null ? await session.Client.PlanRestoreAsync(leader, time, cancellation) : (null, blocker);
+            return new RestoreStep(members[0], Plan: null, "it has no leader, or its leader runs a version without continuous backup");
+        if (leader.HasFlag(MemberReportFlags.NeedsTicket))
+            return new RestoreStep(leader, Plan: null, "it admits only nodes with a ticket, so use Mosaik:RestoreFrom");
+        if (leader.DisconnectedVoters is [var missingVoter, ..])
+            return new RestoreStep(leader, Plan: null, $"its voter {session.GetNodeName(missingVoter.PeerId)} is not connected");
+        if (session.FindBlocker(leader) is { } blocker)
+            return new RestoreStep(leader, Plan: null, blocker);
+        var (plan, rejectionReason) = await session.Client.PlanRestoreAsync(leader, time, cancellation);
 
         // Time 0 means that the group's first backup is later than the target. With --all, such a group must become empty. For a named
         // group, such a time is almost always a mistake.
         return plan is { Time: 0, ExclusionReason: null } && !session.Context.ParseResult.GetValue(AllOption)
-            ? new RestoreStep(leader, null, "the time precedes its first backup; check the time zone, and see 'mosaik backup list'")
+            ? new RestoreStep(leader, Plan: null, "the time precedes its first backup; check the time zone, and see 'mosaik backup list'")
             : new RestoreStep(leader, plan, rejectionReason);
     }
 
@@ -104,7 +116,9 @@ internal static class BackupRestoreCommand
         try
         {
             var currentReport = (await client.ListGroupsAsync(leader.Node, cancellation)).Find(member => member.Group == leader.Group);
-            return currentReport is not null && await client.GetUndoTimeAsync(currentReport, cancellation) is { } time ? BackupCommands.FormatTime(time) : FallbackDescription;
+            if (currentReport is null)
+                return FallbackDescription;
+            return await client.GetUndoTimeAsync(currentReport, cancellation) is { } time ? BackupCommands.FormatTime(time) : FallbackDescription;
         }
         catch (Exception error) when (error is LinkException or MosaikTimeoutException)
         {
@@ -119,7 +133,6 @@ internal static class BackupRestoreCommand
         yield return "Each group is unavailable while its members copy the restored data. Do not restart or deploy replicas before the command has finished.";
     }
 
-    /// <summary>The plan for one group. A rejected group has no plan and fails the command; an excluded group is only skipped.</summary>
     private sealed record RestoreStep(MemberReport Member, ClusterReply.RestorePlan? Plan, string? RejectionReason)
     {
         public string Action => Plan switch

@@ -38,14 +38,17 @@ internal static class ClusterCommands
         CollectionCommands.Secret.AddTo(command);
         GroupKeyOption.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
+        const string InterruptedBefore = "the command was complete; run it again to see what is left";
         command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the command was complete; run it again to see what is left" }, RunAsync, cancellation));
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = InterruptedBefore },
+            RunAsync, cancellation));
         return command;
 
         async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
         {
             var key = GroupKeyOption.ReadValue(context.ParseResult) is { } text ? GroupKey.FromSecret(text) : null;
-            await using var session = new ClusterSession(context, context.ParseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(30), CollectionCommands.GetSecret(context.ParseResult), key);
+            var timeout = context.ParseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(30);
+            await using var session = new ClusterSession(context, timeout, CollectionCommands.GetSecret(context.ParseResult), key);
             return await run(session, cancellation);
         }
     }

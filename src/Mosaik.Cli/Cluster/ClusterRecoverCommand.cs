@@ -7,6 +7,7 @@ namespace Mosaik.Cli.Cluster;
 
 /// <summary>
 /// <c>mosaik cluster recover</c>: for each group that has lost its quorum, selects one surviving member and makes it the only voter.
+/// The command prints a plan, has the operator confirm it, and applies it. A blocker is the reason why a group is skipped.
 /// </summary>
 internal static class ClusterRecoverCommand
 {
@@ -15,31 +16,40 @@ internal static class ClusterRecoverCommand
 
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
-        var node = session.Context;
+        var context = session.Context;
         var recoveries = await PlanAsync(session, cancellation);
-        ClusterCommands.PrintTable(node.ParseResult, ["group", "id", "survivor", "disk", "last", "committed", "action"], recoveries.ConvertAll(recovery => FormatRow(session, recovery)));
-        var (recoverableGroups, lostQuorumCount) = (recoveries.FindAll(static recovery => recovery.Blocker is null), recoveries.Count(static recovery => recovery.Plan.Verdict != RecoveryVerdict.HasQuorum));
+        var rows = recoveries.ConvertAll(recovery => FormatRow(session, recovery));
+        ClusterCommands.PrintTable(context.ParseResult, ["group", "id", "survivor", "disk", "last", "committed", "action"], rows);
+        var recoverableGroups = recoveries.FindAll(static recovery => recovery.Blocker is null);
+        var lostQuorumCount = recoveries.Count(static recovery => recovery.Plan.Verdict != RecoveryVerdict.HasQuorum);
         if (recoverableGroups.Count == 0)
             throw new ToolException($"{(lostQuorumCount == 0 ? "every group has a reachable quorum" : "no group can be recovered")}, so nothing was changed");
-        await ClusterCommands.ConfirmAsync(node.ParseResult, ListRisks(session, recoverableGroups), cancellation);
+        await ClusterCommands.ConfirmAsync(context.ParseResult, ListRisks(session, recoverableGroups), cancellation);
 
         // Plan again, because missing voters may have come back while the confirmation prompt was open.
-        var (currentPlans, recoveredGroups) = (await PlanAsync(session, cancellation), new List<GroupId>());
+        var currentPlans = await PlanAsync(session, cancellation);
+        var recoveredGroups = new List<GroupId>();
         foreach (var survivor in recoverableGroups.Select(static recovery => recovery.Member))
         {
-            var isUnchanged = currentPlans.Exists(recovery => recovery is { Blocker: null, Member: var member } && (member.Group, member.Node, member.LastLogPosition) == (survivor.Group, survivor.Node, survivor.LastLogPosition));
-            if (await ClusterCommands.TrySendRequestAsync(node, survivor, async () => isUnchanged ? await session.Client.RecoverAsync(survivor, cancellation) : "its members have changed in the meantime"))
+            var isUnchanged = currentPlans.Exists(recovery => recovery is { Blocker: null, Member: var member }
+                && (member.Group, member.Node, member.LastLogPosition) == (survivor.Group, survivor.Node, survivor.LastLogPosition));
+            var isRecovered = await ClusterCommands.TrySendRequestAsync(context, survivor, async () =>
+                isUnchanged ? await session.Client.RecoverAsync(survivor, cancellation) : "its members have changed in the meantime");
+            if (isRecovered)
                 recoveredGroups.Add(survivor.Group);
         }
 
-        if (!await session.WaitUntilAsync(recoveredGroups, static members => MemberReport.GetMembersWithData(members).Exists(static member => member.HasFlag(MemberReportFlags.HasLeader)), cancellation))
+        if (!await session.WaitUntilAsync(recoveredGroups, HasLeader, cancellation))
             throw new ToolException("the recovery has started, but not every group has a leader yet; run 'mosaik status'");
         if (recoveredGroups.Count < lostQuorumCount)
             throw new ToolException($"{recoveredGroups.Count} of the {lostQuorumCount} groups without a quorum were recovered");
-        await node.ParseResult.InvocationConfiguration.Error.WriteLineAsync(
+        await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync(
             $"recovered {Phrases.FormatCount(lostQuorumCount, "group")}; start the missing replicas, which copy the data and become voters");
         return ExitCode.Success;
     }
+
+    private static bool HasLeader(MemberReport[] members) =>
+        MemberReport.GetMembersWithData(members).Exists(static member => member.HasFlag(MemberReportFlags.HasLeader));
 
     private static async Task<List<GroupRecovery>> PlanAsync(ClusterSession session, CancellationToken cancellation) =>
     [
@@ -68,22 +78,19 @@ internal static class ClusterRecoverCommand
     private static IEnumerable<string> ListRisks(ClusterSession session, List<GroupRecovery> recoveries)
     {
         var missingVoters = recoveries.SelectMany(static recovery => recovery.Member.DisconnectedVoters).Select(voter => session.GetNodeName(voter.PeerId)).ToList();
-        yield return $"Acknowledged writes that reached only the missing voters{(missingVoters.Count > 0 ? $" ({Phrases.FormatList(missingVoters)})" : "")} will be lost. "
-            + "Their jobs may run again.";
+        var voterList = missingVoters.Count > 0 ? $" ({Phrases.FormatList(missingVoters)})" : "";
+        yield return $"Acknowledged writes that reached only the missing voters{voterList} will be lost. Their jobs may run again.";
         yield return "If the missing voters are still running behind a network partition, stop them first: their writes are discarded when it heals.";
         if (recoveries.Exists(static recovery => recovery.Member.CommitIndex < recovery.Member.LastLogPosition.Index))
             yield return "The entries after COMMITTED will be applied, even if their callers received an error.";
         yield return "Until more replicas have joined, writes are acknowledged by the survivor alone. Do not restart a survivor without a disk before then.";
         foreach (var memberAhead in recoveries.Select(static recovery => recovery.Plan.MemberAhead).OfType<MemberReport>())
         {
-            yield return $"{session.GetNodeName(memberAhead.Node)} has {memberAhead.DisplayName} up to entry {memberAhead.LastLogPosition.Index}, but is a learner or is suspended. "
-                + "Its copy will be discarded, so save it first with 'export --from'.";
+            yield return $"{session.GetNodeName(memberAhead.Node)} has {memberAhead.DisplayName} up to entry {memberAhead.LastLogPosition.Index}, "
+                + "but is a learner or is suspended. Its copy will be discarded, so save it first with 'export --from'.";
         }
     }
 
-    /// <summary>
-    /// The recovery plan for one group. <c>Member</c> is the member to promote, or an arbitrary member if none qualifies. <c>Blocker</c> is
-    /// the reason for skipping the group, or null if the group can be recovered.
-    /// </summary>
+    /// <summary>The recovery plan for one group. <c>Member</c> is the member to promote, or an arbitrary member if none qualifies.</summary>
     private sealed record GroupRecovery(MemberReport Member, RecoveryPlan Plan, string? Blocker);
 }

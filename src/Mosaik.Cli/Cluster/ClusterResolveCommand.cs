@@ -30,7 +30,9 @@ internal static class ClusterResolveCommand
 
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
-        var (context, stderr, choice) = (session.Context, session.Context.ParseResult.InvocationConfiguration.Error, session.Context.ParseResult.GetValue(Keep));
+        var context = session.Context;
+        var stderr = context.ParseResult.InvocationConfiguration.Error;
+        var choice = context.ParseResult.GetValue(Keep);
         var conflicts = await FindConflictsAsync(session, cancellation);
         if (conflicts.Count == 0)
         {
@@ -52,8 +54,10 @@ internal static class ClusterResolveCommand
         // single group by naming it.
         foreach (var conflict in conflicts)
         {
-            if ((conflict.SideToKeep is { Members.Count: > 0 } ? session.FindBlocker(conflict.AnyMember) : $"no running member matches --keep {choice}") is { } blocker)
-                throw new ToolException($"nothing was changed, because {conflict.AnyMember.DisplayName} cannot be resolved: {blocker}. Name a group to resolve only that one");
+            var blocker = conflict.SideToKeep is { Members.Count: > 0 } ? session.FindBlocker(conflict.AnyMember) : $"no running member matches --keep {choice}";
+            if (blocker is not null)
+                throw new ToolException(
+                    $"nothing was changed, because {conflict.AnyMember.DisplayName} cannot be resolved: {blocker}. Name a group to resolve only that one");
         }
 
         await ClusterCommands.ConfirmAsync(
@@ -63,13 +67,16 @@ internal static class ClusterResolveCommand
                 "The waiting jobs of a discarded work queue will not run. Save them first with 'mosaik jobs export --from NODE'.",
             ],
             cancellation);
-        var (currentConflicts, resolvedGroups) = (await FindConflictsAsync(session, cancellation), new List<GroupId>());
+        var currentConflicts = await FindConflictsAsync(session, cancellation);
+        var resolvedGroups = new List<GroupId>();
         foreach (var (anyMember, plan, sideToKeep) in conflicts)
         {
             // Another operator may have resolved the conflict differently while the confirmation prompt was open.
             var isUnchanged = currentConflicts.Exists(latest => latest.AnyMember.Group == anyMember.Group && latest.SideToKeep?.Id == sideToKeep?.Id);
-            if (await ClusterCommands.TrySendRequestAsync(
-                context, anyMember, async () => isUnchanged && sideToKeep is not null ? await session.Client.KeepHistoryAsync(plan, sideToKeep, cancellation) : "its histories have changed in the meantime"))
+            var isResolved = await ClusterCommands.TrySendRequestAsync(context, anyMember, async () => isUnchanged && sideToKeep is not null
+                ? await session.Client.KeepHistoryAsync(plan, sideToKeep, cancellation)
+                : "its histories have changed in the meantime");
+            if (isResolved)
                 resolvedGroups.Add(anyMember.Group);
         }
 
@@ -98,15 +105,24 @@ internal static class ClusterResolveCommand
     private static string[] FormatRow(ClusterSession session, Conflict conflict, ConflictSide side)
     {
         var representative = side.Members is [var first, ..] ? first : null;
-        return
-        [
-            conflict.AnyMember.DisplayName, $"{conflict.AnyMember.Group:S}", side == conflict.Plan.Sides[0] ? Older : side == conflict.Plan.Sides[^1] ? Younger : "between", $"{side.Id:S}",
-            representative?.History is { CreatedAt: > 0 } history ? DateTimeOffset.FromUnixTimeMilliseconds(history.CreatedAt).ToString("u", CultureInfo.InvariantCulture) : "-",
-            representative is null ? "-" : $"{representative.LastLogPosition.Index}",
-            representative is null ? "unreachable" : representative.HasFlag(MemberReportFlags.IsFenced) ? "fenced" : representative.HasFlag(MemberReportFlags.HasLeader) ? "serving" : "no leader",
-            string.Join(',', side.Members.Select(member => session.GetNodeName(member.Node)).Order(Phrases.NaturalOrder).DefaultIfEmpty("-")),
-            conflict.SideToKeep is null ? "-" : side == conflict.SideToKeep ? "keep" : "discard",
-        ];
+        var age = side == conflict.Plan.Sides[^1] ? Younger : "between";
+        if (side == conflict.Plan.Sides[0])
+            age = Older;
+        var createdAt = representative?.History is { CreatedAt: > 0 } history
+            ? DateTimeOffset.FromUnixTimeMilliseconds(history.CreatedAt).ToString("u", CultureInfo.InvariantCulture)
+            : "-";
+        var lastIndex = representative is null ? "-" : $"{representative.LastLogPosition.Index}";
+        var state = representative switch
+        {
+            null => "unreachable",
+            _ when representative.HasFlag(MemberReportFlags.IsFenced) => "fenced", // stopped serving because an older history exists
+            _ => representative.HasFlag(MemberReportFlags.HasLeader) ? "serving" : "no leader",
+        };
+        var nodes = string.Join(',', side.Members.Select(member => session.GetNodeName(member.Node)).Order(Phrases.NaturalOrder).DefaultIfEmpty("-"));
+        var action = side == conflict.SideToKeep ? "keep" : "discard";
+        if (conflict.SideToKeep is null)
+            action = "-";
+        return [conflict.AnyMember.DisplayName, $"{conflict.AnyMember.Group:S}", age, $"{side.Id:S}", createdAt, lastIndex, state, nodes, action];
     }
 
     private sealed record Conflict(MemberReport AnyMember, ConflictPlan Plan, ConflictSide? SideToKeep);

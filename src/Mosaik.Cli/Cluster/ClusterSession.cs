@@ -41,9 +41,14 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
         if (_unresponsiveNodes.Length == RunningNodes.Length)
             throw new ToolException("no node has answered; the nodes must be reachable, run a version with 'mosaik cluster', and have SharesStatus enabled");
         var groups = responses.SelectMany(static response => response ?? []).GroupBy(static member => member.Group)
-            .Where(members => group is null || GroupIdPrefix.Matches(members.Key, group) || members.Any(member => member.Name == group || member.Store == StoreId.From(group)))
+            .Where(IsSelected)
             .Select(static members => members.ToArray()).OrderBy(static members => members[0].DisplayName, StringComparer.Ordinal).ToList();
-        return groups.Count > 0 || group is null ? groups : throw new ToolException($"no running node has a group '{group}' with the safety mode Majority or Strict");
+        if (groups.Count == 0 && group is not null)
+            throw new ToolException($"no running node has a group '{group}' with the safety mode Majority or Strict");
+        return groups;
+
+        bool IsSelected(IGrouping<GroupId, MemberReport> members) => group is null || GroupIdPrefix.Matches(members.Key, group)
+            || members.Any(member => member.Name == group || member.Store == StoreId.From(group));
 
         async Task<List<MemberReport>?> TryQueryNodeAsync(PeerId peer)
         {
@@ -58,9 +63,7 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
         }
     }
 
-    /// <summary>
-    /// Polls the nodes until the member reports of every listed group satisfy <paramref name="isDone"/>. Returns false on timeout.
-    /// </summary>
+    /// <summary>Polls until the member reports of every listed group satisfy <paramref name="isDone"/>. Returns false on timeout.</summary>
     public Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, CancellationToken cancellation) =>
         WaitUntilAsync(groups, isDone, defaultTimeout, cancellation);
 
@@ -94,6 +97,7 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
 
     public ValueTask DisposeAsync() => _watcher.DisposeAsync();
 
-    private GroupKey? FindGroupKey(MemberReport member) =>
-        Array.Find<GroupKey?>([GroupKey.FromName(member.Store, collectionSecret), groupKey], key => key is not null && MemberReport.ComputeFingerprint(key) == member.KeyFingerprint);
+    /// <summary>Returns whichever credential from the command line matches the key fingerprint that the member reports, or null.</summary>
+    private GroupKey? FindGroupKey(MemberReport member) => Array.Find<GroupKey?>(
+        [GroupKey.FromName(member.Store, collectionSecret), groupKey], key => key is not null && MemberReport.ComputeFingerprint(key) == member.KeyFingerprint);
 }

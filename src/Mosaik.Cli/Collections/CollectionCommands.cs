@@ -14,6 +14,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Collections;
 
 /// <summary><c>mosaik map get|set|remove|dump|watch NAME …</c> and the equivalent commands for the other collections.</summary>
+/// <remarks>
+/// In <c>mosaik map get</c>, "map" is the kind and "get" is the verb. A collection's id depends on its shape (its kind and its key and value
+/// types) and its safety mode (quorum rule). A command first learns both from the running members, then opens a replica and runs the verb.
+/// </remarks>
 internal static class CollectionCommands
 {
     public static readonly SecretOption Secret = new(
@@ -141,13 +145,17 @@ internal static class CollectionCommands
         });
         command.SetAction((parseResult, cancellation) =>
         {
-            var settings = (parseResult.GetValue(StaleExport.From) is null ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult)) with
+            var isStaleExport = parseResult.GetValue(StaleExport.From) is not null;
+            var settings = (isStaleExport ? NodeSettings.CreateForObserver(parseResult) : NodeSettings.FromCommandLine(parseResult)) with
             {
                 ShowsAddress = parseResult.GetValue(Member) || verb == Watch,
-                InterruptedBeforeText = verb == Watch ? null
-                    : verb == Import ? "the import was complete; some of the items may have been imported"
-                    : verb.IsWrite ? "the write was confirmed; it may or may not have been applied"
-                    : $"the {kind} was read",
+                InterruptedBeforeText = verb switch
+                {
+                    { Name: "watch" } => null, // Ctrl+C is the normal way to stop watching
+                    { Name: "import" } => "the import was complete; some of the items may have been imported",
+                    { IsWrite: true } => "the write was confirmed; it may or may not have been applied",
+                    _ => $"the {kind} was read",
+                },
             };
             return CommandContext.RunAsync(parseResult, settings, (context, token) => RunAsync(context, kind, verb, arguments, token), cancellation);
         });
@@ -156,15 +164,17 @@ internal static class CollectionCommands
 
     private static async Task<int> RunAsync(CommandContext context, string kind, Verb verb, Argument<string>[] arguments, CancellationToken cancellation)
     {
-        var (parseResult, stderr) = (context.ParseResult, context.ParseResult.InvocationConfiguration.Error);
+        var parseResult = context.ParseResult;
+        var stderr = parseResult.InvocationConfiguration.Error;
         using var file = verb == Import ? await ImportFile.OpenAsync(parseResult.GetRequiredValue(verb.FileArgument!), cancellation).ConfigureAwait(false) : null;
         var import = file is null ? null : new ItemImport(file, stderr);
         var title = $"{kind} '{parseResult.GetRequiredValue(Name)}'";
         var maxWait = parseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
         var secret = GetSecret(parseResult);
         // With --from, export that member's possibly stale copy, which needs no leader.
-        if (parseResult.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(context, CollectionShape.GetKind(kind), parseResult.GetRequiredValue(Name), maxWait, cancellation).ConfigureAwait(false))
+        if (parseResult.GetValue(StaleExport.From) is not null && await TryStaleExportAsync().ConfigureAwait(false))
             return ExitCode.Success;
+
         using var timeoutCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeoutCancellation.CancelAfter(maxWait);
         var (shape, safety) = await ResolveShapeAsync(context, kind, title, secret, maxWait, timeoutCancellation.Token, cancellation).ConfigureAwait(false);
@@ -181,17 +191,19 @@ internal static class CollectionCommands
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            if (verb == Export && safety != Safety.Available && parseResult.GetValue(Prefix) is null
-                && await StaleExport.TryRunAsync(context, CollectionShape.GetKind(kind), parseResult.GetRequiredValue(Name), maxWait, cancellation).ConfigureAwait(false))
+            var canExportWithoutLeader = verb == Export && safety != Safety.Available && parseResult.GetValue(Prefix) is null;
+            if (canExportWithoutLeader && await TryStaleExportAsync().ConfigureAwait(false))
                 return ExitCode.Success;
             throw new ToolException(
                 $"the {title} has no leader, or its data did not arrive within {DurationText.Format(maxWait)}; run 'mosaik status' to see why, or increase --wait");
         }
 
+        // The layout is the schema of the members' types, which is needed to convert their values to and from JSON.
         var layout = await collection.Reader.GetPeerLayoutAsync().ConfigureAwait(false);
         shape.ApplyLayout(layout);
         collection.ApplyLayout(layout);
-        var (printer, values) = (new CollectionPrinter(context, title, collection), Array.ConvertAll(arguments, a => parseResult.GetRequiredValue(a)));
+        var printer = new CollectionPrinter(context, title, collection);
+        var values = Array.ConvertAll(arguments, a => parseResult.GetRequiredValue(a));
         if (import is not null)
         {
             await collection.ImportAsync(import, cancellation).ConfigureAwait(false);
@@ -209,6 +221,9 @@ internal static class CollectionCommands
         else
             printer.PrintItem(values.FirstOrDefault(""));
         return ExitCode.Success;
+
+        Task<bool> TryStaleExportAsync() =>
+            StaleExport.TryRunAsync(context, CollectionShape.GetKind(kind), parseResult.GetRequiredValue(Name), maxWait, cancellation);
     }
 
     /// <summary>
@@ -218,13 +233,16 @@ internal static class CollectionCommands
     private static async Task<(CollectionShape Shape, Safety Safety)> ResolveShapeAsync(
         CommandContext context, string kind, string title, UniqueId? secret, TimeSpan maxWait, CancellationToken timeoutCancellation, CancellationToken cancellation)
     {
-        var (parseResult, dataType) = (context.ParseResult, CollectionShape.GetKind(kind));
+        var parseResult = context.ParseResult;
+        var dataType = CollectionShape.GetKind(kind);
         var arguments = Array.ConvertAll(dataType.Roles, static role => role.ToUpperInvariant()); // such as KEY and VALUE
-        var assumedShape = new CollectionShape(dataType, Array.ConvertAll(arguments, a => GetArgumentType(parseResult.CommandResult, a)!)); // the parser has rejected unknown types
+        var types = Array.ConvertAll(arguments, a => GetArgumentType(parseResult.CommandResult, a)!); // the parser has rejected unknown types
+        var assumedShape = new CollectionShape(dataType, types);
+        // Without --value, assume that a table's values are JSON.
         if (kind == "table" && parseResult.GetResult(ValueTypeOption) is not { Implicit: false })
             assumedShape.Types[^1] = new RawType(DatumFormat.Json().WireName!); // WireName is null only for the postcard format
-        // Only the safety modes with a quorum have a digest.
-        if (kind == "table" && parseResult.GetValue(Member) && parseResult.GetValue(SafetyOption)?.Digest is null)
+        var usesQuorum = parseResult.GetValue(SafetyOption)?.Digest is not null;
+        if (kind == "table" && parseResult.GetValue(Member) && !usesQuorum)
             throw new UsageException("a table needs a quorum; with --member, pass --safety majority:N, where N is the number of replicas");
         if (parseResult.GetValue(Member))
             return (assumedShape, parseResult.GetValue(SafetyOption) ?? Safety.Available);
@@ -256,7 +274,7 @@ internal static class CollectionCommands
 
     private static TextCollection Open(CommandContext context, CollectionShape shape, Safety safety, UniqueId? secret)
     {
-        var (parseResult, isMember) = (context.ParseResult, context.ParseResult.GetValue(Member));
+        var parseResult = context.ParseResult;
         var options = new CollectionOptions
         {
             Safety = safety,
@@ -265,7 +283,7 @@ internal static class CollectionCommands
             Format = JsonTranscoder.IsFormatName(shape.WireNames[^1]) ? RawBytes.Format : DatumFormat.Postcard,
             MaxCommandBytes = RaftWire.MaxCommandBytes,
             // If a temporary client became the leader, it could bootstrap a second, empty collection.
-            Preference = isMember ? LeadershipPreference.Normal : LeadershipPreference.Observer,
+            Preference = parseResult.GetValue(Member) ? LeadershipPreference.Normal : LeadershipPreference.Observer,
         };
         return new CollectionOpener(context.Network.Collections, parseResult.GetRequiredValue(Name), options, parseResult.GetValue(Capacity) ?? ulong.MaxValue)
         {
@@ -297,12 +315,10 @@ internal static class CollectionCommands
         return option;
     }
 
-    /// <summary>A subcommand of a collection command, such as <c>get</c>.</summary>
     private sealed record Verb(string Name, string Description, string[] Arguments)
     {
         public bool IsWrite { get; init; }
 
-        /// <summary>The argument that names a file; null if there is none.</summary>
         public Argument<string>? FileArgument { get; init; }
     }
 }

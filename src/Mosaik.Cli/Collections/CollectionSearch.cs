@@ -8,15 +8,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>
-/// Discovers the types and safety mode of a collection or work queue from the announcements that its members publish
-/// (docs/protocol/definitions.md#announcements). A shape is a collection's kind and types. A base id is a group id without the safety mode.
+/// Finds a running collection or work queue by name. Its Raft group's id is derived in two steps: the name and the shape (kind and types)
+/// give a base id, which is then combined with the safety mode (quorum rule). The search first tries the id that the command line implies.
+/// Otherwise it reads the shapes and safety modes that members announce for the name (docs/protocol/definitions.md#announcements), and
+/// accepts an announcement if it fits the command line and reproduces the announced id.
 /// </summary>
 /// <param name="commandContext">The running command and its node.</param>
 /// <param name="name">The name of the collection.</param>
 /// <param name="assumedShape">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
-/// <param name="isExplicit">
-/// For each type, whether it was specified explicitly on the command line. An explicit type must match the announced type.
-/// </param>
+/// <param name="isExplicit">For each type, whether the command line specifies it, in which case it must match the announced type.</param>
 internal sealed class CollectionSearch(CommandContext commandContext, string name, CollectionShape assumedShape, bool[] isExplicit)
 {
     /// <summary>The value of <c>--safety</c>, or null if the option is absent.</summary>
@@ -52,16 +52,21 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
 
         collectionsContext.Definitions.Peers.Refresh(() => collectionsContext.Discovery.Driver.State);
         List<(GroupId Id, CollectionShape Shape, Safety Safety)> found = [];
-        foreach (var group in collectionsContext.Definitions.Peers.Find(definition, includeInferred: true).DistinctBy(static group => (group.Id, group.Flags, group.Description)))
+        var groupsWithSameName = collectionsContext.Definitions.Peers.Find(definition, includeInferred: true);
+        foreach (var group in groupsWithSameName.DistinctBy(static group => (group.Id, group.Flags, group.Description)))
         {
             if (!group.HasFlags(GroupStateFlags.Bootstrapped) || group.HasFlags(GroupStateFlags.Suspended))
                 continue;
             var shape = CollectionShape.Parse(group.Description, TextType.FromWireName) ?? assumedShape;
             // group.Safety is null in Strict mode, because members do not announce its voter list.
             if ((group.Safety ?? Safety) is { } safety && MatchesOptions(shape, safety) && GroupIdentity.WithSafety(ComputeBaseId(shape), safety) == group.Id)
+            {
                 found.Add((group.Id, shape, safety));
-            else
-                MismatchDescription = $"{(group.Description is [_, ..] text ? WireNames.FormatForDisplay(text) : "collection of other types")} with the safety mode {group.Safety?.SettingValue ?? "Strict"}";
+                continue;
+            }
+
+            var description = group.Description is [_, ..] text ? WireNames.FormatForDisplay(text) : "collection of other types";
+            MismatchDescription = $"{description} with the safety mode {group.Safety?.SettingValue ?? "Strict"}";
         }
 
         return found.DistinctBy(static group => group.Id).ToList() switch
@@ -88,6 +93,9 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
         return shape;
     }
 
-    private GroupId ComputeBaseId(CollectionShape shape) => (shape.Kind == CollectionKind.PriorityQueue ? CollectionKind.PriorityQueue with { Capacity = QueueCapacity } : shape.Kind)
-        .ComputeBaseId(name, shape.WireNames, new ReplicationOptions { Secret = Secret });
+    private GroupId ComputeBaseId(CollectionShape shape)
+    {
+        var kind = shape.Kind == CollectionKind.PriorityQueue ? CollectionKind.PriorityQueue with { Capacity = QueueCapacity } : shape.Kind;
+        return kind.ComputeBaseId(name, shape.WireNames, new ReplicationOptions { Secret = Secret });
+    }
 }

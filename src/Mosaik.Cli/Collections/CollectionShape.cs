@@ -22,19 +22,19 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
     /// <summary>The type names that are used to derive the collection's id.</summary>
     public string[] WireNames => Array.ConvertAll(Types, static type => type.WireName);
 
-    public bool HasOnlyBuiltInTypes => !Array.Exists(Types, static type => type is RawType);
+    public bool HasOnlyBuiltInTypes => !Array.Exists(Types, static type => type is RawType); // a RawType is defined by the application
 
     /// <summary>Returns the collection kind for a CLI command name, such as "map".</summary>
     public static DataType GetKind(string command) => command == "queue" ? CollectionKind.PriorityQueue : Kinds.First(kind => kind.Name == command);
 
     /// <summary>Parses a description such as "map of u64, shop::Order". Returns null if it does not describe a collection.</summary>
-    /// <param name="description">The description from a member's announcement or data directory.</param>
-    /// <param name="resolveType">Resolves a wire name to a type.</param>
-    public static CollectionShape? Parse(string description, Func<string, TextType> resolveType) =>
-        description.Split(" of ", 2) is [var name, var types] && Array.Find(Kinds, kind => kind.Name == name) is { } kind
-        && WireNameLayouts.SplitNames(types) is var names && names.Length == kind.Roles.Length
-            ? new CollectionShape(kind, Array.ConvertAll(names, wireName => resolveType(wireName)))
-            : null;
+    public static CollectionShape? Parse(string description, Func<string, TextType> resolveType)
+    {
+        if (description.Split(" of ", 2) is not [var name, var types] || Array.Find(Kinds, candidate => candidate.Name == name) is not { } kind)
+            return null;
+        var names = WireNameLayouts.SplitNames(types);
+        return names.Length == kind.Roles.Length ? new CollectionShape(kind, Array.ConvertAll(names, wireName => resolveType(wireName))) : null;
+    }
 
     /// <summary>
     /// Converts an item to an export row. The item has one serialized part per type; any further parts are JSON objects with extra fields.

@@ -94,7 +94,8 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
         content.Position = 0;
         _ = content.ReadAtLeast(block, 3, throwOnEndOfStream: false);
         var isUtf16 = block is [0xff, 0xfe, ..] or [0xfe, 0xff, ..];
-        content.Position = isUtf16 ? 2 : block is [0xef, 0xbb, 0xbf, ..] ? 3 : 0;
+        var utf8MarkLength = block is [0xef, 0xbb, 0xbf, ..] ? 3 : 0;
+        content.Position = isUtf16 ? 2 : utf8MarkLength; // skip the byte order mark
         var utf16 = new UnicodeEncoding(bigEndian: block[0] == 0xfe, byteOrderMark: false, throwOnInvalidBytes: true);
         using var transcoded = isUtf16 ? Encoding.CreateTranscodingStream(content, utf16, Encoding.UTF8, leaveOpen: true) : null;
         while ((transcoded ?? content).Read(block) is > 0 and var length)

@@ -15,13 +15,10 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
 
     public int ExpiredCount { get; set; }
 
-    /// <summary>Checks all lines, and writes their items in order.</summary>
-    /// <param name="fields">The fields that an item may have.</param>
-    /// <param name="readItem">Converts an item, and throws <see cref="FormatException"/> if it is invalid.</param>
-    /// <param name="writeBatch">
-    /// Writes a batch of items. The callback must remove any skipped items from the list, so that they are not counted.
-    /// </param>
-    /// <param name="cancellation">Stops the import.</param>
+    /// <summary>
+    /// Checks all lines, and writes their items in order. <paramref name="readItem"/> throws <see cref="FormatException"/> for an invalid
+    /// item. <paramref name="writeBatch"/> must remove the items that it skips from the list, so that they are not counted.
+    /// </summary>
     public async Task RunAsync<TItem>(
         string[] fields, Func<JsonElement, TItem> readItem, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
     {
@@ -79,18 +76,22 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
 
     private IEnumerable<(int Line, List<TItem> Items)> ReadBatches<TItem>(string[] fields, Func<JsonElement, TItem> readItem, CancellationToken cancellation)
     {
-        var (lineNumber, batchStartLine, bytesLeft, items) = (0, 0, 0, new List<TItem>());
+        int lineNumber = 0, batchStartLine = 0, bytesLeft = 0;
+        var items = new List<TItem>();
         foreach (var line in file.ReadLines())
         {
             cancellation.ThrowIfCancellationRequested();
             lineNumber++;
             if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t\r"u8))
                 continue;
-            if ((bytesLeft -= line.Length) < 0)
+            bytesLeft -= line.Length;
+            if (bytesLeft < 0)
             {
                 if (items.Count > 0)
                     yield return (batchStartLine, items);
-                (batchStartLine, bytesLeft, items) = (lineNumber, BatchBytes - line.Length, []);
+                batchStartLine = lineNumber;
+                bytesLeft = BatchBytes - line.Length;
+                items = [];
             }
 
             try

@@ -37,13 +37,9 @@ internal abstract class TextCollection(CollectionReader reader)
 /// <summary>An item of a collection, formatted for output.</summary>
 internal sealed record TextRow(params TextField[] Fields);
 
-/// <summary>One field of an item.</summary>
-/// <param name="Name">The name of the field.</param>
-/// <param name="Text">The human-readable value.</param>
-/// <param name="Json">The value as JSON, as written to an export.</param>
+/// <summary>One field of an item, with its value as human-readable text and as the JSON that an export writes.</summary>
 internal sealed record TextField(string Name, string Text, string Json)
 {
-    /// <summary>The name of the field with the expiration time of a row.</summary>
     public const string ExpiryFieldName = "expiresAt";
 
     /// <summary>
@@ -52,10 +48,9 @@ internal sealed record TextField(string Name, string Text, string Json)
     /// </summary>
     public bool IsStructured { get; init; }
 
-    /// <summary>
-    /// Returns a table row's expiration field, or an "ephemeral" field if a session owns the row, or no field if it never expires.
-    /// </summary>
-    public static TextField[] CreateExpiryFields(TableItem row) => row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : CreateExpiryFields(row.ExpiresAt);
+    /// <summary>Returns a table row's expiration field, an "ephemeral" field if a session owns the row, or no field if it never expires.</summary>
+    public static TextField[] CreateExpiryFields(TableItem row) =>
+        row.Owner != 0 ? [new("ephemeral", "ephemeral", "true") { IsStructured = true }] : CreateExpiryFields(row.ExpiresAt);
 
     /// <summary>Returns the expiration field for a Unix time in milliseconds, where 0 means never.</summary>
     public static TextField[] CreateExpiryFields(long expiresAt)

@@ -7,7 +7,7 @@ using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>Adapts a table for <c>mosaik table</c>.</summary>
+/// <summary>Converts between the text input and output of <c>mosaik table</c> and a typed, replicated table, whose rows are sorted by key.</summary>
 internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, TextType<TKey> keyType, TextType<TValue> valueType, CollectionOpener opener)
     : TextCollection(table)
     where TKey : notnull
@@ -33,17 +33,21 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         }
     }
 
-    /// <summary>For an application-defined (raw) key type, derives the key encoder from the members' schema or the type's name.</summary>
+    /// <summary>For an application-defined (raw) key type, derives the sort key encoder from the members' schema (layout) or the type's name.</summary>
     public override void ApplyLayout(Layout? layout)
     {
-        if (keyType is RawType)
-        {
-            table.Codec.KeyEncoder = layout?.FindRole("key") is { } role ? new TableKeyEncoder(layout, role.Type)
-                : WireNameLayouts.Parse(keyType.WireName) is { } namedLayout ? TableKeyEncoder.Create(namedLayout)
-                : keyType.WireName == Primitives.WireNames.Of<Primitives.PeerId>() ? TableKeyEncoder.Create<Primitives.PeerId>()
-                : keyType.WireName == Primitives.WireNames.Of<Primitives.UniqueId>() ? TableKeyEncoder.Create<Primitives.UniqueId>()
-                : throw new ToolException($"the members have not described the key type {keyType.Name}; use 'mosaik group export' on a data directory");
-        }
+        if (keyType is not RawType)
+            return;
+        if (layout?.FindRole("key") is { } role)
+            table.Codec.KeyEncoder = new TableKeyEncoder(layout, role.Type);
+        else if (WireNameLayouts.Parse(keyType.WireName) is { } namedLayout)
+            table.Codec.KeyEncoder = TableKeyEncoder.Create(namedLayout);
+        else if (keyType.WireName == Primitives.WireNames.Of<Primitives.PeerId>())
+            table.Codec.KeyEncoder = TableKeyEncoder.Create<Primitives.PeerId>();
+        else if (keyType.WireName == Primitives.WireNames.Of<Primitives.UniqueId>())
+            table.Codec.KeyEncoder = TableKeyEncoder.Create<Primitives.UniqueId>();
+        else
+            throw new ToolException($"the members have not described the key type {keyType.Name}; use 'mosaik group export' on a data directory");
     }
 
     public override TextRow? Find(string key) => table.Find(ParseKey(key)) is { } row ? CreateRow(row) : null;
@@ -72,22 +76,28 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         cancellation);
 
     public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
-        table.WatchAsync(default, cancellation).Select(change => change.Row is { } row ? new TextChange("set", CreateRow(row))
-            : change.Kind == TableChangeKind.Reset ? new TextChange("reset", new TextRow())
-            : new TextChange(change.Kind == TableChangeKind.Expired ? "expired" : "removed", new TextRow(keyType.ToField("key", change.Key))));
+        table.WatchAsync(default, cancellation).Select(change => change switch
+        {
+            { Row: { } row } => new TextChange("set", CreateRow(row)),
+            { Kind: TableChangeKind.Reset } => new TextChange("reset", new TextRow()),
+            _ => new TextChange(change.Kind == TableChangeKind.Expired ? "expired" : "removed", new TextRow(keyType.ToField("key", change.Key))),
+        });
 
-    private static RowLifetime ReadLifetime(JsonElement item) =>
-        !item.TryGetProperty(TextField.ExpiryFieldName, out var json) || json.ValueKind == JsonValueKind.Null ? default
-        : ScalarText.NormalizeTime(json, needsZone: true) is { } time
-            ? RowLifetime.Until(time.GetDateTimeOffset())
-            : throw new FormatException($"'{TextField.ExpiryFieldName}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
+    private static RowLifetime ReadLifetime(JsonElement item)
+    {
+        if (!item.TryGetProperty(TextField.ExpiryFieldName, out var json) || json.ValueKind == JsonValueKind.Null)
+            return default;
+        if (ScalarText.NormalizeTime(json, needsZone: true) is { } time)
+            return RowLifetime.Until(time.GetDateTimeOffset());
+        throw new FormatException($"'{TextField.ExpiryFieldName}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
+    }
 
     private TKey ParseKey(string text)
     {
         var key = keyType.Parse(text);
         try
         {
-            table.Codec.EncodeSortKey(key);
+            table.Codec.EncodeSortKey(key); // only to validate the key
             return key;
         }
         catch (ArgumentException)
@@ -112,6 +122,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     private TextRow CreateRow(TableRow<TKey, TValue> row)
     {
         var revision = row.Revision.Value.ToString(CultureInfo.InvariantCulture);
-        return new([keyType.ToField("key", row.Key), valueType.ToField("value", row.Value), new("revision", revision, revision) { IsStructured = true }, .. TextField.CreateExpiryFields(row.Item)]);
+        var revisionField = new TextField("revision", revision, revision) { IsStructured = true };
+        return new([keyType.ToField("key", row.Key), valueType.ToField("value", row.Value), revisionField, .. TextField.CreateExpiryFields(row.Item)]);
     }
 }

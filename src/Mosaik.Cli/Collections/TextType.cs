@@ -55,8 +55,6 @@ internal abstract class TextType(string name, string wireName)
 }
 
 /// <summary>Parses and formats the values of one type.</summary>
-/// <param name="name">The type name shown in error messages.</param>
-/// <param name="wireName">The type name that is used to derive a collection's id.</param>
 internal abstract class TextType<T>(string name, string wireName) : TextType(name, wireName)
     where T : notnull
 {

@@ -79,7 +79,7 @@ internal static class BenchStreamsCommand
 
         // If the receiver listens on loopback, the sender is on the same host and shares its clock.
         var isSameHost = context.ParseResult.GetValue(NodeOptions.Listen) is [{ Address: var address }] && IPAddress.IsLoopback(address);
-        Console.WriteLine(context.IsJsonOutput ? result.ToJson(null, isSameHost) : result.ToText(null, isSameHost));
+        Console.WriteLine(context.IsJsonOutput ? result.ToJson(senderCpuUs: null, isSameHost) : result.ToText(senderCpuUs: null, showsLatency: isSameHost));
         return ExitCode.Success;
     }
 
@@ -139,9 +139,7 @@ internal static class BenchStreamsCommand
         throw new ToolException($"the receiver did not start: {lastLine}");
     }
 
-    /// <summary>
-    /// Drains stderr, because a full pipe would block the receiver. Returns the last line, which says why the receiver exited.
-    /// </summary>
+    /// <summary>Drains stderr, because a full pipe would block the receiver. Returns the last line, which says why the receiver exited.</summary>
     private static async Task<string> ReadLastLineAsync(StreamReader stderr, CancellationToken cancellation)
     {
         var lastLine = "";

@@ -51,8 +51,7 @@ internal static class DhtCommand
         command.Validators.Add(static result =>
         {
             if (result.GetResult(NodeOptions.Dht) is not { Tokens.Count: > 0 })
-                result.AddError(
-                    "--dht is required; give a DHT node as HOST:PORT, or 'public' for the well-known nodes");
+                result.AddError("--dht is required; give a DHT node as HOST:PORT, or 'public' for the well-known nodes");
             if (result.GetValue(Scheme) is not (null or SharedScheme or SlotsScheme) and var scheme)
                 result.AddError($"--scheme must be {SharedScheme} or {SlotsScheme}, not '{scheme}'");
             if (result.GetValue(CheckStatus) && result.GetValue(NoCheckStatus))
@@ -90,8 +89,7 @@ internal static class DhtCommand
     {
         await using var dht = new DhtNode(new DhtOptions { BootstrapNodes = nodes });
         if (await dht.JoinAsync(cancellation) == 0)
-            throw new ToolException(
-                "no DHT node answers; allow outbound UDP to all ports, or give other nodes with --dht");
+            throw new ToolException("no DHT node answers; allow outbound UDP to all ports, or give other nodes with --dht");
         return isSharedScheme
             ? await DhtListingEntry.ReadSharedAsync(dht, network, cancellation)
             : await DhtListingEntry.ReadSlotsAsync(dht, network, cancellation);

@@ -52,12 +52,7 @@ internal static partial class EnvironmentOptions
         ]).SelectMany(static secret => BindSecret(secret.VariableName, secret)),
     ];
 
-    /// <summary>Returns the command line, extended with the options from the environment.</summary>
-    /// <param name="parseResult">The parsed original command line.</param>
-    /// <param name="commandPath">The names of the command and its subcommands.</param>
-    /// <param name="args">The original arguments.</param>
-    /// <param name="variables">The environment.</param>
-    /// <param name="parse">Parses the extended arguments.</param>
+    /// <summary>Adds the options from the environment to <paramref name="args"/>, and parses the extended command line.</summary>
     /// <exception cref="UsageException">A variable is unknown or invalid.</exception>
     public static ParseResult Apply(
         ParseResult parseResult, string[] commandPath, string[] args, IReadOnlyDictionary<string, string> variables, Func<string[], ParseResult> parse)
@@ -67,17 +62,25 @@ internal static partial class EnvironmentOptions
         var insertIndex = commandPath.Aggregate(0, (index, word) => Array.IndexOf(args, word, index) + 1);
         // If the command names no peer, connect to a local run of the project in the working directory.
         if (DevelopmentNodes.GetArguments(parseResult, ".") is [_, ..] developmentArguments)
-            parseResult = parse(args = [.. args[..insertIndex], .. developmentArguments, .. args[insertIndex..]]);
+        {
+            args = [.. args[..insertIndex], .. developmentArguments, .. args[insertIndex..]];
+            parseResult = parse(args);
+        }
+
         var isBootstrap = commandPath is [BootstrapCommand.Name];
         if (isBootstrap)
             RejectUnknown(variables);
         var additions = new List<(Variable From, string[] Words)>();
-        foreach (var table in isBootstrap ? [BootstrapVariables, CommonVariables] : (Variable[][])[CommonVariables]) // in order of precedence
+        // Parse again after each table, so that the options that an earlier table has set take precedence.
+        Variable[][] tables = isBootstrap ? [BootstrapVariables, CommonVariables] : [CommonVariables];
+        foreach (var table in tables)
         {
             var previousCount = additions.Count;
             foreach (var variable in table.Where(v => parseResult.CommandResult.Command.Options.Contains(v.Option)))
             {
-                if (variables.GetValueOrDefault(variable.Name) is { Length: > 0 } text && !IsSpecified(parseResult, variable.Option) && !IsSpecified(parseResult, variable.OverriddenBy))
+                if (variables.GetValueOrDefault(variable.Name) is not { Length: > 0 } text)
+                    continue;
+                if (!IsSpecified(parseResult, variable.Option) && !IsSpecified(parseResult, variable.OverriddenBy))
                     additions.Add((variable, ConvertToArguments(variable, text)));
             }
 
@@ -85,6 +88,7 @@ internal static partial class EnvironmentOptions
                 parseResult = parse([.. args[..insertIndex], .. additions.SelectMany(static a => a.Words), .. args[insertIndex..]]);
         }
 
+        // If a variable has caused the first error, name that variable, because the user never typed the option.
         if (parseResult is { UnmatchedTokens: [], Errors: [var error, ..] } && FindOption(error.SymbolResult) is { } option
             && additions.Find(a => a.From.Option == option).From is { } source)
         {
@@ -113,13 +117,12 @@ internal static partial class EnvironmentOptions
     {
         foreach (var (name, text) in variables.OrderBy(static v => v.Key, StringComparer.Ordinal))
         {
-            if (name.StartsWith(BootstrapPrefix, StringComparison.Ordinal) && text.Length > 0 && !Array.Exists(BootstrapVariables, v => v.Name == name)
-                && !ServiceLink().IsMatch($"{name}={text}"))
-            {
-                var knownNames = string.Join(", ", BootstrapVariables.Select(static v => v.Name[BootstrapPrefix.Length..]));
-                throw new UsageException(
-                    $"{name} is not a known variable; {BootstrapPrefix} must be followed by one of {knownNames}");
-            }
+            if (!name.StartsWith(BootstrapPrefix, StringComparison.Ordinal) || text.Length == 0)
+                continue;
+            if (Array.Exists(BootstrapVariables, v => v.Name == name) || ServiceLink().IsMatch($"{name}={text}"))
+                continue;
+            var knownNames = string.Join(", ", BootstrapVariables.Select(static v => v.Name[BootstrapPrefix.Length..]));
+            throw new UsageException($"{name} is not a known variable; {BootstrapPrefix} must be followed by one of {knownNames}");
         }
     }
 
@@ -141,7 +144,10 @@ internal static partial class EnvironmentOptions
     private static Variable BindBootstrapValue(string name, Option option) => BindOption(BootstrapPrefix + name, option);
 
     private static Variable[] BindSecret(string name, SecretOption secret) =>
-        [BindOption(name, secret.ValueOption) with { OverriddenBy = secret.FileOption }, BindOption(name + "_FILE", secret.FileOption) with { OverriddenBy = secret.ValueOption }];
+    [
+        BindOption(name, secret.ValueOption) with { OverriddenBy = secret.FileOption },
+        BindOption(name + "_FILE", secret.FileOption) with { OverriddenBy = secret.ValueOption },
+    ];
 
     private static Variable BindBootstrapSwitch(string name, Option option) => new(BootstrapPrefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
 
@@ -153,10 +159,7 @@ internal static partial class EnvironmentOptions
         _ => throw new FormatException($"the value must be info, debug or trace, not '{text}'"),
     };
 
-    /// <summary>An environment variable that sets an option.</summary>
-    /// <param name="Name">The name of the variable.</param>
-    /// <param name="Option">The option.</param>
-    /// <param name="ToArguments">Converts the value to command-line arguments, or throws <see cref="FormatException"/>.</param>
+    /// <summary>An environment variable that sets an option. <c>ToArguments</c> throws <see cref="FormatException"/> for an invalid value.</summary>
     private sealed record Variable(string Name, Option Option, Func<string, string[]> ToArguments)
     {
         /// <summary>Another option that controls the same setting. If that option is present, this variable is ignored.</summary>

@@ -7,10 +7,13 @@ using Mosaik.Monitoring.Protocol.Watching;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik events</c>: prints the events of a network and their causes.</summary>
+/// <summary>
+/// <c>mosaik events</c>: prints the events of a network and their causes. A watcher periodically produces an overview of the network, with
+/// numbered events. With <c>--follow</c>, the command prints the events whose numbers are new.
+/// </summary>
 internal static class EventsCommand
 {
-    /// <summary>How many refreshes of the network's state an event is held for, because a node's name arrives after its join.</summary>
+    /// <summary>Printing lags by this many overviews, because a node's name arrives later than the event of its join.</summary>
     private const int DelayUpdateCount = 3;
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
@@ -27,19 +30,26 @@ internal static class EventsCommand
             NodeOptions.Network, Follow, Wait,
         };
         WatchOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = parseResult.GetValue(Follow) ? null : "the events were listed" }, RunAsync, cancellation));
+        command.SetAction(static (parseResult, cancellation) =>
+        {
+            var interruptedBefore = parseResult.GetValue(Follow) ? null : "the events were listed";
+            var settings = NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = interruptedBefore };
+            return CommandContext.RunAsync(parseResult, settings, RunAsync, cancellation);
+        });
         return command;
     }
 
     private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
         await using var watcher = WatchOptions.StartWatcher(context);
-        var (timeout, isFollowing) = (context.ParseResult.GetValue(Wait) ?? DefaultWait, context.ParseResult.GetValue(Follow));
-        var overview = isFollowing ? await watcher.WaitUntilSettledAsync(timeout, cancellation) : await WatchOptions.WaitForOverviewAsync(context, watcher, timeout, cancellation);
+        var timeout = context.ParseResult.GetValue(Wait) ?? DefaultWait;
+        var isFollowing = context.ParseResult.GetValue(Follow);
+        var overview = isFollowing
+            ? await watcher.WaitUntilSettledAsync(timeout, cancellation)
+            : await WatchOptions.WaitForOverviewAsync(context, watcher, timeout, cancellation);
         var lastPrintedNumber = GetLastEventNumber(overview);
         // The initial list omits transient events: the joins and leaves of short-lived nodes, such as CLI commands.
-        await PrintAsync(context, overview with { TransientEvents = [] }, 0, lastPrintedNumber);
+        await PrintAsync(context, overview with { TransientEvents = [] }, afterNumber: 0, lastPrintedNumber);
         var delayedNumbers = new Queue<long>();
         while (isFollowing)
         {
@@ -59,7 +69,8 @@ internal static class EventsCommand
 
     private static async Task PrintAsync(CommandContext context, NetworkOverview overview, long afterNumber, long lastNumber)
     {
-        foreach (var item in overview.Events.Concat(overview.TransientEvents).Where(item => item.Number > afterNumber && item.Number <= lastNumber).OrderBy(static item => (item.At, item.Number)))
+        var events = overview.Events.Concat(overview.TransientEvents).Where(item => item.Number > afterNumber && item.Number <= lastNumber);
+        foreach (var item in events.OrderBy(static item => (item.At, item.Number)))
             await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(context.IsJsonOutput ? FormatJson(item) : HealthText.FormatEvent(item, overview.At));
     }
 

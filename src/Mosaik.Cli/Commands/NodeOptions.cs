@@ -156,11 +156,10 @@ internal static class NodeOptions
                 $"The name must have at most {RecentNames.MaxLength} characters, all of them visible.")),
     };
 
-    /// <summary>Adds the node options, except <see cref="Network"/>, which the caller adds so that the help lists it first.</summary>
-    /// <param name="command">The command.</param>
-    /// <param name="hasDataOption">
-    /// Whether to add <c>--data</c>. Pass false if users might expect the option to select another node's data directory.
-    /// </param>
+    /// <summary>
+    /// Adds the node options, except <see cref="Network"/>, which the caller adds so that the help lists it first. Omit <c>--data</c> if users
+    /// might expect it to select another node's data directory.
+    /// </summary>
     public static void AddTo(Command command, bool hasDataOption = true)
     {
         foreach (var option in (Option[])[Peers, Listen, Name, Tags, Json, Verbose])
@@ -191,8 +190,7 @@ internal static class NodeOptions
             if (result.GetResult(Relays) is not { Tokens.Count: > 0 })
                 result.AddError("--relay-only requires --relay");
             if (result.GetResult(Listen) is { Tokens.Count: > 0 })
-                result.AddError(
-                    "--relay-only and --listen cannot be used together, because a relay-only node opens no port");
+                result.AddError("--relay-only and --listen cannot be used together, because a relay-only node opens no port");
         });
         command.Validators.Add(static result =>
         {
@@ -203,8 +201,7 @@ internal static class NodeOptions
             {
                 result.AddError(
                     $"--purge-after {DurationText.Format(purgeAfter)} is too short: announcements can be up to "
-                    + $"{DurationText.Format(maxAnnounceInterval)} apart; increase it, or use a shorter --announce-interval "
-                        + "on all nodes");
+                    + $"{DurationText.Format(maxAnnounceInterval)} apart; increase it, or use a shorter --announce-interval on all nodes");
             }
         });
     }

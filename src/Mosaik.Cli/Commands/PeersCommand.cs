@@ -7,7 +7,7 @@ using Mosaik.Monitoring.Driver;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik peers</c>: lists the nodes of a network.</summary>
+/// <summary><c>mosaik peers</c>: lists the nodes of a network from the catalog, the local node's view of the membership.</summary>
 internal static class PeersCommand
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
@@ -35,19 +35,21 @@ internal static class PeersCommand
         return command;
     }
 
-    /// <summary>
-    /// With <c>--watch</c>, the command joins as a regular node that other nodes can see. Otherwise it is a read-only observer.
-    /// </summary>
-    private static NodeSettings CreateSettings(ParseResult parseResult) =>
-        parseResult.GetValue(Watch) ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult) with { InterruptedBeforeText = "the peers were listed" };
+    /// <summary>With <c>--watch</c>, the command joins as a regular node that other nodes can see. Otherwise it is a read-only observer.</summary>
+    private static NodeSettings CreateSettings(ParseResult parseResult) => parseResult.GetValue(Watch)
+        ? NodeSettings.FromCommandLine(parseResult)
+        : NodeSettings.CreateForObserver(parseResult) with { InterruptedBeforeText = "the peers were listed" };
 
     private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
         var isWatching = context.ParseResult.GetValue(Watch);
-        await using var watcher = context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = isWatching ? RefreshInterval : PollInterval, ProbesPeers = false });
-        return await (!isWatching ? ListAsync(context, watcher, cancellation)
-            : context.IsJsonOutput || !Terminal.SupportsCursorControl ? PrintChangesAsync(context, watcher, cancellation)
-            : ShowLiveTableAsync(context, watcher, cancellation)).ConfigureAwait(false);
+        var watchSettings = new WatchSettings { Interval = isWatching ? RefreshInterval : PollInterval, ProbesPeers = false };
+        await using var watcher = context.Network.Monitor.CreateWatcher(watchSettings);
+        if (!isWatching)
+            return await ListAsync(context, watcher, cancellation).ConfigureAwait(false);
+        if (context.IsJsonOutput || !Terminal.SupportsCursorControl)
+            return await PrintChangesAsync(context, watcher, cancellation).ConfigureAwait(false);
+        return await ShowLiveTableAsync(context, watcher, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Waits for discovery to settle, and prints the peers once.</summary>
@@ -67,7 +69,8 @@ internal static class PeersCommand
         using var stopSource = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         await using var updates = context.Network.Discovery.WatchCatalogAsync(stopSource.Token).GetAsyncEnumerator(stopSource.Token);
         var nextUpdate = updates.MoveNextAsync().AsTask();
-        var (polledAt, catalog) = (TimeProvider.System.GetTimestamp(), default(Catalog));
+        var polledAt = TimeProvider.System.GetTimestamp();
+        Catalog? catalog = null;
         try
         {
             while (true)

@@ -19,7 +19,7 @@ internal static class PubCommand
     private const int StdinDescriptor = 0;
 
     private static readonly Option<int?> MinSubscribers = StreamOptions.CreateIntegerOption<int>(
-        "--wait-for", "Waits for this many subscribers before publishing. Default: 1.", 1, null, "-w");
+        "--wait-for", "Waits for this many subscribers before publishing. Default: 1.", min: 1, max: null, "-w");
 
     private static readonly Option<LagPolicy?> Lagging = new("--lagging")
     {
@@ -62,10 +62,10 @@ internal static class PubCommand
         StreamOptions.AddTo(command);
         command.Validators.Add(static result =>
         {
-            if (result.GetResult(MaxSubscribers)?.Tokens is [var max] && int.TryParse(max.Value, out var maxCount)
-                && result.GetResult(MinSubscribers)?.Tokens is [var min] && int.TryParse(min.Value, out var minCount) && minCount > maxCount)
-                result.AddError(
-                    "--wait-for must not be greater than --max-subscribers, or publishing would never start");
+            if (ReadCount(MaxSubscribers) is { } maxCount && ReadCount(MinSubscribers) is { } minCount && minCount > maxCount)
+                result.AddError("--wait-for must not be greater than --max-subscribers, or publishing would never start");
+
+            int? ReadCount(Option option) => result.GetResult(option)?.Tokens is [var token] && int.TryParse(token.Value, out var count) ? count : null;
         });
         command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
             parseResult,

@@ -5,13 +5,9 @@ namespace Mosaik.Cli.Commands;
 
 /// <summary>
 /// An option whose value is a secret and is never printed. Command lines are visible to all users of a host, so the value can also be read
-/// from a file (<c>--NAME-file</c>). Both the value and the file path can be set with environment variables.
+/// from a file (<c>--NAME-file</c>). The environment variable <paramref name="variable"/> sets the value or, with the suffix <c>_FILE</c>,
+/// the file path. <paramref name="parse"/> validates and normalizes the value, or throws <see cref="FormatException"/>.
 /// </summary>
-/// <param name="name">The name of the option.</param>
-/// <param name="variable">The environment variable for the value. The variable for the file path adds <c>_FILE</c>.</param>
-/// <param name="parse">Validates and normalizes the value, or throws <see cref="FormatException"/>.</param>
-/// <param name="description">The help text.</param>
-/// <param name="aliases">Other names of the option.</param>
 internal sealed class SecretOption(string name, string variable, Func<string, string> parse, string description, params string[] aliases)
 {
     private const int MaxCharacters = 4096;
@@ -53,11 +49,11 @@ internal sealed class SecretOption(string name, string variable, Func<string, st
         try
         {
             var text = parse(ReadFile(path));
-            return text.Any(static c => c is '\n' or '\r') ? throw new FormatException(
-                "The file must contain a single line.")
-                : text.Any(static c => c is '\0' or '\uFFFD') ? throw new FormatException(
-                    "The file is not UTF-8 text; convert it with iconv.")
-                : text;
+            if (text.Any(static c => c is '\n' or '\r'))
+                throw new FormatException("The file must contain a single line.");
+            if (text.Any(static c => c is '\0' or '\uFFFD'))
+                throw new FormatException("The file is not UTF-8 text; convert it with iconv.");
+            return text;
         }
         catch (Exception error) when (error is FormatException or IOException or UnauthorizedAccessException)
         {

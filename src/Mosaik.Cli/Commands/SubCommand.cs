@@ -13,7 +13,7 @@ namespace Mosaik.Cli.Commands;
 internal static class SubCommand
 {
     private static readonly Option<long?> Count = StreamOptions.CreateIntegerOption<long>(
-        "--count", "Exits after this many lines. Default: unlimited.", 1, null, "-c");
+        "--count", "Exits after this many lines. Default: unlimited.", min: 1, max: null, "-c");
 
     private static readonly Option<int?> Queue = StreamOptions.CreateIntegerOption<int>(
         "--queue", "The maximum number of received lines that are queued for output. Default: 1024.", 1);
@@ -83,7 +83,9 @@ internal static class SubCommand
 
     private static ConsumerOptions<T> CreateConsumerOptions<T>(CommandContext context)
     {
-        var (parseResult, defaults, defaultBackoff) = (context.ParseResult, new ConsumerOptions<T>(), new ExponentialBackoff());
+        var parseResult = context.ParseResult;
+        var defaults = new ConsumerOptions<T>();
+        var defaultBackoff = new ExponentialBackoff();
         var initialBackoff = parseResult.GetValue(InitialBackoff) ?? defaultBackoff.Initial;
         var maxBackoff = parseResult.GetValue(MaxBackoff) ?? defaultBackoff.Cap;
         return defaults with
@@ -124,9 +126,11 @@ internal static class SubCommand
         CommandContext context, ConsumerOptions<T> options, Func<T, byte[]> encode, CancellationToken cancellation)
     {
         await using var consumer = context.Network.Streams.Consume(options);
-        Func<byte[], byte[]> format = context.IsJsonOutput ? static line => Encoding.UTF8.GetBytes(FormatJson(line))
-            : Console.IsOutputRedirected ? static line => line
-            : static line => Encoding.UTF8.GetBytes(UntrustedText.Sanitize(Encoding.UTF8.GetString(line).TrimEnd('\r')));
+        Func<byte[], byte[]> format = static line => line;
+        if (context.IsJsonOutput)
+            format = static line => Encoding.UTF8.GetBytes(FormatJson(line));
+        else if (!Console.IsOutputRedirected)
+            format = static line => Encoding.UTF8.GetBytes(UntrustedText.Sanitize(Encoding.UTF8.GetString(line).TrimEnd('\r')));
         var remainingCount = context.ParseResult.GetValue(Count) ?? long.MaxValue;
         await using var output = new BufferedStream(StandardOutput.Open(), 64 * 1024);
         try

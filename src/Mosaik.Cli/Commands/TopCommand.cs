@@ -28,8 +28,12 @@ internal static class TopCommand
             NodeOptions.Network, Once, Wait,
         };
         WatchOptions.AddTo(command);
-        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult).WithRttProbes() with { InterruptedBeforeText = ShouldPrintOnce(parseResult) ? "the report was printed" : null }, RunAsync, cancellation));
+        command.SetAction((parseResult, cancellation) =>
+        {
+            var settings = NodeSettings.CreateForObserver(parseResult).WithRttProbes();
+            var interruptedBefore = ShouldPrintOnce(parseResult) ? "the report was printed" : null;
+            return CommandContext.RunAsync(parseResult, settings with { InterruptedBeforeText = interruptedBefore }, RunAsync, cancellation);
+        });
         return command;
     }
 
@@ -64,14 +68,19 @@ internal static class TopCommand
         {
             using var timer = new PeriodicTimer(RefreshInterval);
             object? lastRenderedState = null;
-            for (var screen = new ScreenState(); screen is not null && await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false); screen = HandleKeys(screen))
+            for (var screen = new ScreenState(); screen is not null; screen = HandleKeys(screen))
             {
-                var (overview, (width, height)) = (watcher.Overview, GetTerminalSize());
+                if (!await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false))
+                    break;
+                var overview = watcher.Overview;
+                var (width, height) = GetTerminalSize();
                 if ((overview.At, screen, width, height).Equals(lastRenderedState))
                     continue;
                 lastRenderedState = (overview.At, screen, width, height);
                 var lines = OverviewRenderer.RenderLines(overview, width, Math.Max(1, height - 1), screen);
-                Console.Write(RenderFrame(lines, isStyled ? overview.Health.Level : null) + (height > 1 ? $"\e[{height};1H{TextWidth.Truncate(screen.Footer, width)}" : ""));
+                var frame = RenderFrame(lines, isStyled ? overview.Health.Level : null);
+                var footerOnLastRow = height > 1 ? $"\e[{height};1H{TextWidth.Truncate(screen.Footer, width)}" : "";
+                Console.Write(frame + footerOnLastRow);
             }
 
             return ExitCode.Success;
@@ -82,8 +91,7 @@ internal static class TopCommand
         }
     }
 
-    /// <param name="lines">The lines to draw.</param>
-    /// <param name="level">Selects the color of the headline. Null disables all styling.</param>
+    /// <summary>Overwrites the screen from the top. The health level selects the color of the headline, and null disables all styling.</summary>
     private static string RenderFrame(IReadOnlyList<string> lines, Level? level)
     {
         var frame = new StringBuilder("\e[H");
@@ -92,9 +100,9 @@ internal static class TopCommand
             var style = (level, i) switch
             {
                 (null, _) => null,
-                (Level.Degraded, 0) => "1;33",
-                (Level.Unhealthy, 0) => "1;31",
-                _ => i == 0 || lines[i - 1].Length == 0 ? "1" : null,
+                (Level.Degraded, 0) => "1;33", // bold yellow
+                (Level.Unhealthy, 0) => "1;31", // bold red
+                _ => i == 0 || lines[i - 1].Length == 0 ? "1" : null, // bold for the first line of each section
             };
             frame.Append(style is null ? lines[i] : $"\e[{style}m{lines[i]}\e[0m").Append("\e[K");
             if (i + 1 < lines.Count)

@@ -9,15 +9,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.DataDirectories;
 
-/// <summary>An archive of the files of one group (docs/protocol/backup.md). It does not contain the node identity key.</summary>
-/// <param name="Group">The group.</param>
-/// <param name="Network">The group's network.</param>
-/// <param name="NeedsConfiguredIdentityKey">Whether the node's identity key was configured instead of stored in its data directory.</param>
-/// <param name="Files">The files, verified against the backup's checksums.</param>
+/// <summary>
+/// An archive of the files of one Raft group (docs/protocol/backup.md): a header, then each file's name, length, content and checksum.
+/// <c>Files</c> is a read-only (frozen) view of the verified content. The archive never contains the node identity key.
+/// <c>NeedsConfiguredIdentityKey</c> records that this key came from the configuration instead of the data directory.
+/// </summary>
 internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsConfiguredIdentityKey, FrozenDirectory Files) : IDisposable
 {
     private const uint FormatVersion = 1;
-    private const int HeaderBytes = 96, HeaderChecksumOffset = 88, NameBytes = 24, FileHeaderBytes = NameBytes + sizeof(long), ChecksumBytes = sizeof(ulong);
+    private const int VersionOffset = 8, ConfiguredKeyOffset = 12, GroupOffset = 16, NetworkOffset = 48, LengthOffset = 80, HeaderChecksumOffset = 88;
+    private const int HeaderBytes = 96, NameBytes = 24, FileHeaderBytes = NameBytes + sizeof(long), ChecksumBytes = sizeof(ulong);
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAK1"u8;
 
@@ -27,8 +28,9 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
         string path, NodeDirectory nodeDirectory, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
         NewFile.Write(path, "a backup", target =>
         {
-            var length = files.Aggregate((long)HeaderBytes, (position, file) =>
-                Append(target, position, file.Name, file.Name == StoredGroup.MetadataFileName ? WithClusterId(file.File, nodeDirectory) : file.File, cancellation));
+            long length = HeaderBytes;
+            foreach (var (name, file) in files)
+                length = Append(target, length, name, name == StoredGroup.MetadataFileName ? WithClusterId(file, nodeDirectory) : file, cancellation);
             target.Write(0, CreateHeader(nodeDirectory, group, length));
             return length;
         });
@@ -53,9 +55,9 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
         {
             var header = ReadHeader(source, path);
             return new BackupFile(
-                GroupId.FromRaw(header.AsSpan(16, UniqueId.Length)),
-                NetworkId.FromRaw(header.AsSpan(48, UniqueId.Length)),
-                header[12] != 0,
+                GroupId.FromRaw(header.AsSpan(GroupOffset, UniqueId.Length)),
+                NetworkId.FromRaw(header.AsSpan(NetworkOffset, UniqueId.Length)),
+                header[ConfiguredKeyOffset] != 0,
                 new FrozenDirectory(path, ReadFiles(source, path, cancellation), [source]));
         }
         catch (Exception error)
@@ -84,11 +86,11 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
     {
         var header = new byte[HeaderBytes];
         Magic.CopyTo(header);
-        BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(8), FormatVersion);
-        header[12] = nodeDirectory.HasIdentityKey ? (byte)0 : (byte)1;
-        group.CopyTo(header.AsSpan(16));
-        nodeDirectory.Network.CopyTo(header.AsSpan(48));
-        BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(80), length);
+        BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(VersionOffset), FormatVersion);
+        header[ConfiguredKeyOffset] = nodeDirectory.HasIdentityKey ? (byte)0 : (byte)1;
+        group.CopyTo(header.AsSpan(GroupOffset));
+        nodeDirectory.Network.CopyTo(header.AsSpan(NetworkOffset));
+        BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(LengthOffset), length);
         BinaryPrimitives.WriteUInt64LittleEndian(header.AsSpan(HeaderChecksumOffset), XxHash3.HashToUInt64(header.AsSpan(0, HeaderChecksumOffset)));
         return header;
     }
@@ -107,7 +109,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
             target.Write(position + offset, chunk.Span);
         }
 
-        BinaryPrimitives.WriteUInt64LittleEndian(header, checksum.GetCurrentHashAsUInt64());
+        BinaryPrimitives.WriteUInt64LittleEndian(header, checksum.GetCurrentHashAsUInt64()); // reuses the header's buffer
         target.Write(position + file.Length, header.AsSpan(0, ChecksumBytes));
         return position + file.Length + ChecksumBytes;
     }
@@ -119,19 +121,15 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
         if (!header.AsSpan().StartsWith(Magic))
             throw new ToolException($"'{path}' is not a backup written by 'mosaik group backup'");
         if (source.Length < HeaderBytes)
-            throw new ToolException(
-                $"'{path}' is truncated: it has only {source.Length} bytes; copy it again, or use another backup");
+            throw new ToolException($"'{path}' is truncated: it has only {source.Length} bytes; copy it again, or use another backup");
         if (BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(HeaderChecksumOffset)) != XxHash3.HashToUInt64(header.AsSpan(0, HeaderChecksumOffset)))
             throw CreateCorruptionError(path, "in its header");
-        if (BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(8)) is not FormatVersion and var format)
-            throw new ToolException(
-                $"'{path}' has format {format}, which was written by a later version of Mosaik; "
-                + "restore it with that version");
-        var length = BinaryPrimitives.ReadInt64LittleEndian(header.AsSpan(80));
+        var format = BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(VersionOffset));
+        if (format != FormatVersion)
+            throw new ToolException($"'{path}' has format {format}, which was written by a later version of Mosaik; restore it with that version");
+        var length = BinaryPrimitives.ReadInt64LittleEndian(header.AsSpan(LengthOffset));
         if (source.Length < length)
-            throw new ToolException(
-                $"'{path}' is truncated: it has {source.Length} of {length} bytes; copy it again, "
-                + "or use another backup");
+            throw new ToolException($"'{path}' is truncated: it has {source.Length} of {length} bytes; copy it again, or use another backup");
         return source.Length == length ? header : throw CreateCorruptionError(path, "by extra bytes at its end");
     }
 
@@ -146,13 +144,16 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
             var length = BinaryPrimitives.ReadInt64LittleEndian(header.AsSpan(NameBytes));
 
             // Validate the name, because it becomes part of a path.
-            if (!(name == StoredGroup.MetadataFileName || FrozenDirectory.IsJournalFile(name)) || length < 0 || length > source.Length - position - FileHeaderBytes - ChecksumBytes)
+            var isValidName = name == StoredGroup.MetadataFileName || FrozenDirectory.IsJournalFile(name);
+            if (!isValidName || length < 0 || length > source.Length - position - FileHeaderBytes - ChecksumBytes)
                 throw CreateCorruptionError(path, $"at byte {position}");
-            var (file, checksum) = (new FrozenFile(source, position + FileHeaderBytes, length), new XxHash3());
+            var file = new FrozenFile(source, position + FileHeaderBytes, length);
+            var checksum = new XxHash3();
             checksum.Append(header);
             foreach (var (_, chunk) in file.ReadChunks(cancellation))
                 checksum.Append(chunk.Span);
-            source.Read(position += FileHeaderBytes + length, header.AsSpan(0, ChecksumBytes));
+            position += FileHeaderBytes + length;
+            source.Read(position, header.AsSpan(0, ChecksumBytes)); // reuses the header's buffer
             if (BinaryPrimitives.ReadUInt64LittleEndian(header) != checksum.GetCurrentHashAsUInt64() || !files.TryAdd(name, RestorePadding(file)))
                 throw CreateCorruptionError(path, $"in its copy of '{name}'");
             position += ChecksumBytes;
@@ -170,9 +171,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
     }
 
     private static ToolException CreateNotRegularFileError(string path) =>
-        new(
-            $"'{path}' is a pipe, but a backup must be a regular file because it is read twice; "
-            + "save it to a file first");
+        new($"'{path}' is a pipe, but a backup must be a regular file because it is read twice; save it to a file first");
 
     private static ToolException CreateCorruptionError(string path, string location) =>
         new($"'{path}' is corrupted {location}; copy it again, or use another backup");

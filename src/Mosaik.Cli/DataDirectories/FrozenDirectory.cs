@@ -9,9 +9,10 @@ namespace Mosaik.Cli.DataDirectories;
 /// A read-only, point-in-time view of a group's files, taken from a backup or from the data directory of a possibly running node. The CLI
 /// runs the node's regular startup code against this view, which ignores writes and deletions.
 /// </summary>
-/// <param name="path">The location, for messages.</param>
-/// <param name="files">The files by name.</param>
-/// <param name="sources">The open files, which are disposed with this view.</param>
+/// <remarks>
+/// A group's journal consists of snapshots and log segments, and a segment is a sequence of write batches. The node makes the batches of
+/// all groups durable in one redo log, so after a crash a segment may lack some batches. The view patches them in, in memory.
+/// </remarks>
 internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, FrozenFile> files, IReadOnlyList<IDisposable> sources)
     : IDisk, IDisposable
 {
@@ -22,8 +23,6 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
     public string Path => path;
 
     /// <summary>Captures a view of a directory. All files are opened up front, so they remain readable if the node deletes them.</summary>
-    /// <param name="path">The group's directory.</param>
-    /// <param name="redo">The group's records in the node's redo log, which the view applies in memory.</param>
     public static FrozenDirectory Capture(string path, IEnumerable<RedoRecord> redo)
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
@@ -32,7 +31,8 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
             FrozenDirectory? view = null;
             try
             {
-                if ((view = TryCapture(path, redo, openFiles)) is not null)
+                view = TryCapture(path, redo, openFiles);
+                if (view is not null)
                     return view;
             }
             catch (FileNotFoundException) when (attempt + 1 < MaxAttempts)
@@ -66,8 +66,7 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
     public string[] List(string extension) => [.. ListFiles().Where(name => name.EndsWith(extension, StringComparison.Ordinal))];
 
     public FrozenFile this[string name] =>
-        files.GetValueOrDefault(name) ?? throw new FileNotFoundException(
-            $"'{path}' does not contain the file '{name}'.");
+        files.GetValueOrDefault(name) ?? throw new FileNotFoundException($"'{path}' does not contain the file '{name}'.");
 
     public IDiskFile OpenFile(string name) => this[name];
 
@@ -120,7 +119,8 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
             return null;
         if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } activeSegment)
             files[activeSegment] = CopyActiveSegment(files[activeSegment]);
-        foreach (var records in redo.GroupBy(static record => JournalFiles.GetSegmentName(record.Segment), StringComparer.Ordinal).Where(records => files.ContainsKey(records.Key)))
+        var redoBySegment = redo.GroupBy(static record => JournalFiles.GetSegmentName(record.Segment), StringComparer.Ordinal);
+        foreach (var records in redoBySegment.Where(records => files.ContainsKey(records.Key)))
         {
             var bytes = files[records.Key].ReadAll();
             foreach (var record in RedoRecord.SelectMatching(records, files[records.Key]))
@@ -158,9 +158,10 @@ internal sealed class FrozenDirectory(string path, IReadOnlyDictionary<string, F
 
     private static FrozenFile? ReadText(string path, string name)
     {
-        if (!File.Exists(path = System.IO.Path.Combine(path, name)))
+        var filePath = System.IO.Path.Combine(path, name);
+        if (!File.Exists(filePath))
             return null;
-        using var file = new SystemFile(path, FileAccess.Read);
+        using var file = new SystemFile(filePath, FileAccess.Read);
         return new FrozenFile(new FrozenFile(file, 0, Math.Min(file.Length, MaxTextBytes)).ReadAll());
     }
 }

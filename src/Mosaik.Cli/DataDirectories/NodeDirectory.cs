@@ -7,6 +7,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.DataDirectories;
 
 /// <summary>Inspects a node's data directory (docs/protocol/storage.md). Only <see cref="Lock"/> changes files.</summary>
+/// <remarks>Each Raft group has a subdirectory. After a crash, a group's latest writes may be only in the redo log that all groups share.</remarks>
 internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network)
 {
     /// <summary>Whether the directory stores a generated identity key. Otherwise the key comes from the node's configuration.</summary>
@@ -37,8 +38,7 @@ internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network
 
     /// <summary>Opens a data directory. Throws if the path is not a data directory.</summary>
     public static NodeDirectory Open(string path) => Find(path) ?? throw new ToolException(Directory.Exists(path)
-        ? $"'{path}' is not a data directory: it has no file named 'node'; use the directory that the node "
-            + "is started with"
+        ? $"'{path}' is not a data directory: it has no file named 'node'; use the directory that the node is started with"
         : $"the directory '{path}' does not exist");
 
     /// <summary>Opens a data directory, or returns null if no node has initialized it.</summary>
@@ -80,15 +80,16 @@ internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network
     public GroupId ResolveGroup(string text)
     {
         var collectionId = StoreId.From(text).ToString();
-        return GroupIds.Where(id => GroupIdPrefix.Matches(id, text) || (TryReadMetadata(id) is { } metadata
-                && (metadata.Name == text || metadata.Label == text || metadata.Label.Contains(collectionId, StringComparison.Ordinal))))
-            .ToArray() switch
+        return GroupIds.Where(id => GroupIdPrefix.Matches(id, text) || MatchesMetadata(id)).ToArray() switch
         {
             [var match] => match,
             [] => throw new ToolException($"'{Path}' has no group '{text}'; run 'mosaik group list' to see its groups"),
-            var matches => throw new ToolException(
-                $"'{text}' matches several groups; use one of these ids: {string.Join(", ", matches)}"),
+            var matches => throw new ToolException($"'{text}' matches several groups; use one of these ids: {string.Join(", ", matches)}"),
         };
+
+        // The label is the state machine's type, or a description of a collection that contains the collection's id.
+        bool MatchesMetadata(GroupId id) => TryReadMetadata(id) is { } metadata
+            && (metadata.Name == text || metadata.Label == text || metadata.Label.Contains(collectionId, StringComparison.Ordinal));
     }
 
     /// <summary>Returns null if the metadata is unreadable. The error is reported when the caller reads the whole group.</summary>
@@ -108,8 +109,9 @@ internal sealed record NodeDirectory(string Path, PeerId Peer, NetworkId Network
     private List<RedoRecord> ReadRedoLog()
     {
         using var root = FrozenDirectory.CaptureTextFile(Path, RedoFence.NodeFileName);
+        // The fence is a flag that says that the redo log is in effect. A running node writes every batch to the group's files as well.
         if (!RedoFence.IsSet(root) || IsInUse)
-            return []; // no redo log is in effect, or the node is running and writes every batch to the group's own files as well
+            return [];
         var path = System.IO.Path.Combine(Path, RedoLog.FileName);
         using var file = File.Exists(path) ? new SystemFile(path, FileAccess.Read) : null;
         return RedoReplay.Read(file);

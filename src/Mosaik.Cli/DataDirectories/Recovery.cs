@@ -22,8 +22,7 @@ internal static class Recovery
         if (group.Log.Last.Index.IsZero)
             throw new ToolException("this member has no log entries for the group; use another member");
         if (!group.Safety.AllowsVoter(peer))
-            throw new ToolException(
-                $"node {peer} is not a voter of {group.Metadata.Safety}; use the identity of one of these voters");
+            throw new ToolException($"node {peer} is not a voter of {group.Metadata.Safety}; use the identity of one of these voters");
     }
 
     public static void MakeSoleVoter(NodeDirectory nodeDirectory, StoredGroup group) =>
@@ -35,8 +34,7 @@ internal static class Recovery
         var (root, target) = (new SystemDisk(nodeDirectory.Path), nodeDirectory.GetGroupPath(group.Id));
         if (Directory.Exists(target) && Directory.EnumerateFileSystemEntries(target).Any())
             throw new ToolException(
-                $"'{target}' is not empty, and a restore never overwrites data; move that directory away, "
-                + "or restore into another data directory");
+                $"'{target}' is not empty, and a restore never overwrites data; move that directory away, or restore into another data directory");
         var stagingPath = Path.Combine(root.Path, StagingName);
         DeleteDirectory(stagingPath);
         try
@@ -70,6 +68,7 @@ internal static class Recovery
         var journal = groupDirectory.Open(new StoredLog(directory), mayQuarantine: false, RandomSource.Cryptographic, new SegmentSizes());
         using (journal.Files)
         {
+            // Give the log a new identity (history id), so that the other members discard their logs and adopt this log.
             groupDirectory.StartHistory(journal, isRestore, RandomSource.Cryptographic, DateTimeOffset.UtcNow);
             GroupDirectory.Recover(journal, peer);
         }

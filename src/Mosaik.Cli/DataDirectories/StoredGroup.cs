@@ -7,12 +7,10 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli.DataDirectories;
 
-/// <summary>The state that a member would load from a group's files at startup.</summary>
-/// <param name="Id">The group.</param>
-/// <param name="Metadata">The group's metadata.</param>
-/// <param name="Safety">The parsed safety mode.</param>
-/// <param name="Log">The log entries after the snapshot, which are readable while the <see cref="FrozenDirectory"/> is open.</param>
-/// <param name="RestoredState">The term, commit index and snapshot.</param>
+/// <summary>
+/// The state that a member would load from a Raft group's files at startup. <c>RestoredState</c> holds the term, commit index and snapshot.
+/// <c>Log</c> holds the entries after the snapshot, and is readable while the <see cref="FrozenDirectory"/> is open.
+/// </summary>
 internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety, ILogStore Log, RestoredLog RestoredState)
 {
     public const string MetadataFileName = "group";
@@ -49,8 +47,10 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
     public IEnumerable<(string Name, FrozenFile File)> GetRequiredFiles(FrozenDirectory directory)
     {
         yield return (MetadataFileName, directory[MetadataFileName]);
+        // Write batches are numbered from 1. A snapshot is named after the first batch that is still needed.
         var firstBatch = RestoredState.Snapshot?.Header.FirstBatch ?? 1;
-        if (RestoredState.Snapshot is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenDirectory.SnapshotExtension}") is var snapshotName)
+        var snapshotName = string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenDirectory.SnapshotExtension}");
+        if (RestoredState.Snapshot is not null)
             yield return (snapshotName, directory[snapshotName]);
         foreach (var name in directory.List(FrozenDirectory.SegmentExtension))
         {

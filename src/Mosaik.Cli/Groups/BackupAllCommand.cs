@@ -26,7 +26,8 @@ internal static class BackupAllCommand
 
     private static async Task RunAsync(ParseResult parseResult, CancellationToken cancellation)
     {
-        var (nodeDirectory, target) = (NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.GetRequiredValue(Target));
+        var nodeDirectory = NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory));
+        var target = parseResult.GetRequiredValue(Target);
         if (Directory.CreateDirectory(target).EnumerateFileSystemInfos().Any())
             throw new ToolException($"'{target}' is not empty, and a backup never overwrites a file; choose another directory");
         var (writtenCount, failedCount) = (0, 0);
@@ -60,7 +61,8 @@ internal static class BackupAllCommand
             return null;
 
         // A name can be any string, so only characters that every file system accepts are kept. The id makes the file name unique.
-        var name = string.Concat((group.Metadata.Name ?? group.Metadata.Label.Split(' ')[0]).Take(MaxNameLength).Select(static c => char.IsAsciiLetterOrDigit(c) ? c : '_'));
+        var groupName = group.Metadata.Name ?? group.Metadata.Label.Split(' ')[0];
+        var name = string.Concat(groupName.Take(MaxNameLength).Select(static c => char.IsAsciiLetterOrDigit(c) ? c : '_'));
         var file = $"{name}-{id:S}.backup";
         var bytes = BackupFile.Write(Path.Combine(target, file), nodeDirectory, id, group.GetRequiredFiles(directory), cancellation);
         return $"backed up group {id:S} up to entry {group.Log.Last.Index} to {file} ({GroupCommands.FormatSize(bytes)})";

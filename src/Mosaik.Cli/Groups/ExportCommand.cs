@@ -16,6 +16,10 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Cli.Groups;
 
 /// <summary><c>mosaik group export</c>: rebuilds a collection from its stored snapshot and log, and writes its items as JSON Lines.</summary>
+/// <remarks>
+/// The group's metadata gives the shape (such as "map of u64, string") and the layout (the schema for converting values to JSON). The log is
+/// replayed into the kind's own <see cref="OfflineReplica"/> if it has one, and otherwise into the state machine (core) of a basic collection.
+/// </remarks>
 internal static class ExportCommand
 {
     public static Command Create()
@@ -38,10 +42,13 @@ internal static class ExportCommand
         var shape = CollectionShape.Parse(GroupFile.RemoveCollectionId(group.Metadata.Label), static name => new RawType(name))
             ?? throw new ToolException($"group {id:S} is a state machine, not a collection; use 'mosaik group backup'");
         shape.ApplyLayout(group.Metadata.Layout is { } layout ? LayoutRecord.Parse(layout) : null);
-        var state = shape.Kind.CreateOfflineReplica() is { } replica ? RebuildOfflineReplica(group, replica, shape.Kind.UsesLeaderTimestamps, cancellation)
-            : shape.Kind is CollectionKind kind
-                ? kind.Export(RebuildItems(group, new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation))
-            : throw new ToolException($"the directory of a {shape.Kind.Name} cannot be exported; use 'mosaik group backup'");
+        ExportedState state;
+        if (shape.Kind.CreateOfflineReplica() is { } replica)
+            state = RebuildOfflineReplica(group, replica, shape.Kind.UsesLeaderTimestamps, cancellation);
+        else if (shape.Kind is CollectionKind kind)
+            state = kind.Export(RebuildItems(group, new Replica(CreateCore(shape), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero), cancellation));
+        else
+            throw new ToolException($"the directory of a {shape.Kind.Name} cannot be exported; use 'mosaik group backup'");
         ItemExport.Write(parseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
     }
 
@@ -49,12 +56,16 @@ internal static class ExportCommand
     {
         var keyCodec = CanonicalCodec<RawBytes>.Instance;
         var valueCodec = JsonTranscoder.IsFormatName(shape.WireNames[^1]) ? null : keyCodec;
-        return shape.Kind == CollectionKind.Map ? new MapCore(keyCodec, valueCodec)
-            : shape.Kind == CollectionKind.Set ? new SetCore(keyCodec)
-            : shape.Kind == CollectionKind.Vec ? new VecCore()
-            : shape.Kind == CollectionKind.Once ? new OnceCore()
-            : shape.Kind != CollectionKind.PriorityQueue ? new RegisterCore(valueCodec)
-            : throw new ToolException("the directory of a queue does not record its capacity and order; use 'mosaik queue export' with a running member");
+        if (shape.Kind == CollectionKind.PriorityQueue)
+            throw new ToolException("the directory of a queue does not record its capacity and order; use 'mosaik queue export' with a running member");
+        return shape.Kind.Name switch
+        {
+            "map" => new MapCore(keyCodec, valueCodec),
+            "set" => new SetCore(keyCodec),
+            "vec" => new VecCore(),
+            "once" => new OnceCore(),
+            _ => new RegisterCore(valueCodec),
+        };
     }
 
     public static Tree<StoredItem> RebuildItems(StoredGroup group, Replica replica, CancellationToken cancellation)
@@ -67,7 +78,7 @@ internal static class ExportCommand
     {
         // If the group has a replicated clock, the first snapshot chunk holds the clock's time, and each command starts with a timestamp.
         var clock = new AgreedClock();
-        Replay(group, (chunks, _) => Load(new(chunks)), hasReplicatedClock ? Apply : command => replica.Apply(command, 0), cancellation);
+        Replay(group, (chunks, _) => Load(new(chunks)), hasReplicatedClock ? ApplyTimestamped : command => replica.Apply(command, 0), cancellation);
         return replica.Export();
 
         void Load(Queue<ReadOnlyMemory<byte>> chunks)
@@ -77,7 +88,7 @@ internal static class ExportCommand
             replica.Load(chunks);
         }
 
-        void Apply(ReadOnlySpan<byte> command)
+        void ApplyTimestamped(ReadOnlySpan<byte> command)
         {
             if (!AgreedClock.TryRead(ref command, out var time))
                 throw new InvalidDataException("A command lacks its time.");
@@ -86,14 +97,14 @@ internal static class ExportCommand
         }
     }
 
-    // Replays the whole log, because the stored commit index may lag behind the acknowledged writes. A backup includes the same entries. A
-    // snapshot may hold log entries instead of state. In a group with a voter set, each entry starts with an EntryKind byte.
+    // Replays the whole log, because the stored commit index may lag behind the acknowledged writes. A backup includes the same entries.
     private static void Replay(
         StoredGroup group, Action<IEnumerable<ReadOnlyMemory<byte>>, LogCursor> restore, Action<ReadOnlySpan<byte>> apply, CancellationToken cancellation)
     {
         try
         {
             var index = new LogIndex(1);
+            // A snapshot may hold log entries instead of state. The replay then starts at the first entry.
             if (group.RestoredState.Snapshot is { Header.ContainsLogEntries: false } state)
             {
                 restore(state.StateMachineChunks, state.Header.Cursor);
@@ -104,8 +115,10 @@ internal static class ExportCommand
             {
                 cancellation.ThrowIfCancellationRequested();
                 var entry = group.Log.TryGet(index, out var logEntry) ? logEntry.Bytes : throw new InvalidDataException($"Entry {index} is missing.");
-                if (!group.HasVoterSet || entry.Span is [(byte)EntryKind.Command, ..])
-                    apply(entry.Span[(group.HasVoterSet ? 1 : 0)..]);
+                if (!group.HasVoterSet)
+                    apply(entry.Span);
+                else if (entry.Span is [(byte)EntryKind.Command, .. var command]) // in a group with voters, an entry starts with its kind
+                    apply(command);
             }
         }
         catch (InvalidDataException error)

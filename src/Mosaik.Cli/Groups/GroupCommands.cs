@@ -58,8 +58,7 @@ internal static partial class GroupCommands
         }
         catch (IOException error)
         {
-            throw new ToolException(
-                $"'{directory.Path}' cannot be used ({StoredGroup.DescribeError(error)}); use another member or backup");
+            throw new ToolException($"'{directory.Path}' cannot be used ({StoredGroup.DescribeError(error)}); use another member or backup");
         }
     }
 

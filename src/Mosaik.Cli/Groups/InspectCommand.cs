@@ -35,7 +35,8 @@ internal static class InspectCommand
 
     private static int Run(ParseResult parseResult)
     {
-        var ((nodeDirectory, id), output) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Output);
+        var (nodeDirectory, id) = GroupCommands.ResolveGroup(parseResult);
+        var output = parseResult.InvocationConfiguration.Output;
         using var directory = nodeDirectory.CaptureGroup(id);
         var checks = FileCheck.CheckAll(directory).ToList();
         var table = new TextTable(("FILE", 0), ("BYTES", 0), ("CONTENT", 0));
@@ -56,17 +57,16 @@ internal static class InspectCommand
         output.WriteLine($"committed:  at least {group.CommitIndex}");
         if (parseResult.GetValue(Entries) is { } range)
             PrintEntries(group, range, output);
-        return checks.Find(static check => !check.IsIntact) is { } corruptedFile
-            ? throw new ToolException(
-                $"'{corruptedFile.Name}' is corrupted. The node does not need this file to start, so no data is lost, "
-                + "but check the disk")
-            : ExitCode.Success;
+        if (checks.Find(static check => !check.IsIntact) is { } corruptedFile)
+            throw new ToolException($"'{corruptedFile.Name}' is corrupted. The node does not need this file to start, so no data is lost, but check the disk");
+        return ExitCode.Success;
     }
 
     private static void PrintEntries(StoredGroup group, LogRange requestedRange, TextWriter output)
     {
         var availableRange = group.Log.Available;
-        var (first, last) = (Math.Max(Math.Max(requestedRange.Start.Value, availableRange.Start.Value), 1), Math.Min(requestedRange.End.Value, availableRange.End.Value));
+        var first = Math.Max(Math.Max(requestedRange.Start.Value, availableRange.Start.Value), 1);
+        var last = Math.Min(requestedRange.End.Value, availableRange.End.Value);
         output.WriteLine();
         if (group.RestoredState.Snapshot is { Header: { ContainsLogEntries: false } header } && requestedRange.Start <= header.Cursor.Index)
             output.WriteLine($"entries up to {header.Cursor.Index} have been compacted into the snapshot");
@@ -89,14 +89,16 @@ internal static class InspectCommand
             entry = entry[Math.Min(entry.Length, 1)..]; // skip the byte that holds the entry kind
         }
 
-        return $"command of {entry.Length} bytes: {Convert.ToHexStringLower(entry[..Math.Min(entry.Length, MaxPreviewBytes)])}{(entry.Length > MaxPreviewBytes ? "..." : "")}";
+        var preview = Convert.ToHexStringLower(entry[..Math.Min(entry.Length, MaxPreviewBytes)]);
+        return $"command of {entry.Length} bytes: {preview}{(entry.Length > MaxPreviewBytes ? "..." : "")}";
     }
 
     private static LogRange? ParseRange(ArgumentResult result)
     {
         var text = result.Tokens[0].Value; // the option requires one value
         var bounds = text.Split("..", StringSplitOptions.TrimEntries);
-        if (text.Trim().Length > 0 && bounds.Length <= 2 && ParseBound(bounds[0], 0) is { } first && ParseBound(bounds[^1], ulong.MaxValue) is { } last && first <= last)
+        var hasOneOrTwoBounds = text.Trim().Length > 0 && bounds.Length <= 2;
+        if (hasOneOrTwoBounds && ParseBound(bounds[0], 0) is { } first && ParseBound(bounds[^1], ulong.MaxValue) is { } last && first <= last)
             return LogRange.FromBounds(first, last);
         result.AddError($"--entries must be an index or a range, such as 10, 10..20 or 10.., not '{text}'");
         return null;

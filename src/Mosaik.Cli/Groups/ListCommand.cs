@@ -39,7 +39,8 @@ internal static class ListCommand
 
     private static int Run(ParseResult parseResult)
     {
-        var (node, output) = (NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory)), parseResult.InvocationConfiguration.Output);
+        var node = NodeDirectory.Open(parseResult.GetRequiredValue(GroupCommands.DataDirectory));
+        var output = parseResult.InvocationConfiguration.Output;
         var (isRunning, isJson) = (node.IsInUse, parseResult.GetValue(NodeOptions.Json));
         var table = new TextTable(
             ("ID", 0), ("NAME", 0), ("LABEL", 0), ("SAFETY", 0), ("SIZE", 0), ("TERM", 0), ("LAST", 0), ("COMMITTED", 0), ("CONDITION", 0));

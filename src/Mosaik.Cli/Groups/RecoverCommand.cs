@@ -27,19 +27,16 @@ internal static class RecoverCommand
 
     private static async Task RunAsync(ParseResult parseResult, CancellationToken cancellation)
     {
-        var ((node, id), stderr) = (GroupCommands.ResolveGroup(parseResult), parseResult.InvocationConfiguration.Error);
+        var (node, id) = GroupCommands.ResolveGroup(parseResult);
+        var stderr = parseResult.InvocationConfiguration.Error;
         using var directoryLock = node.Lock();
         StoredGroup group;
         using (var directory = node.CaptureGroup(id))
             group = GroupCommands.ReadGroup(directory, id);
         if (!group.HasVoterSet)
-            throw new ToolException(
-                "this group uses Safety.Available and needs no quorum, so there is nothing to recover; "
-                + "start any of its members");
-        if (group.Metadata.Condition == JournalCondition.StaleCopy)
-            throw new ToolException(
-                "this member's data is a stale copy; use another member, or, if there is none, "
-                + "back up this copy and restore the backup");
+            throw new ToolException("this group uses Safety.Available and needs no quorum, so there is nothing to recover; start any of its members");
+        if (group.Metadata.Condition == JournalCondition.StaleCopy) // it lacks data that it once reported as durable
+            throw new ToolException("this member's data is a stale copy; use another member, or, if there is none, back up this copy and restore the backup");
         Recovery.ValidateSoleVoter(group, node.Peer);
         await stderr.WriteLineAsync(FormatRisks(group, node));
         if (!parseResult.GetValue(ClusterCommands.Yes))
@@ -69,13 +66,10 @@ internal static class RecoverCommand
             : [];
         return string.Join('\n', (string[])
         [
-            $"Node {node.Peer:S} will become the only voter of "
-            + $"group {group.Id:S} ({GroupCommands.FormatForDisplay(group.Metadata.Label)}).",
-            $"- Its last entry is {lastEntry.Index} (term {lastEntry.Term}). Any later writes that other members acknowledged "
-            + "will be lost.",
+            $"Node {node.Peer:S} will become the only voter of group {group.Id:S} ({GroupCommands.FormatForDisplay(group.Metadata.Label)}).",
+            $"- Its last entry is {lastEntry.Index} (term {lastEntry.Term}). Any later writes that other members acknowledged will be lost.",
             .. uncommittedWarning,
-            "- Use the member with the highest TERM in 'mosaik group list'. If several have it, "
-            + "use the one with the highest LAST.",
+            "- Use the member with the highest TERM in 'mosaik group list'. If several have it, use the one with the highest LAST.",
             "- If a majority of the old voters restarts with its old data, it serves that data until it reaches this member.",
         ]);
     }

@@ -11,7 +11,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Dependency(ulong Id, ulong Generation)
 {
-    /// <summary>Whether <see cref="SharedValues"/> may have a value for this generation. The generation's lowest bit stores this flag.</summary>
+    /// <summary>Whether a value passed to <c>SetAsync</c> may have been replicated for this generation. The lowest bit stores this flag.</summary>
     public bool MayHaveValue => ulong.IsOddInteger(Generation);
 }
 
@@ -20,10 +20,6 @@ internal readonly record struct Dependency(ulong Id, ulong Generation)
 /// generation. Evicting or losing a generation therefore causes a miss, never a stale value, and the shared cache's size limit bounds the
 /// memory usage.
 /// </summary>
-/// <remarks>
-/// An id is a digest shifted left by two bits. The low bits give its kind: 0 for a key, 1 for a tag, 2 for a key's L2 copy, and 3 for a
-/// record that holds a timestamp instead of a generation. A digest collision only invalidates an additional value.
-/// </remarks>
 /// <param name="cache">The shared cache.</param>
 /// <param name="seed">
 /// The starting point for new generation numbers. It must differ between servers and between restarts, so that no generation is used twice.
@@ -32,6 +28,11 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 {
     /// <summary>The tag that every entry has.</summary>
     public const string Wildcard = "*";
+
+    // An id is a digest followed by two bits for its kind, which is 0 for a key. A digest collision only invalidates an additional value.
+    // An id of TimestampKind maps to a time instead of a generation.
+    private const int KindBits = 2;
+    private const ulong TagKind = 1, L2CopyKind = 2, TimestampKind = 3;
 
     /// <summary>How long the servers retain the timestamps and values that are needed to repair concurrent writes to the L2 cache.</summary>
     public static readonly TimeSpan RaceWindow = TimeSpan.FromMinutes(1);
@@ -44,15 +45,15 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     private IEnumerable<KeyValuePair<ulong, ulong>> FinalEntries => cache.GetFinalEntries();
 
-    public static ulong GetKeyId(string key) => CacheText.ComputeDigest(key) << 2;
+    public static ulong GetKeyId(string key) => CacheText.ComputeDigest(key) << KindBits;
 
-    public static ulong GetTagId(string tag) => (CacheText.ComputeDigest(tag) << 2) | 1;
+    public static ulong GetTagId(string tag) => (CacheText.ComputeDigest(tag) << KindBits) | TagKind;
 
     /// <summary>
     /// Returns the id of a key's copy in the L2 cache. Only values that were read from L2 depend on this id, so invalidating it does not
     /// discard a value that a factory is computing.
     /// </summary>
-    public static ulong GetL2CopyId(ulong key) => key | 2;
+    public static ulong GetL2CopyId(ulong key) => key | L2CopyKind;
 
     /// <summary>Whether a peer runs a release that shares the generations.</summary>
     public bool AreSharedWith(PeerId peer) => cache.IsOpenOn(peer);
@@ -85,8 +86,11 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// Gets the current generations of keys and tags, and creates those that no server has. Call it before loading a value that will be
     /// cached for <paramref name="lifetime"/>.
     /// </summary>
-    public Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime) =>
-        Task.WhenAll(ids.Select(async id => new Dependency(id, await GetOrAddAsync(id, AllocateGeneration(), null, TimeMath.Max(lifetime, MinIdleLifetime)).ConfigureAwait(false))));
+    public Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime) => Task.WhenAll(ids.Select(async id =>
+    {
+        var generation = await GetOrAddAsync(id, AllocateGeneration(), lifetime: null, TimeMath.Max(lifetime, MinIdleLifetime)).ConfigureAwait(false);
+        return new Dependency(id, generation);
+    }));
 
     public Dependency Create(ulong id, bool hasValue) => new(id, AllocateGeneration() | (hasValue ? 1UL : 0));
 
@@ -95,22 +99,22 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         await cache.SetAsync(newGeneration.Id, newGeneration.Generation, null, TimeMath.Max(lifetime, MinIdleLifetime), CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>
-    /// Agrees with the other servers on a time (UTC ticks) for restoring a tag's removal mark: the removal time stored in the L2 cache,
-    /// which invalidates older entries. The tag's generation already existed at the agreed time, so all previous removals are earlier.
-    /// Servers that wrote different times would invalidate each other's entries.
+    /// Proposes a time (UTC ticks) for a tag's missing removal mark, and returns the first server's proposal. The mark is the L2 cache's
+    /// record of when the tag was last removed, and invalidates older entries. Servers that restored the mark with different times would
+    /// invalidate each other's entries. The agreed time is later than all past removals, because the tag's generation already existed then.
     /// </summary>
     public async Task<long> AgreeOnTimeAsync(Dependency tag, long utcTicks) =>
-        (long)await GetOrAddAsync((tag.Generation << 2) | 3, (ulong)utcTicks, RaceWindow, null).ConfigureAwait(false);
+        (long)await GetOrAddAsync((tag.Generation << KindBits) | TimestampKind, (ulong)utcTicks, RaceWindow, idleLifetime: null).ConfigureAwait(false);
 
     /// <summary>
     /// Records when a tag was removed. The record is kept for <see cref="RaceWindow"/>, because the removal mark in the L2 cache may be
     /// delayed or overwritten during that time.
     /// </summary>
     public async Task RecordRemovalAsync(ulong tag, long utcTicks) =>
-        await cache.SetAsync(tag | 3, (ulong)utcTicks, RaceWindow, null, CancellationToken.None).ConfigureAwait(false);
+        await cache.SetAsync(tag | TimestampKind, (ulong)utcTicks, RaceWindow, null, CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>Returns the time recorded by <see cref="RecordRemovalAsync"/>, or 0 if there is no record.</summary>
-    public long GetRecentRemovalTime(ulong tag) => (long)Find(tag | 3).Generation;
+    public long GetRecentRemovalTime(ulong tag) => (long)Find(tag | TimestampKind).Generation;
 
     /// <summary>Removes a generation on this server immediately. The task completes when all servers have removed it.</summary>
     public async Task InvalidateAsync(ulong id) => await cache.RemoveAsync(id, CancellationToken.None).ConfigureAwait(false);

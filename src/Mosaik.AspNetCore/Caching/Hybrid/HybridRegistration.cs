@@ -10,7 +10,8 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
 /// Replaces a registered <see cref="HybridCache"/> with Mosaik's implementation. An <c>IHybridCacheBuilder</c> does not identify its cache,
-/// so the most recent registration is replaced.
+/// so the most recent registration is replaced. If that registration is keyed, the builder could still belong to an unkeyed cache that was
+/// registered earlier. The unkeyed cache is then replaced too, as a precaution against serving stale values.
 /// </summary>
 internal static class HybridRegistration
 {
@@ -18,23 +19,24 @@ internal static class HybridRegistration
 
     public static void Replace(IServiceCollection services, string name)
     {
-        var earlierReplacement = services.Select(static s => s.IsKeyedService ? null : s.ImplementationInstance).OfType<UnkeyedReplacement>().LastOrDefault();
-        // Skip caches that are already replaced. The unkeyed cache stays a candidate if it was only replaced as a precaution (see below).
-        var candidates = services
-            .Where(s => s.ServiceType == typeof(HybridCache) && (s.IsKeyedService ? IsBuiltIn(s) : earlierReplacement is not { IsUnambiguous: true })).ToList();
+        var earlierReplacement = services
+            .Select(static s => s.IsKeyedService ? null : s.ImplementationInstance).OfType<UnkeyedReplacement>().LastOrDefault();
+        // Skip caches that are already replaced. The unkeyed cache stays a candidate if it was only replaced as a precaution.
+        var isUnkeyedCandidate = earlierReplacement is null || !earlierReplacement.IsUnambiguous;
+        var candidates = services.Where(s => s.ServiceType == typeof(HybridCache) && (s.IsKeyedService ? IsBuiltIn(s) : isUnkeyedCandidate)).ToList();
         if (candidates is not [.., var lastRegistration])
             throw new InvalidOperationException($"{MethodName} was called twice. Call it once, directly after AddHybridCache or AddKeyedHybridCache.");
         if (lastRegistration is { IsKeyedService: true, KeyedImplementationFactory: { } originalFactory })
         {
             candidates.FindAll(s => Equals(s.ServiceKey, lastRegistration.ServiceKey)).ForEach(s => services.Remove(s));
             services.AddKeyedSingleton<HybridCache>(lastRegistration.ServiceKey, (provider, key) => new MosaikHybridCache(
-                provider, OptionsProbe.Run(provider, probe => originalFactory(probe, key)), provider.RequireNode(MethodName), FormattableString.Invariant($"{name}/{key}"), isKeyed: true));
+                provider, OptionsProbe.Run(provider, probe => originalFactory(probe, key)), provider.RequireNode(MethodName),
+                FormattableString.Invariant($"{name}/{key}"), isKeyed: true));
             if (lastRegistration.ServiceKey != KeyedService.AnyKey)
                 services.AddSingleton<IHostedService>(provider => new EagerActivator<HybridCache>(provider, lastRegistration.ServiceKey));
 
-            // The builder could also belong to an unkeyed cache that was registered earlier. Replace that cache too, because it would
-            // otherwise serve stale values.
-            if (earlierReplacement is not null || candidates.TrueForAll(static s => s.IsKeyedService))
+            var mustReplaceUnkeyed = earlierReplacement is null && candidates.Exists(static s => !s.IsKeyedService);
+            if (!mustReplaceUnkeyed)
                 return;
         }
 
@@ -71,8 +73,12 @@ internal static class HybridRegistration
                 "AddMosaik cannot find the options of a keyed cache with this version of Microsoft.Extensions.Caching.Hybrid. Update MosaikNet.AspNetCore."));
         }
 
-        public object? GetService(Type serviceType) =>
-            serviceType == typeof(IOptionsMonitor<HybridCacheOptions>) ? this : serviceType == typeof(IDistributedCache) ? null : services.GetService(serviceType);
+        public object? GetService(Type serviceType)
+        {
+            if (serviceType == typeof(IOptionsMonitor<HybridCacheOptions>))
+                return this;
+            return serviceType == typeof(IDistributedCache) ? null : services.GetService(serviceType);
+        }
 
         public HybridCacheOptions Get(string? name)
         {

@@ -4,8 +4,14 @@ using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-// A generation is the version number of a key or tag. A cached value is valid only while the generations that it depends on are current.
-/// <content>Loading a value after a local miss. A load's <c>Dependencies</c> start with the key's generation, then the tags'.</content>
+/// <content>
+/// Loads a value after a miss in the memory cache. Concurrent callers share one load. The load first looks for an existing value in the L2
+/// cache and among the shared values, which <c>SetAsync</c> replicates to all servers. Otherwise it runs the factory and caches the result.
+/// <para>
+/// Every key and tag has a generation, a cluster-wide version number that changes on invalidation. Before it reads anything, a load records
+/// the generations in its <c>Dependencies</c>: the key's first, then the tags'. The value is valid only while they are all current.
+/// </para>
+/// </content>
 internal sealed partial class MosaikHybridCache
 {
     /// <summary>
@@ -18,9 +24,11 @@ internal sealed partial class MosaikHybridCache
     {
         // Match .NET's HybridCache, which does not run the factory in the caller's synchronization context if the call is cancellable or
         // reads an L2 cache.
-        var caller = new CallerScheduler(TaskScheduler.Current, cancellationToken.CanBeCanceled || request.ReadableL2 is not null ? null : SynchronizationContext.Current);
+        var dropsContext = cancellationToken.CanBeCanceled || request.ReadableL2 is not null;
+        var caller = new CallerScheduler(TaskScheduler.Current, dropsContext ? null : SynchronizationContext.Current);
         await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
-        return await JoinOrStartLoad(request, token => caller.RunAsync(() => factory(state, token), WarnCallerBlocked)).WaitAsync(cancellationToken).ConfigureAwait(false);
+        var load = JoinOrStartLoad(request, token => caller.RunAsync(() => factory(state, token), WarnCallerBlocked));
+        return await load.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     private void WarnCallerBlocked(TimeSpan delay)
@@ -38,10 +46,12 @@ internal sealed partial class MosaikHybridCache
         var id = (request.Key, request.Settings.Flags, typeof(T));
         while (true)
         {
-            if (_pendingLoads.TryGetValue(id, out var existing) && existing is SharedLoad<T> runningLoad && _generations.AreCurrent(runningLoad.Dependencies) && runningLoad.TryJoin())
+            _pendingLoads.TryGetValue(id, out var existing);
+            if (existing is SharedLoad<T> runningLoad && _generations.AreCurrent(runningLoad.Dependencies) && runningLoad.TryJoin())
                 return runningLoad;
             var load = new SharedLoad<T>();
-            if (existing is null ? !_pendingLoads.TryAdd(id, load) : !_pendingLoads.TryUpdate(id, load, existing))
+            var isRegistered = existing is null ? _pendingLoads.TryAdd(id, load) : _pendingLoads.TryUpdate(id, load, existing);
+            if (!isRegistered)
                 continue;
             _ = RunAsync(load);
             return load;
@@ -66,32 +76,40 @@ internal sealed partial class MosaikHybridCache
 
     private async Task<Payload<T>> LoadAsync<T>(SharedLoad<T> load, Request request, Func<CancellationToken, ValueTask<T>> factory)
     {
-        var (settings, attemptCount) = (request.Settings, 0);
-        if (request.ReadableL2 is null && !settings.IsFlagClear(DisableUnderlyingData) && _generations.IsKnownAbsent(request.KeyId))
-            return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
+        var settings = request.Settings;
+        var mayRunFactory = settings.IsFlagClear(DisableUnderlyingData); // otherwise a miss returns the default value
+        if (request.ReadableL2 is null && !mayRunFactory && _generations.IsKnownAbsent(request.KeyId))
+            return new Payload<T>(default!); // a key without a generation has no shared value
         ulong[] ids = [request.KeyId, .. request.TagIds];
-        do
+        for (var attempt = 1; ; attempt++)
         {
-            load.Dependencies = await _generations
-                .AcquireAsync(request.ReadableL2 is null ? ids : ids.Append(Generations.GetL2CopyId(request.KeyId)), settings.LocalExpiration).ConfigureAwait(false);
+            // A value read from L2 depends on one more generation, which changes when the L2 entry is replaced or removed.
+            var lookupIds = request.ReadableL2 is null ? ids : ids.Append(Generations.GetL2CopyId(request.KeyId));
+            load.Dependencies = await _generations.AcquireAsync(lookupIds, settings.LocalExpiration).ConfigureAwait(false);
 
             // SetAsync or another load may have stored a value since the caller's lookup.
             await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
-            if ((FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(load, request).ConfigureAwait(false)) is { } existing)
+            var existing = FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(load, request).ConfigureAwait(false);
+            if (existing is not null)
                 return existing;
+            if (attempt == MaxAttempts || !WasSetSince(load.Dependencies[0]))
+                break;
         }
-        while (++attemptCount < MaxAttempts && _generations.Find(request.KeyId) is { MayHaveValue: true } currentGeneration && currentGeneration != load.Dependencies[0]);
 
-        if (!settings.IsFlagClear(DisableUnderlyingData))
-            return new Payload<T>(default!); // DisableUnderlyingData returns the default on a miss
-        var dependencies = load.Dependencies = load.Dependencies[..ids.Length]; // keep only the key and the requested tags
-        // A tag's mark is the L2 record of its last removal. Restore missing marks first, so that the new entry is newer than they are.
+        if (!mayRunFactory)
+            return new Payload<T>(default!); // a miss
+
+        // Run the factory. Its value depends only on the key and the requested tags.
+        var dependencies = load.Dependencies[..ids.Length];
+        load.Dependencies = dependencies;
+        // An L2 entry is valid only if each of its tags has an older mark (last removal time) in L2, so restore missing marks first.
         if (request.WritableL2 is not null)
-            _ = await StartRestoringMarksAsync(request.WritableL2, request, dependencies[1..]).ConfigureAwait(false);
+            _ = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations: dependencies[1..]).ConfigureAwait(false);
         var createdAt = GetNextTimestamp();
         var value = await factory(load.Token).ConfigureAwait(false);
         if (Payload<T>.IsImmutable && request.WritableL2 is null && !settings.IsFlagClear(DisableLocalCacheWrite))
-            return new Payload<T>(value);
+            return new Payload<T>(value); // the value is neither cached nor copied, so skip the serialization
+
         var payload = Serialize(value, out var bytes);
         StoreLocal(request, new LocalEntry<T>(payload, dependencies), bytes, settings.LocalExpiration);
         if (request.WritableL2 is { } secondLevel && FitsSecondLevel(bytes) && _generations.AreCurrent(dependencies))
@@ -100,30 +118,32 @@ internal sealed partial class MosaikHybridCache
             _ = RunBackgroundWriteAsync(() => WriteSecondLevelAsync(secondLevel, request.Key, entry, dependencies[0], isReplacement: false));
         }
 
-        // This call skipped the cache read to force a refresh. Remove the value that an earlier SetAsync replicated, or it would be served
-        // again after the refreshed value expires.
+        // A call that disables cache reads but not writes is a forced refresh. Remove the shared value of an earlier SetAsync, or it would
+        // be served again after the refreshed value expires.
         if (!request.CanReadSharedValues && settings.IsFlagClear(request.L2 is null ? DisableLocalCacheWrite : DisableDistributedCacheWrite))
             await WarnIfNodeStoppedAsync(_sharedValues.RemoveAsync(dependencies[0])).ConfigureAwait(false);
         return payload;
     }
 
-    /// <summary>
-    /// Looks up both the L2 entry and the value that another server has set, and returns whichever is newer. A value that cannot be
-    /// deserialized causes a miss.
-    /// </summary>
+    private bool WasSetSince(Dependency keyGeneration) => _generations.Find(keyGeneration.Id) is { MayHaveValue: true } current && current != keyGeneration;
+
+    /// <summary>Returns the L2 entry or the shared value, whichever is newer. A value that cannot be deserialized causes a miss.</summary>
     private async Task<Payload<T>?> FindRemoteAsync<T>(SharedLoad<T> load, Request request)
     {
         var generation = load.Dependencies[0];
         var entry = request.ReadableL2 is { } secondLevel ? await ReadSecondLevelAsync(secondLevel, load, request).ConfigureAwait(false) : null;
         try
         {
-            // Skip replicated values that this server set itself: once its memory cache has evicted such a value, the lookup must miss.
-            if (request.CanReadSharedValues && !_generations.IsCreatedLocally(generation) && await _sharedValues.FindAsync(generation, request.Key).ConfigureAwait(false) is { } sharedValue
-                && !(entry?.CreatedAt >= sharedValue.Entry.CreatedAt) && sharedValue.TypeDigest == SharedValue.GetTypeDigest<T>())
+            // Skip shared values that this server set itself: once its memory cache has evicted such a value, the lookup must miss.
+            var mayUseSharedValue = request.CanReadSharedValues && !_generations.IsCreatedLocally(generation);
+            var sharedValue = mayUseSharedValue ? await _sharedValues.FindAsync(generation, request.Key).ConfigureAwait(false) : null;
+            var isL2UpToDate = entry is not null && sharedValue is not null && entry.CreatedAt >= sharedValue.Entry.CreatedAt;
+            if (sharedValue is not null && !isL2UpToDate && sharedValue.TypeDigest == SharedValue.GetTypeDigest<T>())
             {
                 if (!_generations.AreCurrent(sharedValue.TagGenerations))
                     return null;
-                (entry, load.Dependencies) = (sharedValue.Entry, [.. load.Dependencies, .. sharedValue.TagGenerations]);
+                entry = sharedValue.Entry;
+                load.Dependencies = [.. load.Dependencies, .. sharedValue.TagGenerations];
             }
 
             if (entry is null || entry.ExpiresAt <= NowTicks)

@@ -4,16 +4,20 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <content>
-/// Keeping the L2 cache consistent with the generations. The L2 cache has no compare-and-swap, so after each write the writer checks
-/// whether the generation has changed, and repairs the entry if necessary. A tag's mark is the L2 record of when the tag was last removed.
-/// A generation is a version number of a key or tag that all servers share. A cached value is valid while its generations are current.
+/// Keeps stale values out of the L2 (second-level) cache. L2 has no compare-and-swap, so a slow write can overwrite a newer one. Every key
+/// and tag has a generation, a cluster-wide version number that changes on each set or removal. After writing, a server checks the
+/// generation. If it has changed, the server repairs L2 with the latest value, which <c>SetAsync</c> replicates in <see cref="SharedValues"/>.
+/// <para>
+/// Removing a tag deletes no entries, but writes a mark to L2: the time of the removal. An entry is valid only if each of its tags has an
+/// older mark, so a server that writes an entry also restores missing marks. A legacy server runs a release without generations.
+/// </para>
 /// </content>
 internal sealed partial class MosaikHybridCache
 {
     /// <summary>Writes beyond this limit are skipped, so that they do not pile up while the L2 cache is stalled.</summary>
     private const int MaxBackgroundWrites = 4096;
 
-    /// <summary>The longest time from an L2 removal by an older release (<see cref="LegacyPeers"/>) to its invalidation message.</summary>
+    /// <summary>The longest time from an L2 removal by a legacy server to its invalidation message.</summary>
     private static readonly TimeSpan MaxLegacyDelay = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(1);
@@ -26,19 +30,21 @@ internal sealed partial class MosaikHybridCache
     {
         try
         {
-            if (await secondLevel.ReadAsync(request.Key, load.Token).ConfigureAwait(false) is not { } entry || entry.ExpiresAt <= NowTicks
-                || entry.Value?.Length > _options.MaximumPayloadBytes)
-            {
+            var entry = await secondLevel.ReadAsync(request.Key, load.Token).ConfigureAwait(false);
+            if (entry is null || entry.ExpiresAt <= NowTicks || IsOversized(entry.Value))
                 return null;
-            }
 
             // Acquire the tags' generations before reading their marks. A concurrent tag removal that has not written its mark yet then
             // still invalidates this copy through the generation.
             var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.GetTagId);
-            load.Dependencies = [.. load.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
+            load.Dependencies =
+                [.. load.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
             var tagValidity = await Task.WhenAll(entry.Tags.Append(Generations.Wildcard).Select(async tag =>
-                await secondLevel.ReadMarkAsync(tag, load.Token).ConfigureAwait(false) is { } mark
-                && entry.CreatedAt > Math.Max(mark, _generations.GetRecentRemovalTime(Generations.GetTagId(tag))))).ConfigureAwait(false);
+            {
+                // The servers also remember recent removals, because a mark can be delayed or overwritten.
+                var mark = await secondLevel.ReadMarkAsync(tag, load.Token).ConfigureAwait(false);
+                return mark is not null && entry.CreatedAt > Math.Max(mark.Value, _generations.GetRecentRemovalTime(Generations.GetTagId(tag)));
+            })).ConfigureAwait(false);
             return Array.TrueForAll(tagValidity, static isValid => isValid) ? entry : null;
         }
         catch (Exception e) when (!load.Token.IsCancellationRequested)
@@ -54,11 +60,13 @@ internal sealed partial class MosaikHybridCache
     /// </summary>
     private async Task<Task> StartRestoringMarksAsync(SecondLevelCache secondLevel, Request request, Dependency[] tagGenerations)
     {
+        // Servers that restored a mark with different times would invalidate each other's entries.
         var times = await Task.WhenAll(tagGenerations.Select(tag => _generations.AgreeOnTimeAsync(tag, GetNextTimestamp()))).ConfigureAwait(false);
-        var now = GetNextTimestamp(); // another server's clock may be ahead
+        var now = GetNextTimestamp(); // caps the agreed times, because another server's clock may be ahead
         return RunBackgroundWriteAsync(() => Task.WhenAll(request.Tags.Append(Generations.Wildcard).Select(async (tag, i) =>
         {
-            if (await secondLevel.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false) is not null || !_generations.IsCurrent(tagGenerations[i]))
+            var existingMark = await secondLevel.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false);
+            if (existingMark is not null || !_generations.IsCurrent(tagGenerations[i]))
                 return;
             await AwaitAndLogFailureAsync(secondLevel.RestoreMarkAsync(tag, Math.Min(times[i], now), request.Settings.Expiration)).ConfigureAwait(false);
 
@@ -90,17 +98,22 @@ internal sealed partial class MosaikHybridCache
         for (var attempt = 1; ; attempt++)
         {
             // Check the generation even if the write fails, because the L2 cache may still have applied it.
-            await AwaitAndLogFailureAsync(secondLevel.WriteAsync(key, entry?.Value?.Length > _options.MaximumPayloadBytes ? null : entry, NowTicks)).ConfigureAwait(false);
+            await AwaitAndLogFailureAsync(secondLevel.WriteAsync(key, IsOversized(entry?.Value) ? null : entry, NowTicks)).ConfigureAwait(false);
             if (entry is not null && _memory.TryGetValue(GetLocalKey(key), out var cacheItem) && cacheItem is LocalEntry localEntry)
                 localEntry.WrittenToL2At = _time.GetTimestamp();
             var currentGeneration = _generations.Find(generation.Id);
             if (attempt == MaxAttempts)
                 _ = RunBackgroundWriteAsync(() => RepairLaterAsync(secondLevel, key));
-            if (currentGeneration == generation || attempt == MaxAttempts || (entry is null && !currentGeneration.MayHaveValue))
+            var isCorrectlyAbsent = entry is null && !currentGeneration.MayHaveValue;
+            if (currentGeneration == generation || attempt == MaxAttempts || isCorrectlyAbsent)
                 break;
-            (generation, entry, isReplacement) = (currentGeneration, null, true);
+
+            // Repair with the current value. The last attempt always removes the key, because a removal cannot leave a stale value.
+            generation = currentGeneration;
+            entry = null;
+            isReplacement = true;
             if (attempt + 1 < MaxAttempts)
-                await AwaitAndLogFailureAsync(FindCurrentAsync()).ConfigureAwait(false);
+                await AwaitAndLogFailureAsync(SetEntryToCurrentValueAsync()).ConfigureAwait(false);
         }
 
         // A replacement overwrites an entry that other servers may have read, so invalidate their copies. This is unnecessary for a value
@@ -108,7 +121,7 @@ internal sealed partial class MosaikHybridCache
         if (isReplacement)
             await PublishAsync(_generations.InvalidateAsync(Generations.GetL2CopyId(generation.Id)), InvalidationKind.Replaced, key).ConfigureAwait(false);
 
-        async Task FindCurrentAsync() => entry = (await _sharedValues.FindAsync(generation, key).ConfigureAwait(false))?.Entry;
+        async Task SetEntryToCurrentValueAsync() => entry = (await _sharedValues.FindAsync(generation, key).ConfigureAwait(false))?.Entry;
     }
 
     /// <summary>
@@ -126,9 +139,7 @@ internal sealed partial class MosaikHybridCache
             await WriteSecondLevelAsync(secondLevel, key, value.Entry, currentGeneration, isReplacement: true).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Removes a key from L2 and invalidates the copies read from it, even after a failure: the removal may have been applied.
-    /// </summary>
+    /// <summary>Removes a key from L2 and invalidates the copies read from it, even after a failure: the removal may have been applied.</summary>
     private async Task RemoveSecondLevelAsync(SecondLevelCache secondLevel, string key, InvalidationKind legacyKind)
     {
         try
@@ -137,7 +148,8 @@ internal sealed partial class MosaikHybridCache
         }
         finally
         {
-            await PublishAsync(_generations.InvalidateAsync(Generations.GetL2CopyId(Generations.GetKeyId(key))), legacyKind, key).ConfigureAwait(false);
+            var invalidation = _generations.InvalidateAsync(Generations.GetL2CopyId(Generations.GetKeyId(key)));
+            await PublishAsync(invalidation, legacyKind, key).ConfigureAwait(false);
         }
     }
 
@@ -145,17 +157,21 @@ internal sealed partial class MosaikHybridCache
     {
         _generations.Invalidate(kind == InvalidationKind.Tag ? Generations.GetTagId(name) : Generations.GetKeyId(name));
         // A recent L2 write by this server may have landed after the legacy server's removal, so remove the key again.
-        if (kind == InvalidationKind.Key && _secondLevel is { } secondLevel && _memory.TryGetValue(GetLocalKey(name), out var cacheItem)
-            && cacheItem is LocalEntry { WrittenToL2At: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay)
+        if (kind == InvalidationKind.Key && _secondLevel is { } secondLevel && WasRecentlyWrittenToL2(name))
         {
             _memory.Remove(GetLocalKey(name));
             _ = RunBackgroundWriteAsync(() => RemoveSecondLevelAsync(secondLevel, name, InvalidationKind.Replaced));
         }
     }
 
+    private bool WasRecentlyWrittenToL2(string key) => _memory.TryGetValue(GetLocalKey(key), out var cacheItem)
+        && cacheItem is LocalEntry { WrittenToL2At: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay;
+
+    private bool IsOversized(byte[]? bytes) => bytes is not null && bytes.Length > _options.MaximumPayloadBytes;
+
     private bool FitsSecondLevel(byte[]? bytes)
     {
-        if (bytes is null || bytes.Length <= _options.MaximumPayloadBytes)
+        if (!IsOversized(bytes))
             return true;
         WarnNotCached("its value is larger than HybridCacheOptions.MaximumPayloadBytes. The entry is only in memory");
         return false;

@@ -4,7 +4,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <content>Setting a value on all servers.</content>
+/// <content>
+/// Sets a value on all servers. Every key and tag has a generation, a cluster-wide version number, and a cached value is valid only while
+/// its generations are current. A set shares (replicates) the value under a new generation of the key, publishes that generation to
+/// invalidate the old value everywhere, stores the value in the local memory cache, and finally writes it to the L2 cache.
+/// </content>
 internal sealed partial class MosaikHybridCache
 {
     /// <summary>
@@ -40,9 +44,12 @@ internal sealed partial class MosaikHybridCache
         var isSharingAllowed = payload is not null && request.IsShareable;
         var shouldStoreInL2 = isSharingAllowed && request.L2 is not null && FitsSecondLevel(bytes);
         var willShareValue = shouldStoreInL2 || (isSharingAllowed && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
-        // A new generation (version number) of the key invalidates the old value on all servers.
-        var (pendingSet, generation) = (new Completion(), _generations.Create(request.KeyId, willShareValue));
-        Task publishTask, restoreMarksTask = Task.CompletedTask;
+        var generation = _generations.Create(request.KeyId, willShareValue);
+
+        // Queue behind the previous set of this key, so that the sets take effect in order.
+        var pendingSet = new Completion();
+        var restoreMarksTask = Task.CompletedTask;
+        Task publishTask;
         ValueTask previousSet;
         StoredEntry entry;
         lock (_lock)
@@ -55,15 +62,19 @@ internal sealed partial class MosaikHybridCache
         {
             await previousSet.ConfigureAwait(false);
             var tagGenerations = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
-            // Marks are the tags' removal times in L2. Restore missing marks first, so that the entry's timestamp is later.
+            // An L2 entry is valid only if each of its tags has an older mark (last removal time) in L2, so restore missing marks first.
             if (request.WritableL2 is not null)
                 restoreMarksTask = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
             var lifetime = shouldStoreInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
             entry = new StoredEntry(GetNextTimestamp(), NowTicks + lifetime.Ticks, request.Tags, bytes);
+
+            // If L2 stores the value, the shared copy is needed only briefly, to repair concurrent writes to L2.
+            var sharedLifetime = shouldStoreInL2 ? Generations.RaceWindow : lifetime;
             var shareTask = willShareValue
-                ? _sharedValues.AddAsync(generation, key, new(SharedValue.GetTypeDigest<T>(), tagGenerations, entry), shouldStoreInL2 ? Generations.RaceWindow : lifetime)
+                ? _sharedValues.AddAsync(generation, key, new SharedValue(SharedValue.GetTypeDigest<T>(), tagGenerations, entry), sharedLifetime)
                 : Task.CompletedTask;
-            publishTask = ChangeGenerationAsync(key, InvalidationKind.Replaced, () => Task.WhenAll(shareTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
+            publishTask = ChangeGenerationAsync(
+                key, InvalidationKind.Replaced, () => Task.WhenAll(shareTask, _generations.ReplaceAsync(generation, request.Settings.LocalExpiration)));
             if (payload is not null)
                 StoreLocal(request, new LocalEntry<T>(payload, [generation, .. tagGenerations]), bytes, request.Settings.LocalExpiration);
         }
@@ -76,7 +87,8 @@ internal sealed partial class MosaikHybridCache
         await publishTask.ConfigureAwait(false);
         if (request.WritableL2 is not { } secondLevel)
             return;
-        var writeTask = AwaitAndLogFailureAsync(WriteSecondLevelAsync(secondLevel, key, willShareValue ? entry : null, generation, isReplacement: true));
+        var l2Entry = willShareValue ? entry : null; // null removes the old value
+        var writeTask = AwaitAndLogFailureAsync(WriteSecondLevelAsync(secondLevel, key, l2Entry, generation, isReplacement: true));
 
         // Both tasks log their failures, so only the cancellation is suppressed.
         await Task.WhenAll(restoreMarksTask, writeTask).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

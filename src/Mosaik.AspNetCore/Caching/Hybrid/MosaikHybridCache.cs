@@ -33,6 +33,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <para>
 /// Every update or removal first invalidates a generation, so that it takes effect without waiting for the L2 cache. It then updates the L2
 /// cache, and finally invalidates any old values that servers read from the L2 cache in the meantime.
+/// <i>Legacy servers</i> run an early release without generations, and exchange <see cref="InvalidationKind"/> messages instead.
 /// </para>
 /// </remarks>
 internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable, IDisposable
@@ -45,7 +46,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     private readonly Generations _generations;
     private readonly MemoryHandover? _handover; // reuses the entries that a disposed service provider left in _memory
     private readonly SharedValues _sharedValues; // replicates the values passed to SetAsync to all servers
-    private readonly LegacyPeers _legacyPeers; // servers that run an early release without generations
+    private readonly LegacyPeers _legacyPeers;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly LogLimiter _logLimiter;
@@ -55,8 +56,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
     public MosaikHybridCache(IServiceProvider services, HybridCacheOptions options, Network node, string name, bool isKeyed = false)
     {
-        (_options, IsKeyed) = (options, isKeyed);
-        (_memory, _serializers) = (services.GetRequiredService<IMemoryCache>(), new SerializerResolver(services));
+        _options = options;
+        IsKeyed = isKeyed;
+        _memory = services.GetRequiredService<IMemoryCache>();
+        _serializers = new SerializerResolver(services);
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         _logger = services.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.AspNetCore.Caching") ?? NullLogger.Instance;
         _logLimiter = new LogLimiter(_time, TimeSpan.FromMinutes(1));
@@ -65,29 +68,29 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             : services.GetService<IDistributedCache>();
 
         // MemoryDistributedCache is not shared, so another server could not remove an entry from it.
-        _secondLevel = distributedCache is null || distributedCache.GetType() == typeof(MemoryDistributedCache) ? null : new SecondLevelCache(distributedCache);
+        if (distributedCache is not null && distributedCache.GetType() != typeof(MemoryDistributedCache))
+            _secondLevel = new SecondLevelCache(distributedCache);
         _generations = new Generations(
             node.Collections.Cache<ulong, ulong>($"hybrid-cache/{name}", new CacheOptions { Format = DatumFormat.Postcard }),
-            CacheText.ComputeDigest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
+            seed: CacheText.ComputeDigest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
 
-        // With an L2 cache, entries left by a previous service provider cannot be reused, because processes unknown to this node can change
-        // the L2 cache.
-        _handover = isKeyed ? null : new MemoryHandover(_memory, _generations, () => _secondLevel is null && node.Discovery.Driver.InitialSync.IsStandalone);
+        // The memory cache can outlive a service provider. Its entries can be reused only if no invalidation was missed in between, which
+        // requires that there is no other server, and no L2 cache that another process could change.
+        if (!isKeyed)
+            _handover = new MemoryHandover(_memory, _generations, () => _secondLevel is null && node.Discovery.Driver.InitialSync.IsStandalone);
 
         // Replicate values only on a private network. Otherwise an unauthorized node could read and forge values that the application
         // assumes are confined to its memory and its L2 cache.
         var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } nodeOptions
             ? !NodeStarter.AcceptsUnknownPeers(nodeOptions)
             : node.Local.AuthenticatedTransport is KeyedTransport;
-        _sharedValues = new SharedValues(!isPrivate ? null : node.Collections.Cache<ulong, byte[]>(
-            $"hybrid-cache-values/{name}", new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false }));
+        var valueOptions = new CacheOptions { Format = DatumFormat.Postcard, MaxBytes = SharedValues.MaxBytes, AffectsReadiness = false };
+        _sharedValues = new SharedValues(isPrivate ? node.Collections.Cache<ulong, byte[]>($"hybrid-cache-values/{name}", valueOptions) : null);
         var channel = node.Streams.Broadcast<string>($"hybrid-cache/1/{name}", new BroadcastOptions { Format = DatumFormat.Postcard });
         _legacyPeers = new LegacyPeers(channel, _generations, OnLegacyInvalidation, OnLegacyGap);
     }
 
-    /// <summary>
-    /// Whether this hybrid cache is registered as a keyed service, and so shares the memory cache with other hybrid caches.
-    /// </summary>
+    /// <summary>Whether this hybrid cache is a keyed service, and so shares the memory cache with other hybrid caches.</summary>
     public bool IsKeyed { get; }
 
     private long NowTicks => _time.GetUtcNow().UtcTicks;
@@ -134,7 +137,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     {
         if (string.IsNullOrWhiteSpace(tag))
             return;
-        var (id, secondLevel) = (Generations.GetTagId(tag), SecondLevelCache.AcceptsTag(tag) ? _secondLevel : null);
+        var id = Generations.GetTagId(tag);
+        var secondLevel = SecondLevelCache.AcceptsTag(tag) ? _secondLevel : null;
         var recordTask = secondLevel is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, GetNextTimestamp());
 
         // Invalidate before writing the tag's removal time to the L2 cache. Another server that found no removal time there may
@@ -195,11 +199,14 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         return key;
     }
 
-    private Payload<T>? FindLocal<T>(string key, EntrySettings settings) =>
-        settings.IsFlagClear(DisableLocalCacheRead) && _memory.TryGetValue(GetLocalKey(key), out var cacheItem) && cacheItem is LocalEntry<T> entry
-            && _generations.AreCurrent(entry.Dependencies) && _handover?.CanServe(entry.Epoch) != false
-            ? entry.Payload
-            : null;
+    private Payload<T>? FindLocal<T>(string key, EntrySettings settings)
+    {
+        if (!settings.IsFlagClear(DisableLocalCacheRead) || !_memory.TryGetValue(GetLocalKey(key), out var cacheItem))
+            return null;
+        if (cacheItem is not LocalEntry<T> entry || !_generations.AreCurrent(entry.Dependencies))
+            return null;
+        return _handover is null || _handover.CanServe(entry.Epoch) ? entry.Payload : null;
+    }
 
     private void StoreLocal(Request request, LocalEntry entry, byte[]? bytes, TimeSpan lifetime)
     {
@@ -235,7 +242,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             return _lastTimestamp = Math.Max(_lastTimestamp + 1, NowTicks);
     }
 
-    private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) => WarnIfNodeStoppedAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
+    private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) =>
+        WarnIfNodeStoppedAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
 
     /// <summary>
     /// Awaits a task that sends a change to other servers. If the node has stopped, logs a warning instead of throwing, so that a request
@@ -249,7 +257,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         }
         catch (Exception e) when (e is NetworkClosedException or ChannelClosedException or ObjectDisposedException)
         {
-            _handover?.Revoke();
+            _handover?.Revoke(); // an invalidation may be lost, so the next service provider must not reuse the memory cache
             if (_logLimiter.ShouldLog(nameof(HybridLog.NotSent), out var suppressed))
                 HybridLog.NotSent(_logger, suppressed);
         }
@@ -267,13 +275,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             HybridLog.NotCached(_logger, error, reason, suppressed);
     }
 
-    /// <summary>The arguments of a <c>SetAsync</c> call, or of a lookup that has missed the memory cache.</summary>
-    /// <param name="Key">The key.</param>
-    /// <param name="KeyId">The id under which the key's generation is stored.</param>
-    /// <param name="Tags">The tags.</param>
-    /// <param name="Settings">The options.</param>
-    /// <param name="IsEncodable">Whether the key and the tags can be stored outside this process.</param>
-    /// <param name="L2">The L2 cache, or null if there is none or it cannot store this key and these tags.</param>
+    /// <summary>
+    /// The arguments of a <c>SetAsync</c> call, or of a lookup that has missed the memory cache. <c>KeyId</c> identifies the key's generation.
+    /// <c>IsEncodable</c> is false, and <c>L2</c> is then null, if the key or a tag cannot be stored outside this process.
+    /// </summary>
     private sealed record Request(string Key, ulong KeyId, string[] Tags, EntrySettings Settings, bool IsEncodable, SecondLevelCache? L2)
     {
         public IEnumerable<ulong> TagIds => Tags.Select(Generations.GetTagId).Append(Generations.WildcardId);
@@ -288,10 +293,12 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         /// </summary>
         public bool CanReadSharedValues => Settings.IsFlagClear(L2 is null ? DisableLocalCacheRead : DisableDistributedCacheRead);
 
-        public bool IsShareable => IsEncodable && Settings.IsFlagClear(DisableDistributedCacheWrite) && (L2 is not null || Settings.IsFlagClear(DisableLocalCacheWrite));
+        /// <summary>Whether the call may replicate its value to the other servers.</summary>
+        public bool IsShareable =>
+            IsEncodable && Settings.IsFlagClear(DisableDistributedCacheWrite) && (L2 is not null || Settings.IsFlagClear(DisableLocalCacheWrite));
     }
 
-    /// <summary>An entry of the memory cache.</summary>
+    /// <summary>An entry of the memory cache. Its dependencies are the generations that its key and tags had when it was loaded.</summary>
     private abstract class LocalEntry(Dependency[] dependencies)
     {
         public Dependency[] Dependencies => dependencies;

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Microsoft.Extensions.Caching.Distributed;
+using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
@@ -55,7 +56,7 @@ internal sealed class SecondLevelCache(IDistributedCache cache)
 
     /// <summary>Writes a missing mark. Its expiration slides, so that the marks of unused tags do not accumulate.</summary>
     public Task RestoreMarkAsync(string tag, long time, TimeSpan entryLifetime) => WriteMarkAsync(
-        tag, time, tag == Generations.Wildcard ? MarkOptions : new() { SlidingExpiration = entryLifetime > MinMarkIdleTime ? entryLifetime : MinMarkIdleTime });
+        tag, time, tag == Generations.Wildcard ? MarkOptions : new() { SlidingExpiration = TimeMath.Max(entryLifetime, MinMarkIdleTime) });
 
     /// <summary>Rounds up, because Redis would round down. Readers check the exact expiration.</summary>
     private static TimeSpan RoundUpToSeconds(long ticks) => TimeSpan.FromSeconds(Math.Ceiling(TimeSpan.FromTicks(ticks).TotalSeconds));

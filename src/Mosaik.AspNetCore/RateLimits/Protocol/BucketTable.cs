@@ -22,7 +22,10 @@ internal readonly partial record struct Take(BucketKey Key, Limit Limit, int Per
 [GenerateShape]
 internal sealed partial record SavedBuckets(KeyValuePair<BucketKey, Bucket>[] Buckets);
 
-/// <summary>The state machine of all rate limits. It stores the buckets that are not full, and a query returns their count.</summary>
+/// <summary>
+/// The replicated state machine of all rate limits. A bucket holds the permits of one limit and key, and is full again at its refill time
+/// (<see cref="Bucket.End"/>). Only buckets that are not full are stored, and a query returns their count.
+/// </summary>
 /// <param name="capacity">The maximum number of buckets. When the table is full, the bucket that would refill first is evicted.</param>
 [WireName("mosaik::rate_limits")]
 internal sealed class BucketTable(int capacity = BucketTable.DefaultCapacity)

@@ -15,7 +15,12 @@ internal enum LimitKind
     Window = 1,
 }
 
-/// <summary>The definition of a rate limit. Times are in ticks.</summary>
+/// <summary>The definition of a rate limit, and pure functions that apply it to a <see cref="Bucket"/>. Times are in ticks.</summary>
+/// <remarks>
+/// A bucket needs no timer, because it stores the time at which it is full again (<c>End</c>). At 10 tokens per second, a bucket whose End
+/// is 0.5 s away lacks 5 tokens. The deficit is that number multiplied by <see cref="Period"/>, which keeps the arithmetic in integers.
+/// A window stores its newest segment in the bucket's <c>End</c> and <c>Count</c>, and its older segments in <c>Earlier</c>.
+/// </remarks>
 /// <param name="Kind">How permits are replenished.</param>
 /// <param name="Permits">The maximum number of available permits.</param>
 /// <param name="Period">The replenishment period or window length.</param>
@@ -30,15 +35,20 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
     private const long Never = long.MaxValue / 2;
 
     /// <summary>Whether the limit is valid and could ever grant this many permits.</summary>
-    public bool CanEverGrant(int permits) => Permits >= 1 && permits >= 0 && permits <= Permits && Period is >= 1 and <= MaxPeriod && Parts >= 1
-        && (Kind == LimitKind.TokenBucket || (Parts <= MaxSegments && Parts <= Period));
+    public bool CanEverGrant(int permits)
+    {
+        var hasValidRate = Permits >= 1 && Period is >= 1 and <= MaxPeriod && Parts >= 1;
+        var hasValidSegments = Kind == LimitKind.TokenBucket || (Parts <= MaxSegments && Parts <= Period);
+        return hasValidRate && hasValidSegments && permits >= 0 && permits <= Permits;
+    }
 
     /// <summary>Acquires permits if they are available. A request for zero permits succeeds if at least one is available.</summary>
     public Decision Acquire(in Bucket bucket, int permits, long now) =>
         Kind == LimitKind.TokenBucket ? AcquireTokens(bucket, permits, now) : AcquireFromWindow(bucket, permits, now);
 
-    public long GetAvailablePermits(in Bucket bucket, long now) =>
-        Kind == LimitKind.TokenBucket ? (long)((((Int128)Permits * Period) - GetTokenDeficit(bucket, now)) / Period) : Permits - CountUsedPermits(bucket, now);
+    public long GetAvailablePermits(in Bucket bucket, long now) => Kind == LimitKind.TokenBucket
+        ? (long)((((Int128)Permits * Period) - GetTokenDeficit(bucket, now)) / Period)
+        : Permits - CountUsedPermits(bucket, now);
 
     private static long CountUsedPermits(in Bucket bucket, long now)
     {
@@ -48,7 +58,7 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         return usedCount;
     }
 
-    /// <summary>Returns the number of missing tokens multiplied by the period, which avoids rounding the rate.</summary>
+    /// <summary>Returns the deficit. <c>Count</c> corrects for the rounding of <c>End</c> to a whole tick.</summary>
     private Int128 GetTokenDeficit(in Bucket bucket, long now) => bucket.End > now ? ((Int128)(bucket.End - now) * Parts) - bucket.Count : 0;
 
     private long GetRefillTicks(Int128 deficit) => (long)Int128.Min((deficit + Parts - 1) / Parts, Never / 2);
@@ -60,9 +70,10 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         if (excess > 0)
             return new Decision(bucket, now, GetRefillTicks(excess));
         if (permits == 0)
-            return new Decision(bucket, now, 0);
+            return new Decision(bucket, now, Wait: 0);
         var refillTicks = GetRefillTicks(deficit);
-        return new Decision(new Bucket(now + refillTicks, (int)Int128.Max(((Int128)refillTicks * Parts) - deficit, 0), null), now, 0);
+        var roundingError = (int)Int128.Max(((Int128)refillTicks * Parts) - deficit, 0);
+        return new Decision(new Bucket(now + refillTicks, roundingError, Earlier: null), now, Wait: 0);
     }
 
     private Decision AcquireFromWindow(in Bucket bucket, int permits, long now)
@@ -70,9 +81,13 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         var excess = CountUsedPermits(bucket, now) + Math.Max(permits, 1) - Permits;
         if (excess > 0)
         {
+            // Denied. The caller must wait until enough segments have been replenished.
             foreach (var segment in bucket.Earlier ?? [])
             {
-                if (segment.End > now && (excess -= segment.Count) <= 0)
+                if (segment.End <= now)
+                    continue;
+                excess -= segment.Count;
+                if (excess <= 0)
                     return new Decision(bucket, now, segment.End - now);
             }
 
@@ -80,14 +95,15 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         }
 
         if (permits == 0)
-            return new Decision(bucket, now, 0);
+            return new Decision(bucket, now, Wait: 0);
         if (bucket.End <= now)
-            return new Decision(new Bucket(now + Period, permits, null), now, 0);
+            return new Decision(new Bucket(now + Period, permits, Earlier: null), now, Wait: 0);
         var segmentTicks = (Period + Parts - 1) / Parts;
-        var elapsedSegments = (now - (bucket.End - Period)) / segmentTicks;
+        var newestSegmentStart = bucket.End - Period;
+        var elapsedSegments = (now - newestSegmentStart) / segmentTicks;
         if (elapsedSegments <= 0)
-            return new Decision(bucket with { Count = bucket.Count + permits }, now, 0);
-        return new Decision(new Bucket(bucket.End + (elapsedSegments * segmentTicks), permits, GetActiveSegments(bucket, now)), now, 0);
+            return new Decision(bucket with { Count = bucket.Count + permits }, now, Wait: 0);
+        return new Decision(new Bucket(bucket.End + (elapsedSegments * segmentTicks), permits, GetActiveSegments(bucket, now)), now, Wait: 0);
     }
 
     private static Segment[] GetActiveSegments(in Bucket bucket, long now) =>
