@@ -4,12 +4,15 @@ using Mosaik.Quic.Streams;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Connects a <see cref="QuicStream"/> to the protocol core. Tracks the pending read and write, and how each direction closed.
+/// Implements the asynchronous reads and writes of a <see cref="QuicStream"/> on top of the <em>core</em>, the connection's synchronous
+/// protocol state machine.
 /// </summary>
 /// <remarks>
-/// The methods that <see cref="QuicStream"/> calls are safe on any thread. All other members require the <see cref="DriverLock"/>. A read or
-/// write that completes synchronously does not need an operation object. Bytes are copied directly between the caller's memory and the
-/// core's buffers, even when another thread runs the operation.
+/// <para>The core is guarded by the event loop's <see cref="DriverLock"/>. The methods that <see cref="QuicStream"/> calls are safe on any
+/// thread. All other members require the lock.</para>
+/// <para>If the lock is free, a read or write runs on the calling thread. If the lock is held, the request is stored in a reusable,
+/// awaitable <em>operation</em> and posted to the event loop. A request that lacks data or buffer space also waits as an operation, until
+/// OnReadable or OnWritable retries it. Bytes are always copied directly between the caller's memory and the core's buffers.</para>
 /// </remarks>
 internal sealed class StreamDriver
 {
@@ -58,8 +61,7 @@ internal sealed class StreamDriver
 
     public ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
-        if (!CanRead)
-            throw new InvalidOperationException("An outgoing unidirectional stream cannot be read.");
+        ThrowIfNotReadable();
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<int>(cancellationToken);
         if (destination.IsEmpty)
@@ -71,11 +73,13 @@ internal sealed class StreamDriver
         if (_eventLoop.TryEnter())
         {
             var isTurnPending = _eventLoop.IsTurnPending; // whether another thread is already due to run the event loop
+            bool isDone;
             int bytesRead;
             QuicException? error;
             try
             {
-                if (TryRead(destination.Span, out bytesRead, out error))
+                isDone = TryRead(destination.Span, out bytesRead, out error);
+                if (isDone)
                 {
                     Volatile.Write(ref _isReading, 0);
                 }
@@ -84,7 +88,6 @@ internal sealed class StreamDriver
                     operation ??= _readOperation = new ReadOperation(this);
                     operation.Initialize(destination, cancellationToken);
                     operation.BeginWaiting();
-                    bytesRead = -1;
                 }
             }
             finally
@@ -92,10 +95,8 @@ internal sealed class StreamDriver
                 _eventLoop.LeaveAfterRead(isTurnPending);
             }
 
-            if (error is not null)
-                return ValueTask.FromException<int>(error);
-            if (bytesRead >= 0)
-                return new ValueTask<int>(bytesRead);
+            if (isDone)
+                return error is null ? new ValueTask<int>(bytesRead) : ValueTask.FromException<int>(error);
         }
         else
         {
@@ -104,8 +105,7 @@ internal sealed class StreamDriver
             _eventLoop.Post(operation);
         }
 
-        // The read is pending (bytesRead is -1) or was posted, so the operation exists. Get its task first, because it may complete at any
-        // moment.
+        // The operation is now waiting or posted. Get its task first, because the operation may complete at any moment.
         var task = operation!.Task;
         operation.RegisterCancellation();
         return task;
@@ -113,8 +113,7 @@ internal sealed class StreamDriver
 
     public ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool completeWrites, CancellationToken cancellationToken)
     {
-        if (!CanWrite)
-            throw new InvalidOperationException("An incoming unidirectional stream cannot be written to.");
+        ThrowIfNotWritable();
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         if (Interlocked.Exchange(ref _isWriting, 1) != 0)
@@ -178,8 +177,7 @@ internal sealed class StreamDriver
 
     public void StopSending(ulong code)
     {
-        if (!CanRead)
-            throw new InvalidOperationException("An outgoing unidirectional stream cannot be read.");
+        ThrowIfNotReadable();
         ValidateErrorCode(code);
         _eventLoop.Run(static state => state.Stream.AbortRead(state.Code), (Stream: this, Code: code));
     }
@@ -301,7 +299,8 @@ internal sealed class StreamDriver
         if (_finalReadResult.Status != StreamStatus.Open || _connection.ClosedError is not null)
             return;
         // If the peer has already reset the stream, later reads report that reset instead of the local abort.
-        _finalReadResult = Core.Read(Id, []) is { Status: StreamStatus.Aborted } reset ? reset : new StreamResult(StreamStatus.AlreadyClosed);
+        var peeked = Core.Read(Id, []);
+        _finalReadResult = peeked.Status == StreamStatus.Aborted ? peeked : new StreamResult(StreamStatus.AlreadyClosed);
         Core.StopSending(Id, code);
         OnReadable();
     }
@@ -311,6 +310,12 @@ internal sealed class StreamDriver
 
     private QuicException CreateAlreadyClosedError() => new(QuicErrorKind.StreamEnded,
         $"This direction of stream {Id} is already closed.");
+
+    private void ThrowIfNotReadable()
+    {
+        if (!CanRead)
+            throw new InvalidOperationException("An outgoing unidirectional stream cannot be read.");
+    }
 
     private void ThrowIfNotWritable()
     {

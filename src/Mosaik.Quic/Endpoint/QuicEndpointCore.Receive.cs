@@ -7,7 +7,9 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Endpoint;
 
-// Routes received datagrams to existing connections and accepts new connections.
+// Routes each received datagram to a connection by its destination connection id. If the id is unknown, an Initial packet may start a new
+// connection: HandleFirstInitial checks the endpoint's limits, validates the client's address, test-decrypts the packet, and only then
+// creates the connection. The TryQueue methods reply to a datagram without creating a connection.
 internal sealed partial class QuicEndpointCore
 {
     /// <summary>The minimum destination id length in a client's first Initial packet (RFC 9000 §7.2).</summary>
@@ -86,11 +88,11 @@ internal sealed partial class QuicEndpointCore
         out QuicConnectionCore? connection)
     {
         connection = null;
-        if (AcceptedAlpn.Count == 0 || datagram.Length < PacketHeader.MinInitialDatagramSize
-            || header.DestinationConnectionId.Length < MinFirstDestinationLength || !header.HasSample)
-        {
+        var acceptsConnections = AcceptedAlpn.Count > 0;
+        if (!acceptsConnections || datagram.Length < PacketHeader.MinInitialDatagramSize)
             return DatagramOutcome.Dropped;
-        }
+        if (header.DestinationConnectionId.Length < MinFirstDestinationLength || !header.HasSample)
+            return DatagramOutcome.Dropped;
         if (UnfinishedHandshakeCount >= _settings.MaxUnfinishedHandshakes)
         {
             Statistics.HandshakesDropped++;
@@ -121,7 +123,7 @@ internal sealed partial class QuicEndpointCore
                 return TryQueueRetry(now, path, header);
         }
 
-        // Source addresses can be spoofed, so only validated addresses count toward the per-source limit.
+        // Limit the handshakes per source (an IPv4 address or IPv6 /64 prefix). Only validated addresses count, because others can be spoofed.
         SourceKey? source = isValidatedByNewToken || retrySource is not null ? SourceKey.FromAddress(path.Remote.Address) : null;
         if (source is { } validatedSource && IsSourceAtLimit(validatedSource))
         {
@@ -151,16 +153,21 @@ internal sealed partial class QuicEndpointCore
             connection = null;
             return DatagramOutcome.Dropped;
         }
+        RegisterIncomingHandshake(connection, header.DestinationConnectionId, source);
+        return DatagramOutcome.Accepted;
+    }
+
+    private void RegisterIncomingHandshake(QuicConnectionCore connection, in ConnectionId clientChosenId, SourceKey? source)
+    {
         Register(connection);
-        connection.Bookkeeping.FirstDestination = header.DestinationConnectionId;
-        _byClientChosenConnectionId.Add(header.DestinationConnectionId, connection);
+        connection.Bookkeeping.FirstDestination = clientChosenId;
+        _byClientChosenConnectionId.Add(clientChosenId, connection);
         connection.Bookkeeping.IsUnfinishedHandshake = true;
         connection.Bookkeeping.Source = source;
         UnfinishedHandshakeCount++;
         if (source is { } sourceKey)
             _handshakeCountBySource[sourceKey] = _handshakeCountBySource.GetValueOrDefault(sourceKey) + 1;
         Statistics.IncomingHandshakesStarted++;
-        return DatagramOutcome.Accepted;
     }
 
     /// <summary>Checks whether a packet decrypts with these keys, without modifying it.</summary>
@@ -177,8 +184,8 @@ internal sealed partial class QuicEndpointCore
                 return false;
             }
             var headerLength = numberOffset + numberLength;
-            return keys.TryOpen(
-                PacketNumber.Decode(truncatedNumber, numberLength, null), bytes[..headerLength], bytes[headerLength..]);
+            var packetNumber = PacketNumber.Decode(truncatedNumber, numberLength, largestReceived: null);
+            return keys.TryOpen(packetNumber, bytes[..headerLength], bytes[headerLength..]);
         }
         finally
         {

@@ -5,7 +5,8 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Endpoint;
 
-// Stateless replies. Each is smaller than the datagram that triggered it, and the queue is bounded.
+// Replies to datagrams that belong to no connection: stateless reset, Version Negotiation, Retry and CONNECTION_CLOSE. Each reply is smaller
+// than the datagram that triggered it, and waits in a bounded queue until PollTransmit takes it.
 internal sealed partial class QuicEndpointCore
 {
     /// <summary>The maximum size of a stateless reset, chosen to resemble a small ordinary packet.</summary>
@@ -27,7 +28,7 @@ internal sealed partial class QuicEndpointCore
 
     private readonly Queue<(PathAddress Path, byte[] Bytes)> _replies = new();
     private TimeSpan? _lastResetAt;
-    private TimeSpan _negotiationBucketFullAt;
+    private TimeSpan _negotiationBucketFullAt; // the token bucket's only state: taking a token delays this time by one interval
 
     /// <summary>Queues a datagram of another protocol, or drops it if the queue is full.</summary>
     public void SendNonQuic(in PathAddress path, byte[] datagram)
@@ -59,7 +60,7 @@ internal sealed partial class QuicEndpointCore
         _lastResetAt = now;
         var reset = new byte[length];
         _random.Fill(reset.AsSpan(0, length - StatelessResetToken.Length));
-        reset[0] = (byte)((reset[0] & 0x3f) | PacketHeader.FixedBit);
+        reset[0] = (byte)((reset[0] & 0x3f) | PacketHeader.FixedBit); // the top bits 01 imitate a short header
         StatelessResetToken.Create(_settings.StatelessResetKey.Span, id)
             .CopyTo(reset.AsSpan(length - StatelessResetToken.Length));
         _replies.Enqueue((path, reset));
@@ -70,11 +71,11 @@ internal sealed partial class QuicEndpointCore
     private DatagramOutcome TryQueueVersionNegotiation(
         TimeSpan now, in PathAddress path, ReadOnlySpan<byte> datagram, in PacketHeader header)
     {
-        if (datagram.Length < PacketHeader.MinInitialDatagramSize || AcceptedAlpn.Count == 0 || _replies.Count >= MaxQueuedReplies
-            || _negotiationBucketFullAt >= now + MaxNegotiationBurst * NegotiationInterval)
-        {
+        if (datagram.Length < PacketHeader.MinInitialDatagramSize || AcceptedAlpn.Count == 0 || _replies.Count >= MaxQueuedReplies)
             return DatagramOutcome.Dropped;
-        }
+        var isBucketEmpty = _negotiationBucketFullAt >= now + MaxNegotiationBurst * NegotiationInterval;
+        if (isBucketEmpty)
+            return DatagramOutcome.Dropped;
         _negotiationBucketFullAt = (_negotiationBucketFullAt > now ? _negotiationBucketFullAt : now) + NegotiationInterval;
         ReadOnlySpan<uint> versions = [PacketHeader.Version1];
         var destination = datagram.Slice(header.SourceIdRange.Offset, header.SourceIdRange.Length);
@@ -93,8 +94,8 @@ internal sealed partial class QuicEndpointCore
             return DatagramOutcome.Dropped;
         var source = ConnectionId.FromUInt64(_random.NextUInt64());
         Span<byte> token = stackalloc byte[RetryToken.MaxLength];
-        token = token[..RetryToken.Write(
-            _addressValidationKey, now, path.Remote, header.DestinationConnectionId, source, token)];
+        var tokenLength = RetryToken.Write(_addressValidationKey, now, path.Remote, header.DestinationConnectionId, source, token);
+        token = token[..tokenLength];
         const int BufferLength = 7 + 2 * ConnectionId.MaxLength + RetryToken.MaxLength + RetryIntegrityTag.Length;
         Span<byte> packet = stackalloc byte[BufferLength];
         var length = PacketHeaderWriter.WriteRetry(packet, header.SourceConnectionId, source, token);
@@ -120,12 +121,12 @@ internal sealed partial class QuicEndpointCore
             Span<byte> packet = stackalloc byte[BufferLength];
             var layout = PacketHeaderWriter.WriteLong(
                 packet, PacketType.Initial, header.SourceConnectionId, ConnectionId.FromUInt64(_random.NextUInt64()),
-                default, LengthSize, 0, 1);
+                token: default, LengthSize, packetNumber: 0, packetNumberLength: 1);
             var writer = new FrameWriter(packet[layout.HeaderLength..^PacketProtection.TagLength]);
-            writer.TryWriteConnectionClose((ulong)error, 0, default);
+            writer.TryWriteConnectionClose((ulong)error, triggeringFrameType: 0, reason: default);
             var length = layout.HeaderLength + writer.BytesWritten + PacketProtection.TagLength;
             PacketHeaderWriter.PatchLength(packet, layout, length);
-            PacketProtection.Seal(serverKeys, packet[..length], layout.PacketNumberOffset, layout.PacketNumberLength, 0);
+            PacketProtection.Seal(serverKeys, packet[..length], layout.PacketNumberOffset, layout.PacketNumberLength, packetNumber: 0);
             _replies.Enqueue((path, packet[..length].ToArray()));
         }
         Statistics.ConnectionsRefused++;

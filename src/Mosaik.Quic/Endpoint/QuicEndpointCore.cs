@@ -10,14 +10,14 @@ namespace Mosaik.Quic.Endpoint;
 /// <remarks>
 /// <para>A datagram is routed by its destination connection id. This is either an id that the endpoint issued (eight random bytes) or the
 /// id that a client chose for its first Initial packet. The client's id stays routable for the connection's lifetime, because iroh (Rust)
-/// clients send a copy of every Initial packet over several address pairs.</para> <para>A datagram with an unknown id starts a connection
-/// if it is an Initial packet of at least 1200 bytes and the endpoint's limits allow it. Otherwise it may be a peer's stateless reset, or
-/// it may trigger a stateless reply: Version Negotiation, Retry under load, CONNECTION_REFUSED when the accept queue is full, or a
-/// stateless reset.</para> <para>A connection queues itself when it may have work. When it has nothing more to send, its deadline is
-/// updated in the timer heap, so idle connections cost no CPU time.</para> <para>In each event loop iteration, call
-/// <see cref="HandleDatagram"/>, <see cref="HandleTimeouts"/> and any connection operations. Then call <see cref="PollTransmit"/> and
-/// <see cref="TryPollEvent"/> until both return false (events may produce more output), and wait until <see cref="NextTimeout"/>. Call
-/// <see cref="ReleaseAcceptSlot"/> when the application accepts a connection. Not thread-safe.</para>
+/// clients send a copy of every Initial packet over several address pairs. A datagram with an unknown id may start a connection or trigger
+/// a stateless reply.</para>
+/// <para>A connection queues itself when it may have something to send. When it has nothing more to send, its deadline is updated in the
+/// timer heap, so idle connections cost no CPU time. The endpoint keeps its own state about a connection, such as which queues and counters
+/// include it, in the connection's Bookkeeping field.</para>
+/// <para>In each event loop iteration, call <see cref="HandleDatagram"/>, <see cref="HandleTimeouts"/> and any connection operations. Then
+/// call <see cref="PollTransmit"/> and <see cref="TryPollEvent"/> until both return false (events may produce more output), and wait until
+/// <see cref="NextTimeout"/>. Call <see cref="ReleaseAcceptSlot"/> when the application accepts a connection. Not thread-safe.</para>
 /// </remarks>
 internal sealed partial class QuicEndpointCore : IConnectionOwner
 {
@@ -140,7 +140,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             {
                 // Round robin: other connections send before this connection's next batch.
                 Requeue(connection);
-                _preferHandshake = connection.IsHandshakeComplete;
+                _preferHandshake = connection.IsHandshakeComplete; // established connections and handshakes take turns
                 _lastSender = connection;
                 return true;
             }
@@ -164,7 +164,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         {
             var connection = _timers.EarliestConnection;
             // The connection reenters the heap only after it has sent its output, so no deadline is handled twice.
-            _timers.SetDeadline(connection, null);
+            _timers.SetDeadline(connection, deadline: null);
             connection.HandleTimeout(now);
         }
     }
@@ -260,14 +260,14 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
             _timers.SetDeadline(connection, connection.NextTimeout);
     }
 
+    /// <summary>Stops counting an incoming handshake once it has ended. If it succeeded, the connection now counts as awaiting accept.</summary>
     private void UpdateHandshakeCounts(QuicConnectionCore connection)
     {
         ref var bookkeeping = ref connection.Bookkeeping;
-        if (!bookkeeping.IsUnfinishedHandshake
-            || connection is { IsHandshakeComplete: false, State: ConnectionState.Handshaking })
-        {
+        if (!bookkeeping.IsUnfinishedHandshake)
             return;
-        }
+        if (connection is { IsHandshakeComplete: false, State: ConnectionState.Handshaking })
+            return;
         bookkeeping.IsUnfinishedHandshake = false;
         UnfinishedHandshakeCount--;
         if (bookkeeping.Source is { } source && --_handshakeCountBySource[source] == 0)
@@ -290,7 +290,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         var isOverBudget = _bufferedBytes > _settings.ReceiveBudget;
         SetWithholdingCredit(connection, isOverBudget && (long)bufferedBytes > _settings.ReceiveBudget / _connectionsByNumber.Count);
         while (!isOverBudget && _creditWithholdingConnections.Count > 0)
-            SetWithholdingCredit(_creditWithholdingConnections[^1], false);
+            SetWithholdingCredit(_creditWithholdingConnections[^1], isWithholding: false);
     }
 
     private void SetWithholdingCredit(QuicConnectionCore connection, bool isWithholding)
@@ -312,7 +312,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     private void Remove(QuicConnectionCore connection)
     {
         connection.Bookkeeping.IsRegistered = false;
-        _timers.SetDeadline(connection, null);
+        _timers.SetDeadline(connection, deadline: null);
         _connectionsByNumber.Remove(connection.Id);
         connection.RetireIds();
         if (!connection.Bookkeeping.FirstDestination.IsEmpty)

@@ -27,7 +27,7 @@ internal sealed class CandidatePath(PathAddress address, bool isRequested)
     /// <summary>Whether the application requested this address.</summary>
     public bool IsRequested { get; } = isRequested;
 
-    /// <summary>Whether a response from the address is expected.</summary>
+    /// <summary>Whether packets from the address are accepted, because the application requested it or a challenge was sent to it.</summary>
     public bool ExpectsResponse { get; private set; } = isRequested;
 
     /// <summary>When the next challenge is due or the attempt fails; null before <see cref="BeginValidation"/>.</summary>
@@ -48,7 +48,7 @@ internal sealed class CandidatePath(PathAddress address, bool isRequested)
     public bool TryTakeChallenge(TimeSpan now, RandomSource random, out ulong data, out int size)
     {
         (data, size) = (0, 0);
-        if (!(now >= NextTimeout) || _challengeCount == MaxChallenges)
+        if (NextTimeout is not { } dueAt || now < dueAt || _challengeCount == MaxChallenges)
             return false;
         data = random.NextUInt64();
         size = (int)Math.Min(PathState.MinDatagramSize, _allowance ?? long.MaxValue);
@@ -73,7 +73,9 @@ internal sealed class CandidatePath(PathAddress address, bool isRequested)
             roundTrip = now - _challenges[i].SentAt;
             if (_challenges[i].Size == PathState.MinDatagramSize)
                 return true;
-            (_allowance, _challengeCount) = (null, 0);
+            // The address responded, which lifts the amplification limit. Start again with full-size challenges, to validate the MTU.
+            _allowance = null;
+            _challengeCount = 0;
             BeginValidation(now, roundTrip * 3);
             return false;
         }

@@ -76,7 +76,7 @@ internal sealed class LocalConnectionIds
             ref var entry = ref _entries[i];
             if (!entry.MustSend)
                 continue;
-            if (!writer.TryWriteNewConnectionId(entry.Sequence, 0, entry.Id, entry.Token.Bytes, _pathId))
+            if (!writer.TryWriteNewConnectionId(entry.Sequence, retirePriorTo: 0, entry.Id, entry.Token.Bytes, _pathId))
                 return;
             sentFrames.Add(new SentFrame(SentFrameKind.NewConnectionId, entry.Sequence, _pathId));
             entry.MustSend = false;

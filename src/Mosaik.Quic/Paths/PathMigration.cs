@@ -57,7 +57,8 @@ internal sealed class PathMigration(PathState initialPath, RandomSource random, 
         Current = _previousPath is not null && to.IsSamePath(_previousPath.Address) && now - _migratedAt < StateRetention
             ? _previousPath
             : new PathState(to, isValidated: true, random, new RttEstimator(roundTrip), createCongestionController(PathState.MinDatagramSize));
-        (_previousPath, _migratedAt) = (oldPath, now);
+        _previousPath = oldPath;
+        _migratedAt = now;
     }
 
     /// <summary>Follows the source address of the newest non-probing packet. Returns true if the path changed.</summary>
@@ -75,9 +76,10 @@ internal sealed class PathMigration(PathState initialPath, RandomSource random, 
         // If the peer migrates again before validation completes, follow it but keep the original fallback.
         var oldPath = Fallback ?? Current;
         var sameHost = to.HasSameHost(oldPath.Address);
+        var hasSamePeerAddress = to == oldPath.Address; // unlike IsSamePath, == ignores our local address
         Current = new PathState(
             to,
-            isValidated: oldPath.IsValidated && to == oldPath.Address,   // == ignores our local address, so only that has changed
+            isValidated: oldPath.IsValidated && hasSamePeerAddress,
             random,
             sameHost ? oldPath.Rtt : new RttEstimator(),
             sameHost ? oldPath.Congestion : createCongestionController(PathState.MinDatagramSize));

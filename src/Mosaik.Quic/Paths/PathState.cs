@@ -60,7 +60,7 @@ internal sealed class PathState(
     public bool HasPendingChallenge { get; private set; }
 
     /// <summary>When <see cref="OnTimeout"/> must be called, or null.</summary>
-    public TimeSpan? NextTimeout => IsValidating ? (_nextChallengeAt < _validationDeadline ? _nextChallengeAt : _validationDeadline) : null;
+    public TimeSpan? NextTimeout => IsValidating ? TimeSpan.FromTicks(Math.Min(_nextChallengeAt.Ticks, _validationDeadline.Ticks)) : null;
 
     /// <summary>Increases the send allowance for a received datagram that contains at least one packet of this connection.</summary>
     public void OnDatagramReceived(int bytes) => _bytesReceived += bytes;

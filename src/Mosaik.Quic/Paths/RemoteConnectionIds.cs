@@ -7,13 +7,13 @@ namespace Mosaik.Quic.Paths;
 
 /// <summary>The connection ids that the peer has issued, and their pending retirements (RFC 9000 §5.1.1–5.1.2).</summary>
 /// <remarks>
-/// <para>Ids are used in sequence number order. An id is retired on arrival if an id with a higher sequence number has already been used.
-/// For a NEW_CONNECTION_ID frame, the id is stored first, then retire_prior_to is applied, and finally the limits are checked. Exceeding
+/// <para>Outgoing packets carry the <em>current</em> id. The other ids are <em>spares</em>, which are used in sequence number order. Each
+/// remote address needs a different id, so that observers cannot link the paths (RFC 9000 §9.5). <see cref="TryReserve"/> therefore
+/// <em>reserves</em> a spare for an address, and <see cref="TryMigrate"/> makes that spare the current id.</para>
+/// <para>Retiring an id queues a RETIRE_CONNECTION_ID frame, which is tracked until the peer acknowledges it. Exceeding
 /// <see cref="MaxActiveIds"/> stored ids or <see cref="MaxRetirements"/> unacknowledged retirements causes CONNECTION_ID_LIMIT_ERROR
-/// (CVE-2024-22189).</para> <para>Each remote address uses a different id, so that observers cannot link the paths (RFC 9000 §9.5).
-/// <see cref="TryReserve"/> reserves an id for an address, and <see cref="TryMigrate"/> makes that id the current id.</para> <para>Call
-/// <see cref="SetInitial"/> and <see cref="SetInitialResetToken"/> only during the handshake. <see cref="OnNewConnectionId"/> may change
-/// <see cref="Current"/>.</para>
+/// (CVE-2024-22189).</para>
+/// <para>Call <see cref="SetInitial"/> and <see cref="SetInitialResetToken"/> only during the handshake.</para>
 /// </remarks>
 internal sealed class RemoteConnectionIds
 {
@@ -75,7 +75,7 @@ internal sealed class RemoteConnectionIds
             _current = _current with { Token = new StatelessResetToken(token) };
     }
 
-    /// <summary>Handles a NEW_CONNECTION_ID frame.</summary>
+    /// <summary>Handles NEW_CONNECTION_ID: stores the id, applies retire_prior_to (which may replace the current id), and checks the limits.</summary>
     /// <returns>The error with which to close the connection, or null.</returns>
     public QuicError? OnNewConnectionId(ulong sequence, ulong retirePriorTo, in ConnectionId id, ReadOnlySpan<byte> resetToken)
     {
@@ -83,9 +83,12 @@ internal sealed class RemoteConnectionIds
             return QuicError.ProtocolViolation;
         if (retirePriorTo > sequence || id.IsEmpty || resetToken.Length != StatelessResetToken.Length)
             return QuicError.FrameEncodingError;
-        var newEntry = new Entry(sequence, id, new StatelessResetToken(resetToken), null);
-        if (Current.IsEmpty)
-            (_current, _highestUsedSequence) = (newEntry, sequence);
+        var newEntry = new Entry(sequence, id, new StatelessResetToken(resetToken), ReservedAddress: null);
+        if (Current.IsEmpty) // the first id of an additional path
+        {
+            _current = newEntry;
+            _highestUsedSequence = sequence;
+        }
         var isKnown = sequence == CurrentSequence;
         if (AreConflicting(_current, newEntry))
             return QuicError.ProtocolViolation;
@@ -96,6 +99,7 @@ internal sealed class RemoteConnectionIds
                 return QuicError.ProtocolViolation;
         }
 
+        // A late id is retired on arrival if the peer has already requested that, or if this id or a later one has already been used.
         var isObsolete = !isKnown && (sequence < _retirePriorTo || sequence <= _highestUsedSequence);
         if (!isKnown && !isObsolete)
             Insert(newEntry);
@@ -112,7 +116,7 @@ internal sealed class RemoteConnectionIds
     /// <summary>Retires the current id and uses the next one, if there is one.</summary>
     public bool TrySwitch()
     {
-        var next = FindSpareIndex(null);
+        var next = FindSpareIndex(address: null);
         if (next < 0 || _retirements.Count >= MaxLocalRetirements)
             return false;
         Retire(_current.Sequence);
@@ -226,7 +230,8 @@ internal sealed class RemoteConnectionIds
     private static bool AreConflicting(in Entry existingEntry, in Entry newEntry)
     {
         var sameNumber = existingEntry.Sequence == newEntry.Sequence;
-        return sameNumber != (existingEntry.Id == newEntry.Id) || (sameNumber && existingEntry.Token is { } token && !token.Equals(newEntry.Token.GetValueOrDefault()));
+        return sameNumber != (existingEntry.Id == newEntry.Id)
+            || (sameNumber && existingEntry.Token is { } token && !token.Equals(newEntry.Token.GetValueOrDefault()));
     }
 
     private void Insert(in Entry entry)
@@ -272,7 +277,7 @@ internal sealed class RemoteConnectionIds
         while (_spares.Count > 0 && _spares[0].Sequence < _retirePriorTo)
             Retire(TakeSpare(0).Sequence);
         if (shouldReplaceCurrent)
-            _current = TakeSpare(Math.Max(0, FindSpareIndex(null)));
+            _current = TakeSpare(Math.Max(0, FindSpareIndex(address: null))); // the first unreserved spare, or else the first spare
     }
 
     private void Retire(ulong sequence)

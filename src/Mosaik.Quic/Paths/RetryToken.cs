@@ -39,7 +39,8 @@ internal static class RetryToken
 
     public const int MaxLength = HeaderLength + ConnectionId.MaxLength + (2 * MacLength);
 
-    private const int HeaderLength = 8 + 1;
+    private const int IdLengthOffset = sizeof(long); // after the expiration time
+    private const int HeaderLength = IdLengthOffset + 1;
     private const int MacLength = 16;
     private const int AddressLength = 16 + 2;
 
@@ -53,10 +54,11 @@ internal static class RetryToken
         Span<byte> destination)
     {
         BinaryPrimitives.WriteInt64BigEndian(destination, (now + Lifetime).Ticks);
-        destination[8] = (byte)originalDestination.Length;
+        destination[IdLengthOffset] = (byte)originalDestination.Length;
         var length = HeaderLength + originalDestination.CopyTo(destination[HeaderLength..]);
         ReadOnlySpan<byte> content = destination[..length];
-        ComputeMac(key, content, null, retrySource, destination.Slice(length, MacLength));
+        // Two MACs let Validate distinguish a token that is not ours from our token sent from another address.
+        ComputeMac(key, content, client: null, retrySource, destination.Slice(length, MacLength));
         ComputeMac(key, content, client, retrySource, destination.Slice(length + MacLength, MacLength));
         return length + (2 * MacLength);
     }
@@ -71,14 +73,14 @@ internal static class RetryToken
         out ConnectionId originalDestination)
     {
         originalDestination = ConnectionId.Empty;
-        if (retrySource.Length != ConnectionId.LocalLength || token.Length < HeaderLength || token[8] > ConnectionId.MaxLength
-            || token.Length != HeaderLength + token[8] + (2 * MacLength))
-        {
+        if (retrySource.Length != ConnectionId.LocalLength || token.Length < HeaderLength)
             return RetryTokenStatus.Unknown;
-        }
+        var idLength = token[IdLengthOffset];
+        if (idLength > ConnectionId.MaxLength || token.Length != HeaderLength + idLength + (2 * MacLength))
+            return RetryTokenStatus.Unknown;
         var content = token[..^(2 * MacLength)];
         Span<byte> mac = stackalloc byte[MacLength];
-        ComputeMac(key, content, null, retrySource, mac);
+        ComputeMac(key, content, client: null, retrySource, mac);
         if (!CryptographicOperations.FixedTimeEquals(mac, token.Slice(content.Length, MacLength))
             || now.Ticks >= BinaryPrimitives.ReadInt64BigEndian(content))
         {

@@ -22,8 +22,8 @@ internal sealed class AckPolicy(PacketSpaceId space)
     public const int AckElicitingByteThreshold = 1200;
 
     /// <summary>
-    /// After this many packets without a gap or a congestion mark, the sender's window is unlikely to be minimal, and the byte threshold doubles
-    /// to two full packets. The ACK for a request of about 1 KB can then wait for a response that needs an fsync.
+    /// After this many packets without a gap or a congestion mark, the sender's window is unlikely to be minimal, so the byte threshold
+    /// doubles. The ACK for a request of about 1 KB can then share a packet with the response, even if an fsync delays that response.
     /// </summary>
     public const int UncongestedPacketCount = 64;
 
@@ -73,16 +73,17 @@ internal sealed class AckPolicy(PacketSpaceId space)
 
         _pendingAckElicitingCount++;
         _unacknowledgedBytes += size;
-        if (!_delaysAcks || !inOrder || congestionExperienced || now - _lastAckElicitingAt >= IdleThreshold)
+        var followsIdlePeriod = _lastAckElicitingAt is { } previousAt && now - previousAt >= IdleThreshold;
+        if (!_delaysAcks || !inOrder || congestionExperienced || followsIdlePeriod)
             _isImmediateAckDue = true;
         _lastAckElicitingAt = now;
         Deadline ??= now + MaxAckDelay;
     }
 
     /// <summary>Whether an ACK must be sent now, even in a packet of its own.</summary>
-    public bool IsDue(TimeSpan now) =>
-        IsPending && (_isImmediateAckDue || now >= Deadline
-            || (_pendingAckElicitingCount >= AckElicitingThreshold && _unacknowledgedBytes >= ByteThreshold));
+    public bool IsDue(TimeSpan now) => IsPending && (_isImmediateAckDue || now >= Deadline || AreThresholdsReached);
+
+    private bool AreThresholdsReached => _pendingAckElicitingCount >= AckElicitingThreshold && _unacknowledgedBytes >= ByteThreshold;
 
     /// <summary>Returns the time since the highest-numbered packet arrived, which is the unscaled value of the ACK Delay field.</summary>
     public TimeSpan GetAckDelay(TimeSpan now) =>

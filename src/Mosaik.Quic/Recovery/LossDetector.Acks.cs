@@ -3,21 +3,27 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Recovery;
 
-// Processes ACK frames and detects losses. A packet was sent on the current path if it references the current congestion controller.
+// Processes an ACK frame in three steps: BeginAck, ProcessAckRange for each range, and EndAck, which also detects losses. Besides reducing
+// the congestion window, losses are tracked in three ways:
+// - A loss run is a series of lost packets with no acknowledged packet between them. A long run means persistent congestion.
+// - A loss is spurious if the packet is acknowledged after all. A window reduction is undone if all its losses were spurious.
+// - A large packet has more than 1200 bytes. Losing such packets in several round trips suggests that the path MTU has shrunk.
 internal sealed partial class LossDetector
 {
     private readonly SpuriousLossDetector _spuriousLosses = new();
-    private PacketSpace? _ackSpace;          // set between BeginAck and EndAck
+
+    // The following fields describe the ACK frame being processed, from BeginAck to EndAck.
+    private PacketSpace? _ackSpace;
     private ulong _ackLargest;
     private ulong _ackDelayField;
-    private ulong _ackRangeLimit;                 // ranges must end below this number
+    private ulong _ackRangeLimit;        // the next range must end below this number
     private bool _hasNewlyAcked;
     private bool _includesAckEliciting;
-    private ulong _ackedEcnCount;              // acknowledged packets that were sent with an ECN mark
-    private bool _hasAckedEcnOnPath;              // whether any such packet was sent on the current path
-    private long _ackedBytes;                // bytes that may grow the congestion window
-    private TimeSpan? _ackLargestSentAt;     // when the largest acknowledged packet was sent, if it is newly acknowledged
-    private TimeSpan? _ackNewestSentAt;      // send time of this path's newest acknowledged packet
+    private ulong _ackedEcnCount;        // acknowledged packets that were sent with an ECN mark
+    private bool _hasAckedEcnOnPath;     // whether any such packet was sent on the current path
+    private long _ackedBytes;            // bytes that may grow the congestion window
+    private TimeSpan? _ackLargestSentAt; // when the largest acknowledged packet was sent, if it is newly acknowledged
+    private TimeSpan? _ackNewestSentAt;  // when the current path's newest acknowledged packet was sent
 
     /// <summary>Starts processing an ACK frame. After an error, the caller must close the connection.</summary>
     public QuicError? BeginAck(PacketSpaceId space, ulong largest, ulong ackDelay)
@@ -99,20 +105,27 @@ internal sealed partial class LossDetector
         SetTimer(now);
     }
 
+    /// <summary>Handles the frame's ECN counts. Returns true if they reduced the congestion window.</summary>
     private bool OnEcnCounts(TimeSpan now, PacketSpace packetSpace, in EcnCounts counts)
     {
+        var previous = packetSpace.PeerEcnCounts;
         var isCongested = Congestion.Ecn.OnAcknowledged(
             _ackedEcnCount, _hasAckedEcnOnPath, packetSpace.EcnMarkedPacketCount,
-            (packetSpace.PeerEcnCounts.Ect0, packetSpace.PeerEcnCounts.Ect1, packetSpace.PeerEcnCounts.CongestionExperienced), (counts.Ect0, counts.Ect1, counts.CongestionExperienced));
+            (previous.Ect0, previous.Ect1, previous.CongestionExperienced), (counts.Ect0, counts.Ect1, counts.CongestionExperienced));
         packetSpace.PeerEcnCounts = counts;
-        // An ECN congestion mark is handled like a loss of 0 bytes.
-        if (!isCongested || _ackNewestSentAt is not { } sentAt || !Congestion.OnLost(now, sentAt, 0))
+        if (!isCongested || _ackNewestSentAt is not { } sentAt)
+            return false;
+        var wasWindowReduced = Congestion.OnLost(now, sentAt, bytes: 0); // a congestion mark is handled like a loss
+        if (!wasWindowReduced)
             return false;
         // ECN marks caused this reduction, so spurious losses in the same round must not undo it.
         _spuriousLosses.Clear();
         Congestion.ConfirmReduction();
         return true;
     }
+
+    // Each path has its own congestion controller, so the controller identifies the path.
+    private bool WasSentOnCurrentPath(in SentPacket packet) => ReferenceEquals(packet.Congestion, Congestion);
 
     private void OnPacketAcknowledged(PacketSpace packetSpace, ulong packetNumber)
     {
@@ -121,7 +134,7 @@ internal sealed partial class LossDetector
         _includesAckEliciting |= packet.IsAckEliciting;
         if (packet.IsEcnMarked)
             _ackedEcnCount++;
-        if (ReferenceEquals(packet.Congestion, Congestion))
+        if (WasSentOnCurrentPath(in packet))
         {
             _hasAckedEcnOnPath |= packet.IsEcnMarked;
             if (packetNumber == _ackLargest)
@@ -134,7 +147,7 @@ internal sealed partial class LossDetector
                 LargePacketLossRounds = 0;
         }
         RemoveFromFlight(in packet);
-        // All older packets are resolved, so this ACK ends the run of consecutive losses that would indicate persistent congestion.
+        // If this is the oldest outstanding packet, it follows the packets lost so far and ends their loss run.
         if (packetNumber == packetSpace.Sent.FirstNumber)
             packetSpace.LossRun.Reset();
         _handler.OnFramesAcknowledged(packetSpace.Id, packet.Frames.AsSpan());
@@ -179,16 +192,17 @@ internal sealed partial class LossDetector
             RemoveFromFlight(in packet);
             if (packet.IsEcnMarked)
                 packet.Congestion?.Ecn.OnLost(now, packet.TimeSent);
-            if (ReferenceEquals(packet.Congestion, Congestion) && !packet.IsMtuProbe)
+            if (WasSentOnCurrentPath(in packet) && !packet.IsMtuProbe)
             {
                 if (packet.IsInFlight)
                 {
                     lostBytes += packet.Size;
                     _spuriousLosses.Add(packetNumber);
                     newestLostSentAt = packet.TimeSent;
+                    // Ignore packets sent before the last counted loss, so that at most one large packet counts per round trip.
                     isLargePacketLost |= packet.Size > CongestionController.MinDatagramSize && packet.TimeSent >= _lastLargePacketLossAt;
                 }
-                if (packet.IsAckEliciting && packet.TimeSent > _firstRttSampleAt)
+                if (packet.IsAckEliciting && _firstRttSampleAt is { } firstSampleAt && packet.TimeSent > firstSampleAt) // RFC 9002 §7.6.2
                 {
                     packetSpace.LossRun.Extend(packet.TimeSent);
                     isPersistentCongestion |= packetSpace.LossRun.Duration > PersistentCongestionDuration;
@@ -200,6 +214,8 @@ internal sealed partial class LossDetector
             if (packetSpace.Sent.AdvancedPastAcknowledgedPacket)
                 packetSpace.LossRun.Reset();
         }
+
+        // Report all losses to congestion control as one event.
         if (lostBytes == 0)
             return false;
         if (isLargePacketLost)

@@ -2,7 +2,8 @@ using Mosaik.Quic.Congestion;
 
 namespace Mosaik.Quic.Recovery;
 
-// The timer for time-based loss detection and probe timeouts (RFC 9002 §6.1.2, §6.2).
+// One timer serves two purposes (RFC 9002 §6.1.2, §6.2). If a packet is about to reach the time threshold for loss, the timer declares it
+// lost. Otherwise the timer is the probe timeout: it requeues the oldest unacknowledged frames, and doubles each time it expires.
 internal sealed partial class LossDetector
 {
     private TimeSpan ApplyBackoff(TimeSpan period) =>
@@ -39,14 +40,14 @@ internal sealed partial class LossDetector
                 QueueProbes(space, ProbesPerTimeout);
                 // Handshake data is sent in both Initial and Handshake packets. Probe both spaces, to recover in one round trip (RFC 9002
                 // §6.2.4).
-                if (space.Id == PacketSpaceId.Initial && _spaces[(int)PacketSpaceId.Handshake].Sent.AckElicitingCount > 0)
-                    QueueProbes(_spaces[(int)PacketSpaceId.Handshake], 1);
+                if (space.Id == PacketSpaceId.Initial && this[PacketSpaceId.Handshake].Sent.AckElicitingCount > 0)
+                    QueueProbes(this[PacketSpaceId.Handshake], packetCount: 1);
             }
         }
         else
         {
-            // Anti-deadlock probe: the server may be blocked by its amplification limit.
-            QueueProbes(AntiDeadlockSpace, 1);
+            // Only a client gets here. The server may be blocked by its amplification limit, which this anti-deadlock probe raises.
+            QueueProbes(AntiDeadlockSpace, packetCount: 1);
         }
         ProbeTimeoutCount++;
         SetTimer(now);
@@ -59,14 +60,14 @@ internal sealed partial class LossDetector
     public void ProbeNow(TimeSpan now)
     {
         ProbeTimeoutCount = 0;
-        QueueProbes(_spaces[(int)PacketSpaceId.Application], 1);
+        QueueProbes(this[PacketSpaceId.Application], packetCount: 1);
         SetTimer(now);
     }
 
     /// <summary>
     /// Requeues the frames of all outstanding 1-RTT packets so that another path can send them. The packets remain outstanding.
     /// </summary>
-    public void RetransmitAll() => Retransmit(_spaces[(int)PacketSpaceId.Application], int.MaxValue);
+    public void RetransmitAll() => Retransmit(this[PacketSpaceId.Application], packetCount: int.MaxValue);
 
     private void OnLargePacketLost(TimeSpan now)
     {
@@ -74,7 +75,7 @@ internal sealed partial class LossDetector
         _lastLargePacketLossAt = now;
     }
 
-    private PacketSpace AntiDeadlockSpace => _spaces[(int)(HasHandshakeKeys ? PacketSpaceId.Handshake : PacketSpaceId.Initial)];
+    private PacketSpace AntiDeadlockSpace => this[HasHandshakeKeys ? PacketSpaceId.Handshake : PacketSpaceId.Initial];
 
     private void QueueProbes(PacketSpace packetSpace, int packetCount)
     {

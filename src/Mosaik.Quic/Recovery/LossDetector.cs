@@ -12,12 +12,9 @@ namespace Mosaik.Quic.Recovery;
 /// retransmit the oldest unacknowledged frames. The probe timeout is smoothed RTT + 4 × RTT variation + the peer's max_ack_delay, and
 /// doubles each time it expires. A client keeps the probe timer running until the server has validated the client's address, because the
 /// anti-amplification limit may be blocking the server. ACKs and losses are reported to the <see cref="CongestionController"/> and the
-/// <see cref="ISentFrameHandler"/>.</para> <para>An ACK for a packet number that was never sent is a PROTOCOL_VIOLATION. The ACK delay is
-/// scaled by the peer's exponent, ignored outside the application space, and capped at max_ack_delay once the handshake is confirmed. An
-/// ACK resets the probe backoff only after the peer has validated our address. Discarding a packet number space always resets the
-/// backoff.</para> <para>Call <see cref="OnPacketSent"/> for each packet. For each ACK frame, call <see cref="BeginAck"/>,
-/// <see cref="ProcessAckRange"/> per range, then <see cref="EndAck"/>, and close the connection on any error. Call <see cref="OnTimeout"/> at
-/// <see cref="NextTimeout"/>.</para> <para>Adaptive reordering thresholds are not implemented.</para>
+/// <see cref="ISentFrameHandler"/>. Adaptive reordering thresholds are not implemented.</para>
+/// <para>Call <see cref="OnPacketSent"/> for each packet. For each ACK frame, call <see cref="BeginAck"/>, <see cref="ProcessAckRange"/> per
+/// range, then <see cref="EndAck"/>, and close the connection on any error. Call <see cref="OnTimeout"/> at <see cref="NextTimeout"/>.</para>
 /// </remarks>
 internal sealed partial class LossDetector
 {
@@ -48,12 +45,7 @@ internal sealed partial class LossDetector
     private TimeSpan _timerSetAt;
     private bool _timerIsStale;
 
-    /// <summary>Creates the loss detector for a new connection.</summary>
-    /// <param name="isServer">Whether this side is the server.</param>
-    /// <param name="rtt">Round-trip estimate of the path in use.</param>
-    /// <param name="congestion">Congestion controller of the path in use.</param>
-    /// <param name="handler">Is notified of acknowledged and lost frames.</param>
-    /// <param name="skipRandom">Randomness for skipping application packet numbers; null disables skipping.</param>
+    /// <summary>If <paramref name="skipRandom"/> is given, random application packet numbers are skipped to detect optimistic ACKs.</summary>
     public LossDetector(
         bool isServer,
         RttEstimator rtt,
@@ -184,7 +176,9 @@ internal sealed partial class LossDetector
     public void OnOffPathPacketSent(TimeSpan now, int size, ref SentFrameList frames)
     {
         var packetSpace = this[PacketSpaceId.Application];
-        packetSpace.Sent.Add(packetSpace.TakePacketNumber(ackEliciting: true), now, size, ackEliciting: false, inFlight: false, congestion: null, ref frames);
+        var packetNumber = packetSpace.TakePacketNumber(ackEliciting: true);
+        // The peer acknowledges this packet, but it is recorded as not ack-eliciting, so that it cannot cause a probe timeout.
+        packetSpace.Sent.Add(packetNumber, now, size, ackEliciting: false, inFlight: false, congestion: null, ref frames);
     }
 
     /// <summary>Enables probe timeouts for the application space.</summary>
@@ -210,7 +204,7 @@ internal sealed partial class LossDetector
         if (packetSpace.IsDiscarded)
             return;
         packetSpace.IsDiscarded = true;
-        packetSpace.Acks.OnAckSent();
+        packetSpace.Acks.OnAckSent(); // cancels any pending ACK
         ClearSentPackets(now, packetSpace);
     }
 

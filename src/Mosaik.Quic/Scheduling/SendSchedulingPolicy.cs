@@ -66,10 +66,19 @@ internal sealed class SendSchedulingPolicy
     /// </summary>
     public SendAction DecideAfterWrite(TimeSpan now, int byteCount, int pendingReaders, bool hasDataToSend)
     {
-        _consecutiveWrites = now.Ticks > _lastWriteEndTicks + MinIdleGap.Ticks ? 0 : Math.Min(_consecutiveWrites + 1, MaxConsecutiveWrites);
-        var sendInline = byteCount <= MaxInlineBytes && now > _lastWriteStartedAt + MinIdleGap && _consecutiveWrites < MaxConsecutiveWrites && !UpdateBatching(now, pendingReaders);
+        var followsPause = now.Ticks > _lastWriteEndTicks + MinIdleGap.Ticks;
+        _consecutiveWrites = followsPause ? 0 : Math.Min(_consecutiveWrites + 1, MaxConsecutiveWrites);
+        var isIsolated = now > _lastWriteStartedAt + MinIdleGap && _consecutiveWrites < MaxConsecutiveWrites;
         _lastWriteStartedAt = now;
-        return !hasDataToSend ? SendAction.None : sendInline ? SendAction.SendInline : SendAction.Schedule;
+
+        var action = SendAction.Schedule;
+        if (isIsolated && byteCount <= MaxInlineBytes)
+        {
+            _isBatching = AreMoreResponsesExpected(now, pendingReaders);
+            if (!_isBatching)
+                action = SendAction.SendInline;
+        }
+        return hasDataToSend ? action : SendAction.None;
     }
 
     /// <summary>
@@ -92,9 +101,10 @@ internal sealed class SendSchedulingPolicy
     /// </summary>
     public static SendAction DecideAfterOtherOperation(bool hasDataToSend) => hasDataToSend ? SendAction.Schedule : SendAction.None;
 
-    /// <summary>
-    /// Updates and returns the batching state: whether more responses are expected that could share a packet with earlier writes.
-    /// </summary>
-    private bool UpdateBatching(TimeSpan now, int pendingReaders) =>
-        _isBatching = (pendingReaders >= BatchingThreshold || (_isBatching && pendingReaders > 0)) && now < _lastReaderNotifiedAt + BatchingTimeout;
+    private bool AreMoreResponsesExpected(TimeSpan now, int pendingReaders)
+    {
+        // Once batching has started, it continues until the last reader has run.
+        var requiredReaders = _isBatching ? 1 : BatchingThreshold;
+        return pendingReaders >= requiredReaders && now < _lastReaderNotifiedAt + BatchingTimeout;
+    }
 }

@@ -52,7 +52,7 @@ internal sealed class ByteQueue(BlockPool pool)
         while (!data.IsEmpty)
         {
             if (_count == 0 || GetBlock(_count - 1).FreeBytes == 0)
-                AddBlock(Math.Clamp(Math.Max(AllocatedBytes, data.Length), MinBlockSize, MaxBlockSize), End - (ulong)data.Length);
+                AddBlock(desiredSize: Math.Max(AllocatedBytes, data.Length), offset: End - (ulong)data.Length);
             ref var block = ref GetBlock(_count - 1);
             var length = Math.Min(block.FreeBytes, data.Length);
             data[..length].CopyTo(block.Buffer.AsSpan(block.Used));
@@ -105,11 +105,9 @@ internal sealed class ByteQueue(BlockPool pool)
     /// <summary>Drops all bytes. Offsets continue from <see cref="End"/>.</summary>
     public void Clear() => DiscardBefore(End);
 
-    private void AddBlock(int size, ulong offset) =>
-        Push(new Block { Buffer = pool.Rent(size), Offset = offset });
-
-    private void Push(in Block block)
+    private void AddBlock(int desiredSize, ulong offset)
     {
+        var block = new Block { Buffer = pool.Rent(Math.Clamp(desiredSize, MinBlockSize, MaxBlockSize)), Offset = offset };
         if (_count == _blocks.Length)
         {
             var newArray = new Block[Math.Max(2, _blocks.Length * 2)];

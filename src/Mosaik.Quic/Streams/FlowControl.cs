@@ -102,11 +102,14 @@ internal struct ReceiveCredit(ulong window)
     /// </summary>
     public bool ShouldGrow(in PathTiming timing)
     {
-        var elapsed = timing.Now - _measurementStart;
-        if (elapsed < timing.MinRtt)
+        var isFirstCall = _measurementStart is null;
+        var elapsed = timing.Now - (_measurementStart ?? timing.Now);
+        if (!isFirstCall && elapsed < timing.MinRtt)
             return false;
         var consumed = ConsumedBytes - _consumedAtMeasurementStart;
-        (_measurementStart, _consumedAtMeasurementStart) = (timing.Now, ConsumedBytes);
-        return consumed * RoundTripsPerWindow * timing.MinRtt.Ticks > (double)Window * elapsed?.Ticks;
+        _measurementStart = timing.Now;
+        _consumedAtMeasurementStart = ConsumedBytes;
+        // At the measured rate (consumed / elapsed), would the application read more than a window in RoundTripsPerWindow round trips?
+        return !isFirstCall && consumed * RoundTripsPerWindow * timing.MinRtt.Ticks > (double)Window * elapsed.Ticks;
     }
 }

@@ -16,7 +16,7 @@ internal readonly record struct ByteRange(ulong Start, ulong End)
 internal sealed class RangeSet
 {
     private ByteRange[] _ranges = [];
-    private int _head;
+    private int _head; // the array index of the first range
 
     public int Count { get; private set; }
 
@@ -50,7 +50,7 @@ internal sealed class RangeSet
             if (range.Start < start && range.End > end)
             {
                 _ranges[_head + index] = new ByteRange(range.Start, start);
-                Replace(index + 1, 0, new ByteRange(end, range.End));
+                Replace(index + 1, removedCount: 0, new ByteRange(end, range.End));
                 return;
             }
             if (range.Start < start)
@@ -91,13 +91,9 @@ internal sealed class RangeSet
     private void RemoveAt(int index)
     {
         if (index == 0)
-        {
             _head++;
-        }
         else
-        {
             Array.Copy(_ranges, _head + index + 1, _ranges, _head + index, Count - index - 1);
-        }
         Count--;
         if (Count == 0)
             _head = 0;
@@ -124,7 +120,8 @@ internal sealed class RangeSet
     {
         if (_head + Count < _ranges.Length)
             return;
-        var target = _head >= Math.Max(1, _ranges.Length / 2) ? _ranges : new ByteRange[Math.Max(4, _ranges.Length * 2)];
+        var isHalfUnused = _head >= Math.Max(1, _ranges.Length / 2);
+        var target = isHalfUnused ? _ranges : new ByteRange[Math.Max(4, _ranges.Length * 2)];
         Array.Copy(_ranges, _head, target, 0, Count);
         _ranges = target;
         _head = 0;

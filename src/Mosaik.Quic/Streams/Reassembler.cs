@@ -7,10 +7,10 @@ namespace Mosaik.Quic.Streams;
 /// <para>In-order bytes are copied once, to the queue that the application reads. Out-of-order bytes are stored as sorted, disjoint
 /// <em>fragments</em>. Each fragment has a pooled array that doubles as it grows, which keeps memory within twice the payload. When a gap
 /// is filled, the following fragments move to the queue. Bytes for an offset that was already received are ignored, even if their content
-/// differs, so data never changes during a read.</para> <para>Adjacent fragments form one <em>range</em>. Exceeding <see cref="BaseRangeLimit"/>
-/// ranges is an error; large windows have a higher limit. Adjacent fragments are merged when there are <see cref="MergeThreshold"/> more
-/// fragments than ranges, or when the fragments use more than twice their payload size plus a small constant. A peer can therefore send
-/// contiguous data in tiny frames without causing an error or unbounded memory use. The cost is one merge per 512 fragments.</para>
+/// differs, so data never changes during a read.</para>
+/// <para>Adjacent fragments form one <em>range</em>: fragments at bytes 10–19, 20–29 and 50–59 are two ranges. Too many ranges are an
+/// error. Too many fragments are not: adjacent fragments are merged when they outnumber the ranges by <see cref="MergeThreshold"/> or waste
+/// too much memory. A peer can therefore send contiguous data in tiny frames without causing an error or unbounded memory use.</para>
 /// </remarks>
 internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 {
@@ -35,7 +35,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 
     private readonly ByteQueue _inOrderBytes = new(pool);
     private Fragment[] _fragments = [];
-    private int _head;
+    private int _head; // the array index of the first fragment
     private int _count;
     private int _fragmentMemory;
     private int _fragmentPayload;
@@ -70,12 +70,13 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             data = data[(int)(ReadableEnd - offset)..];
             offset = ReadableEnd;
         }
-        if (_count == 0 && offset == ReadableEnd)
-        {
+        if (offset > ReadableEnd)
+            return InsertOutOfOrder(offset, data);
+        if (_count == 0)
             _inOrderBytes.Append(data);
-            return true;
-        }
-        return offset == ReadableEnd ? InsertInOrder(offset, data) : InsertOutOfOrder(offset, data);
+        else
+            InsertInOrder(offset, data);
+        return true;
     }
 
     /// <summary>Raises the range limit to match a larger window.</summary>
@@ -102,7 +103,8 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 
     private static int GetRangeLimit(ulong window) => (int)Math.Clamp(window / WindowBytesPerRange, BaseRangeLimit, MaxRangeLimit);
 
-    private bool InsertInOrder(ulong offset, ReadOnlySpan<byte> data)
+    /// <summary>Appends data up to the first fragment, appends that fragment's range, skips the data that the range covers, and repeats.</summary>
+    private void InsertInOrder(ulong offset, ReadOnlySpan<byte> data)
     {
         while (!data.IsEmpty)
         {
@@ -114,7 +116,6 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             data = data[duplicateBytes..];
             offset += (ulong)(gap + duplicateBytes);
         }
-        return true;
     }
 
     /// <summary>Moves the fragments that are now in order to the queue.</summary>
@@ -170,7 +171,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     {
         var touchesLeft = index > 0 && GetFragment(index - 1).End == offset;
         var touchesRight = index < _count && GetFragment(index).Offset == offset + (ulong)data.Length;
-        RangeCount += 1 - (touchesLeft ? 1 : 0) - (touchesRight ? 1 : 0);
+        RangeCount += 1 - (touchesLeft ? 1 : 0) - (touchesRight ? 1 : 0); // one new range, less one for each neighbor that it joins
         _fragmentPayload += data.Length;
         if (touchesLeft)
             data = data[Extend(ref GetFragment(index - 1), data)..];
@@ -183,7 +184,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             InsertFragment(index++, new Fragment { Offset = fragmentOffset, Length = length, Buffer = buffer });
             _fragmentMemory += buffer.Length;
             data = data[length..];
-            touchesLeft = true;
+            touchesLeft = true; // any further fragment starts where this one ends
         }
         return index;
     }
@@ -217,7 +218,8 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             while (next < _count && GetFragment(next).Offset == GetFragment(next - 1).End && length + GetFragment(next).Length <= MaxFragmentSize)
                 length += GetFragment(next++).Length;
             var mergedFragment = GetFragment(source);
-            if (next > source + 1 || mergedFragment.Buffer.Length > Math.Max(16, 2 * length))
+            var isOversized = mergedFragment.Buffer.Length > Math.Max(BlockPool.MinBlockSize, 2 * length);
+            if (next > source + 1 || isOversized)
                 mergedFragment = Join(source, next, length);
             source = next;
             GetFragment(target++) = mergedFragment;

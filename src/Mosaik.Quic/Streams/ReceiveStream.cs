@@ -52,7 +52,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     public ulong BytesRead => _credit.ConsumedBytes;
 
     /// <summary>True when a MAX_STREAM_DATA frame is due.</summary>
-    public bool IsUpdateDue => State == ReceiveState.Receive && !IsStopped && _credit.IsUpdateDue;
+    public bool IsUpdateDue => CanGrantCredit && _credit.IsUpdateDue;
 
     public bool CanGrantCredit => State == ReceiveState.Receive && !IsStopped;
 
@@ -166,7 +166,10 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     private QuicError? ValidateAndRecordSize(ulong end, bool isFinal, ref ReceiveCredit connectionCredit)
     {
         var isSizeKnown = State != ReceiveState.Receive;
-        if (isSizeKnown ? end > _finalSize || (isFinal && end != _finalSize) : isFinal && end < _credit.ReceivedBytes)
+        // A known final size must not be exceeded or changed. A new final size must not be below the data already received.
+        if (isSizeKnown
+            ? end > _finalSize || (isFinal && end != _finalSize)
+            : isFinal && end < _credit.ReceivedBytes)
             return QuicError.FinalSizeError;
         if (end > _credit.ReceivedBytes)
         {

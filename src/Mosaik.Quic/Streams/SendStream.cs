@@ -69,15 +69,18 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>Whether all written data is acknowledged, including the FIN if the stream is finished.</summary>
     public bool IsAllAcknowledged => _buffer.UnacknowledgedBytes == 0 && _fin is FinState.None or FinState.Acknowledged;
 
+    private bool IsSending => State is SendState.Send or SendState.DataSent;
+
+    private bool IsOnlyFinUnsent => _fin == FinState.Pending && _buffer.UnsentBytes == 0;
+
     /// <summary>Whether there is a retransmission or a FIN without data to send. Neither needs flow control credit.</summary>
-    public bool HasRetransmissionOrFin => State is SendState.Send or SendState.DataSent
-        && (_buffer.HasLostData || (_fin == FinState.Pending && _buffer.UnsentBytes == 0));
+    public bool HasRetransmissionOrFin => IsSending && (_buffer.HasLostData || IsOnlyFinUnsent);
 
     /// <summary>Whether there is unsent data and the stream has credit for it.</summary>
-    public bool HasNewData => State is SendState.Send or SendState.DataSent && _buffer.UnsentBytes > 0 && _credit.AvailableBytes > 0;
+    public bool HasNewData => IsSending && _buffer.UnsentBytes > 0 && _credit.AvailableBytes > 0;
 
     /// <summary>Whether there is unsent data but the stream has no credit.</summary>
-    public bool IsBlocked => State is SendState.Send or SendState.DataSent && _buffer.UnsentBytes > 0 && _credit.AvailableBytes == 0;
+    public bool IsBlocked => IsSending && _buffer.UnsentBytes > 0 && _credit.AvailableBytes == 0;
 
     public int AllocatedBytes => _buffer.AllocatedBytes;
 
@@ -118,22 +121,21 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     {
         record = default;
         newBytes = 0;
-        var connectionLimit = connectionCredit > VarInt.MaxValue - _buffer.SentEnd
-            ? VarInt.MaxValue : _buffer.SentEnd + connectionCredit;
+        var connectionLimit = _buffer.SentEnd + Math.Min(connectionCredit, VarInt.MaxValue - _buffer.SentEnd); // as a stream offset
         if (!_buffer.TryGetNextRange(Math.Min(_credit.Limit, connectionLimit), out var range))
         {
-            if (_fin != FinState.Pending || _buffer.UnsentBytes > 0)
+            if (!IsOnlyFinUnsent)
                 return false;
             range = new ByteRange(_buffer.WrittenEnd, _buffer.WrittenEnd);
         }
         var desiredLength = (int)Math.Min(range.Length, int.MaxValue);
-        var length = FrameWriter.GetMaxDataLength(
-            writer.RemainingBytes, FrameWriter.GetStreamHeaderLength(id, range.Start, 0, withLength: false), desiredLength);
-        if (length < 0 || (length < desiredLength && length < StreamLimits.MinFragmentSize && writer.BytesWritten > 0)
-            || (length == 0 && desiredLength > 0))
-        {
+        var headerLength = FrameWriter.GetStreamHeaderLength(id, range.Start, length: 0, withLength: false);
+        var length = FrameWriter.GetMaxDataLength(writer.RemainingBytes, headerLength, desiredLength); // allows for the length field
+        if (length < 0 || (length == 0 && desiredLength > 0))
             return false;
-        }
+        var isTinyFragment = length < desiredLength && length < StreamLimits.MinFragmentSize;
+        if (isTinyFragment && writer.BytesWritten > 0)
+            return false; // leave the data for the next packet
         var fin = State == SendState.DataSent && range.Start + (ulong)length == _buffer.WrittenEnd;
         if (!writer.TryBeginStream(id, range.Start, length, fin, withLength: true, out var data))
             return false;
@@ -149,7 +151,7 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>Handles the acknowledgement of a STREAM frame. Returns the bytes released from the buffer.</summary>
     public int OnAcknowledged(in SentFrame frame)
     {
-        if (State is not (SendState.Send or SendState.DataSent))
+        if (!IsSending)
             return 0;
         var releasedBytes = _buffer.OnAcknowledged(frame.Offset, frame.Length);
         if (frame.Fin)
@@ -162,7 +164,7 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>Queues a lost STREAM frame for retransmission.</summary>
     public void OnLost(in SentFrame frame)
     {
-        if (State is not (SendState.Send or SendState.DataSent))
+        if (!IsSending)
             return;
         _buffer.OnLost(frame.Offset, frame.Length);
         if (frame.Fin && _fin == FinState.InFlight)

@@ -1,9 +1,11 @@
 namespace Mosaik.Quic.Streams;
 
-/// <content>Stream operations called by the application.</content>
+// Stream operations called by the application. Two limits bound a write: the stream's unsent bytes and the connection's unacknowledged
+// bytes. A write that does not fit is accepted in part, and the writer waits for a Writable event. That event is raised when the stream's
+// unsent bytes have dropped to half their limit and the connection's unacknowledged bytes have dropped to _writeResumeThreshold.
 internal sealed partial class StreamSet
 {
-    private readonly LinkedList<StreamState> _blockedWriters = new();
+    private readonly LinkedList<StreamState> _blockedWriters = new(); // streams whose writer waits only for the connection's limit
 
     /// <summary>Copies as many bytes as the send buffer limits allow.</summary>
     public StreamResult Write(ulong id, ReadOnlySpan<byte> data)
@@ -11,9 +13,13 @@ internal sealed partial class StreamSet
         if (!TryFind(id, out var stream) || stream.Send is not { } sendStream)
             return new StreamResult(StreamStatus.AlreadyClosed);
         if (sendStream.State != SendState.Send)
-            return sendStream.IsStoppedByPeer ? new StreamResult(StreamStatus.Aborted, Code: sendStream.ResetCode) : new StreamResult(StreamStatus.AlreadyClosed);
-        var freeBytes = Math.Max(0, _unacknowledgedLimit - _unacknowledgedBytes);
-        var acceptedBytes = Math.Min(Math.Min(data.Length, freeBytes), Math.Max(0, _unsentLimit - sendStream.UnsentBytes));
+        {
+            return sendStream.IsStoppedByPeer
+                ? new StreamResult(StreamStatus.Aborted, Code: sendStream.ResetCode)
+                : new StreamResult(StreamStatus.AlreadyClosed);
+        }
+        var freeBytes = Math.Min(_unacknowledgedLimit - _unacknowledgedBytes, _unsentLimit - sendStream.UnsentBytes);
+        var acceptedBytes = Math.Clamp(freeBytes, 0, data.Length);
         if (acceptedBytes > 0)
         {
             sendStream.Write(data[..acceptedBytes]);
@@ -130,8 +136,7 @@ internal sealed partial class StreamSet
             Link(_blockedWriters, stream.BlockedWriterNode);
             return;
         }
-        sendStream.IsWriterWaiting = false;
-        Unlink(stream.BlockedWriterNode);
+        StopWaitingToWrite(stream, sendStream);
         _events.Enqueue(new StreamEvent(StreamEventKind.Writable, stream.Id));
     }
 

@@ -1,6 +1,7 @@
 namespace Mosaik.Quic.Streams;
 
-/// <content>Handlers for received stream and flow control frames.</content>
+// Handlers for received stream and flow control frames. Each returns the error with which to close the connection, or null. A late frame
+// for a stream that has already closed is ignored: FindOrOpenStream then returns neither an error nor a stream.
 internal sealed partial class StreamSet
 {
     public QuicError? OnStream(ulong id, ulong offset, ReadOnlySpan<byte> data, bool fin)
@@ -9,7 +10,7 @@ internal sealed partial class StreamSet
             return error;
         if (stream?.Receive is not { } receiveStream)
             return null;
-        // Discarded data releases its connection flow control credit immediately, so a MAX_DATA frame may become due.
+        // A stopped or reset stream discards the data, which releases connection credit immediately, so a MAX_DATA frame may become due.
         _connectionFramesMayBeDue |= !receiveStream.CanGrantCredit || fin;
         if (receiveStream.OnStream(offset, data, fin, ref _receiveCredit, out var hasNewData) is { } violation)
             return violation;

@@ -3,7 +3,13 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Streams;
 
-/// <content>Schedules outgoing frames and handles their acknowledgement or loss.</content>
+// Fills outgoing packets with frames, and handles their acknowledgement or loss. Frames are written in this order:
+// 1. Connection frames: MAX_DATA, DATA_BLOCKED, MAX_STREAMS and STREAMS_BLOCKED.
+// 2. Control frames of single streams: RESET_STREAM, STOP_SENDING, MAX_STREAM_DATA and STREAM_DATA_BLOCKED.
+// 3. Lost data and FINs without data, which need no flow control credit.
+// 4. New data, round robin.
+// Steps 2 to 4 each have a list of waiting streams. The stream counters track the limits on streams opened by this side (local) and by
+// the peer (remote). They are indexed by stream type: 0 is bidirectional, 1 is unidirectional.
 internal sealed partial class StreamSet
 {
     private readonly LinkedList<StreamState> _controlStreams = new();
@@ -16,35 +22,42 @@ internal sealed partial class StreamSet
     private bool _connectionFramesMayBeDue = true;
 
     /// <summary>Whether <see cref="WriteFrames"/> has any frames to write.</summary>
-    public bool HasPendingFrames => _controlStreams.Count > 0 || _retransmitStreams.Count > 0 || (_newDataStreams.Count > 0 && _sendCredit.AvailableBytes > 0)
-        || (_connectionFramesMayBeDue && AreConnectionFramesDue());
+    public bool HasPendingFrames => _controlStreams.Count > 0 || _retransmitStreams.Count > 0 || CanSendNewData || AreConnectionFramesDue();
 
-    /// <summary>
-    /// Checks all connection-level frames, and clears the dirty flag if none is due. The stream counters are indexed by type: 0 is
-    /// bidirectional, 1 is unidirectional.
-    /// </summary>
-    private bool AreConnectionFramesDue() => _connectionFramesMayBeDue = _dataBlockedPending || IsMaxDataDue
-        || _remoteStreamCounters[0].IsUpdateDue || _remoteStreamCounters[1].IsUpdateDue
-        || _localStreamCounters[0].IsBlockedFramePending || _localStreamCounters[1].IsBlockedFramePending;
+    private bool CanSendNewData => _newDataStreams.Count > 0 && _sendCredit.AvailableBytes > 0;
+
+    /// <summary>Checks all connection frames, and clears the dirty flag if none is due.</summary>
+    private bool AreConnectionFramesDue()
+    {
+        if (_connectionFramesMayBeDue)
+            _connectionFramesMayBeDue = _dataBlockedPending || IsMaxDataDue || IsMaxStreamsDue || IsStreamsBlockedDue;
+        return _connectionFramesMayBeDue;
+    }
+
+    private bool IsMaxStreamsDue => _remoteStreamCounters[0].IsUpdateDue || _remoteStreamCounters[1].IsUpdateDue;
+
+    private bool IsStreamsBlockedDue => _localStreamCounters[0].IsBlockedFramePending || _localStreamCounters[1].IsBlockedFramePending;
 
     // Credit is withheld (the MAX_DATA limit is not raised) while the endpoint buffers too much unread data.
     private bool IsMaxDataDue => _maxDataLost || (!IsWithholdingCredit && _receiveCredit.IsUpdateDue);
 
-    /// <summary>
-    /// Writes and records the frames that fit: control frames, retransmissions, then new data in round-robin order. Receive windows grow
-    /// only if <paramref name="timing"/> is given.
-    /// </summary>
+    /// <summary>Writes and records the frames that fit. Receive windows grow only if <paramref name="timing"/> is given.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList sentFrames, PathTiming timing = default)
     {
-        if (_connectionFramesMayBeDue && AreConnectionFramesDue())
+        if (AreConnectionFramesDue())
             WriteConnectionFrames(ref writer, ref sentFrames, timing);
         while (_controlStreams.First is { } node && TryWriteControlFrames(node.Value, ref writer, ref sentFrames, timing))
             Unlink(node);
-        while (_retransmitStreams.First is { } node && TryWriteStream(node.Value, ref writer, ref sentFrames))
+        // TryWriteStream removes a stream from a list when the stream has no more data of that kind.
+        while (_retransmitStreams.First is { } node)
         {
+            if (!TryWriteStream(node.Value, ref writer, ref sentFrames))
+                break;
         }
-        while (_sendCredit.AvailableBytes > 0 && _newDataStreams.First is { } node && TryWriteStream(node.Value, ref writer, ref sentFrames))
+        while (_sendCredit.AvailableBytes > 0 && _newDataStreams.First is { } node)
         {
+            if (!TryWriteStream(node.Value, ref writer, ref sentFrames))
+                break;
         }
         ReportBlocked();
     }
@@ -52,11 +65,10 @@ internal sealed partial class StreamSet
     /// <summary>Handles the acknowledgement of a frame from <see cref="WriteFrames"/>. Other frame kinds are ignored.</summary>
     public void OnAcknowledged(in SentFrame frame)
     {
-        if (frame.Kind is not (SentFrameKind.Stream or SentFrameKind.ResetStream)
-            || !TryFind(frame.Id, out var stream) || stream.Send is not { } sendStream)
-        {
+        if (frame.Kind is not (SentFrameKind.Stream or SentFrameKind.ResetStream))
             return;
-        }
+        if (!TryFind(frame.Id, out var stream) || stream.Send is not { } sendStream)
+            return;
         if (frame.Kind == SentFrameKind.ResetStream)
         {
             sendStream.OnResetAcknowledged();
@@ -94,7 +106,7 @@ internal sealed partial class StreamSet
             case SentFrameKind.DataBlocked:
                 _dataBlockedPending |= frame.Offset == _sendCredit.Limit && _newDataStreams.Count > 0 && _sendCredit.AvailableBytes == 0;
                 return;
-            case SentFrameKind.MaxStreams:
+            case SentFrameKind.MaxStreams: // here and in the next case, frame.Id is the stream type
                 _remoteStreamCounters[frame.Id].IsUpdateForced |= frame.Offset == _remoteStreamCounters[frame.Id].Limit;
                 return;
             case SentFrameKind.StreamsBlocked:
@@ -209,6 +221,8 @@ internal sealed partial class StreamSet
         return true;
     }
 
+    // All stream windows share one growth budget. The connection window is kept at no less than its initial size plus the budget used, so
+    // that a stalled stream with a large window cannot starve the other streams.
     private void GrowWindows(ReceiveStream receiveStream, in PathTiming timing)
     {
         _streamWindowGrowthBudget -= receiveStream.GrowWindow(timing, _maxStreamWindow, _streamWindowGrowthBudget);

@@ -10,17 +10,13 @@ namespace Mosaik.Quic.Streams;
 /// <para>Call <see cref="ApplyPeerParameters"/> first. Frame handlers (On…), application operations and <see cref="WriteFrames"/> may then
 /// be called in any order; poll the events after each batch. Report each written frame to <see cref="OnAcknowledged"/> or
 /// <see cref="OnLost"/>; a loss may be followed by a late acknowledgement. After a method returns a <see cref="QuicError"/>, only
-/// <see cref="Dispose"/> may be called.</para> <para>Streams with frames to send are kept in three lists, so that sending never has to scan
-/// all streams. The <em>control</em> list is for RESET_STREAM, STOP_SENDING, MAX_STREAM_DATA and STREAM_DATA_BLOCKED. The
-/// <em>retransmit</em> list is for lost data and for FINs without data, which need no flow control credit. The <em>new data</em> list is
-/// served round robin while the connection has credit. A stream leaves a list as soon as it has no such frame, so
-/// <see cref="HasPendingFrames"/> is exact and never causes an empty packet. Streams have no priorities.</para> <para>A stream is removed,
-/// and stops counting toward the stream limit, when its sending and receiving halves are both closed. The receiving half must also be
-/// <em>consumed</em>: the application has read the end of the stream or the reset, or has called <see cref="StopSending"/>. To abandon a
-/// stream, call StopSending and either Finish or Reset. Frames for removed streams are ignored.</para> <para>A receive window doubles when
-/// it limits throughput. The connection window is at least its initial size plus the total growth of all stream windows, so a stalled
-/// stream with a large window cannot starve other streams. The connection window does not advance while <see cref="IsWithholdingCredit"/> is
-/// set.</para>
+/// <see cref="Dispose"/> may be called.</para>
+/// <para>Streams with frames to send are kept in three lists (control frames, retransmissions and new data), so that sending never has to
+/// scan all streams and <see cref="HasPendingFrames"/> is exact. Streams have no priorities.</para>
+/// <para>A stream is removed, and stops counting toward the stream limit, when its sending and receiving halves are both closed. The
+/// receiving half must also be <em>consumed</em>: the application has read the end of the stream or the reset, or has called
+/// <see cref="StopSending"/>. To abandon a stream, call StopSending and either Finish or Reset. Frames for removed streams are ignored.</para>
+/// <para>A receive window doubles when it limits throughput. The connection window grows along with the stream windows.</para>
 /// </remarks>
 internal sealed partial class StreamSet : IDisposable
 {
@@ -34,8 +30,8 @@ internal sealed partial class StreamSet : IDisposable
     private readonly ulong _maxConnectionWindow;
     private readonly Dictionary<ulong, StreamState> _streams = [];
     private readonly Queue<StreamEvent> _events = new();
-    private readonly LocalStreamCounter[] _localStreamCounters = [new(), new()];   // indexed by GetTypeIndex
-    private readonly RemoteStreamCounter[] _remoteStreamCounters;
+    private readonly LocalStreamCounter[] _localStreamCounters = [new(), new()]; // streams that we open, indexed by GetTypeIndex
+    private readonly RemoteStreamCounter[] _remoteStreamCounters; // streams that the peer opens, indexed likewise
     private TransportParameters? _peerParameters;
     private SendCredit _sendCredit;
     private ReceiveCredit _receiveCredit;
@@ -98,7 +94,8 @@ internal sealed partial class StreamSet : IDisposable
     public int Count => _streams.Count;
 
     /// <summary>The total size of all stream buffers, in bytes. Iterates over all streams, so use it only for tests and diagnostics.</summary>
-    public long AllocatedBytes => _streams.Values.Sum(static stream => (long)(stream.Send?.AllocatedBytes ?? 0) + (stream.Receive?.AllocatedBytes ?? 0));
+    public long AllocatedBytes =>
+        _streams.Values.Sum(static stream => (long)(stream.Send?.AllocatedBytes ?? 0) + (stream.Receive?.AllocatedBytes ?? 0));
 
     /// <summary>Applies the limits from the peer's transport parameters. Called once.</summary>
     public void ApplyPeerParameters(TransportParameters peer)
@@ -187,7 +184,7 @@ internal sealed partial class StreamSet : IDisposable
         var id = new StreamId(value);
         if (!HalfExists(id, isForReceivingHalf))
             return QuicError.StreamStateError;
-        if (IsLocal(id))
+        if (IsLocal(id)) // we have either never opened this stream, which is an error, or already removed it
             return id.Index >= _localStreamCounters[GetTypeIndex(id.IsBidirectional)].OpenedCount ? QuicError.StreamStateError : null;
         var counter = _remoteStreamCounters[GetTypeIndex(id.IsBidirectional)];
         if (id.Index >= counter.Limit)
@@ -201,25 +198,23 @@ internal sealed partial class StreamSet : IDisposable
         return null;
     }
 
+    // A unidirectional stream has only a sending half if we opened it, and only a receiving half if the peer did.
     private bool HalfExists(StreamId id, bool receiving) => id.IsBidirectional || IsLocal(id) != receiving;
+
+    /// <summary>Returns the initial flow control limit that a stream's receiver grants in its transport parameters.</summary>
+    private static ulong GetInitialLimit(TransportParameters receiver, StreamId id, bool isOpenedByReceiver)
+    {
+        if (!id.IsBidirectional)
+            return receiver.InitialMaxStreamDataUni;
+        return isOpenedByReceiver ? receiver.InitialMaxStreamDataBidiLocal : receiver.InitialMaxStreamDataBidiRemote;
+    }
 
     private StreamState Add(StreamId id)
     {
-        var local = IsLocal(id);
-        var bidirectional = id.IsBidirectional;
-        SendStream? send = null;
-        ReceiveStream? receive = null;
-        if (bidirectional || local)
-        {
-            var limit = !bidirectional ? _peerParameters?.InitialMaxStreamDataUni ?? 0
-                : local ? _peerParameters?.InitialMaxStreamDataBidiRemote ?? 0 : _peerParameters?.InitialMaxStreamDataBidiLocal ?? 0;
-            send = new SendStream(limit, _pool);
-        }
-        if (bidirectional || !local)
-        {
-            receive = new ReceiveStream(!bidirectional ? _localParameters.InitialMaxStreamDataUni
-                : local ? _localParameters.InitialMaxStreamDataBidiLocal : _localParameters.InitialMaxStreamDataBidiRemote, _pool);
-        }
+        var sendLimit = _peerParameters is null ? 0 : GetInitialLimit(_peerParameters, id, isOpenedByReceiver: !IsLocal(id));
+        var receiveLimit = GetInitialLimit(_localParameters, id, isOpenedByReceiver: IsLocal(id));
+        var send = HalfExists(id, receiving: false) ? new SendStream(sendLimit, _pool) : null;
+        var receive = HalfExists(id, receiving: true) ? new ReceiveStream(receiveLimit, _pool) : null;
         var stream = new StreamState(id, send, receive);
         _streams.Add(id, stream);
         return stream;

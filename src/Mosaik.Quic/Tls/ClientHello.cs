@@ -123,7 +123,7 @@ internal ref struct ClientHello
         var extensions = new TlsExtensions(block);
         while (extensions.TryReadNext(out var type, out var data))
         {
-            start += 2 * sizeof(ushort);
+            start += 2 * sizeof(ushort); // the extension's type and length
             if (type is not (ExtensionType.KeyShare or ExtensionType.Cookie or ExtensionType.PreSharedKey
                 or ExtensionType.EarlyData))
             {

@@ -3,7 +3,9 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
 
-/// <content>Handlers for the server's messages, in protocol order.</content>
+// Handles the server's TLS 1.3 messages, in protocol order. Each handler validates its message, adds it to the transcript, and sets _state
+// to the message expected next. Fail records the alert and returns false. Normally both sides authenticate with raw public keys (RFC 7250).
+// If UsesRawPublicKeys is false, the server presents X.509 certificates and the client stays anonymous.
 internal sealed partial class TlsClientHandshake
 {
     private bool HandleServerHello(ReadOnlySpan<byte> message)
@@ -41,13 +43,12 @@ internal sealed partial class TlsClientHandshake
         reader = new TlsReader(keyShare);
         if (!reader.TryReadUInt16(out var group) || !reader.TryReadVector16(out var share) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed key share");
-        // Created by Start.
-        var exchange = _exchange!;
+        var exchange = _exchange!; // created by Start
         if (group != (ushort)exchange.Group || !TryDeriveHandshakeSecrets(exchange, share))
             return Fail(TlsAlert.IllegalParameter, "an unusable key share");
         exchange.Dispose();
         _exchange = null;
-        // Set by TryDeriveHandshakeSecrets.
+        // TryDeriveHandshakeSecrets has created the key schedule.
         InstallReadKeys(EncryptionLevel.Handshake, KeySchedule!.ServerHandshakeTraffic);
         InstallWriteKeys(EncryptionLevel.Handshake, KeySchedule.ClientHandshakeTraffic);
         ReadLevel = EncryptionLevel.Handshake;
@@ -93,20 +94,24 @@ internal sealed partial class TlsClientHandshake
         // Without the extension the server has chosen TLS 1.2, which was not offered.
         if (!hasVersion)
             return Fail(TlsAlert.IllegalParameter, "ServerHello without supported_versions");
-        return isRetry || !keyShare.IsEmpty || Fail(TlsAlert.MissingExtension, "ServerHello without a key share");
+        if (!isRetry && keyShare.IsEmpty)
+            return Fail(TlsAlert.MissingExtension, "ServerHello without a key share");
+        return true;
     }
 
     // RFC 8446 §4.2: the alert is illegal_parameter if we offered the extension but it appears in the wrong message, and
     // unsupported_extension if we never offered it.
     private bool FailOnExtension(ushort type, string message)
     {
-        var offered = type is ExtensionType.SupportedGroups or ExtensionType.SignatureAlgorithms or ExtensionType.Alpn
-            or ExtensionType.SupportedVersions or ExtensionType.KeyShare or ExtensionType.QuicTransportParameters
-            || CertificateTypeExtensions.Contains(type)
-            || (type == ExtensionType.ServerName && _settings.ServerName is not null)
-            || (type == ExtensionType.Cookie && _cookie is not null);
-        return Fail(
-            offered ? TlsAlert.IllegalParameter : TlsAlert.UnsupportedExtension, $"extension {type} in {message}");
+        var offered = type switch
+        {
+            ExtensionType.SupportedGroups or ExtensionType.SignatureAlgorithms or ExtensionType.Alpn => true,
+            ExtensionType.SupportedVersions or ExtensionType.KeyShare or ExtensionType.QuicTransportParameters => true,
+            ExtensionType.ServerName => _settings.ServerName is not null,
+            ExtensionType.Cookie => _cookie is not null,
+            _ => CertificateTypeExtensions.Contains(type),
+        };
+        return Fail(offered ? TlsAlert.IllegalParameter : TlsAlert.UnsupportedExtension, $"extension {type} in {message}");
     }
 
     private bool HandleHelloRetryRequest(
@@ -115,8 +120,7 @@ internal sealed partial class TlsClientHandshake
         ReadOnlySpan<byte> keyShare,
         ReadOnlySpan<byte> cookie)
     {
-        // Created by Start.
-        var exchange = _exchange!;
+        var exchange = _exchange!; // created by Start
         if (keyShare.IsEmpty && cookie.IsEmpty)
             return Fail(TlsAlert.IllegalParameter, "a HelloRetryRequest that changes nothing");
         if (!keyShare.IsEmpty)
@@ -251,7 +255,8 @@ internal sealed partial class TlsClientHandshake
 
     private bool HandleServerCertificateVerify(ReadOnlySpan<byte> message)
     {
-        if (!(UsesRawPublicKeys ? HandleCertificateVerify(message, signerIsServer: true) : HandleX509CertificateVerify(message)))
+        var isVerified = UsesRawPublicKeys ? HandleCertificateVerify(message, signerIsServer: true) : HandleX509CertificateVerify(message);
+        if (!isVerified)
             return false;
         _state = State.Finished;
         return true;
@@ -259,8 +264,7 @@ internal sealed partial class TlsClientHandshake
 
     private bool HandleServerFinished(ReadOnlySpan<byte> message)
     {
-        // Created while handling ServerHello.
-        var schedule = KeySchedule!;
+        var schedule = KeySchedule!; // created by HandleServerHello
         if (!HandleFinished(message, schedule.ServerHandshakeTraffic))
             return false;
         DeriveApplicationSecrets(schedule);

@@ -96,7 +96,7 @@ internal sealed partial class TlsClientHandshake : TlsHandshakeCore
         writer.WriteUInt16(TlsConstants.LegacyVersion);
         writer.WriteBytes(ClientRandom);
         writer.WriteByte(0); // empty legacy_session_id
-        var suites = writer.BeginVector(2);
+        var suites = writer.BeginVector(lengthBytes: 2);
         foreach (var suite in _settings.CipherSuites)
             writer.WriteUInt16((ushort)suite);
         writer.End(suites);

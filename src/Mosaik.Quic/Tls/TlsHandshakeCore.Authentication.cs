@@ -3,9 +3,8 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
 
-/// <content>
-/// Certificate, CertificateVerify and Finished, which are the same in both directions (RFC 8446 §4.4).
-/// </content>
+// Writes and verifies Certificate, CertificateVerify and Finished, which are the same in both directions (RFC 8446 §4.4). A handler rejects
+// a message by calling Fail, which records the alert and returns false.
 internal abstract partial class TlsHandshakeCore
 {
     private const int SignaturePaddingLength = 64;
@@ -40,15 +39,17 @@ internal abstract partial class TlsHandshakeCore
     /// Writes our Certificate, CertificateVerify and Finished messages and adds them to the transcript. Uses the X.509 chain of
     /// <paramref name="certifiedKey"/> if given, and otherwise the raw public key.
     /// </summary>
-    private protected void WriteAuthentication(TlsWriter writer, bool signerIsServer, ReadOnlySpan<byte> trafficSecret, CertifiedKey? certifiedKey = null)
+    private protected void WriteAuthentication(
+        TlsWriter writer, bool signerIsServer, ReadOnlySpan<byte> trafficSecret, CertifiedKey? certifiedKey = null)
     {
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Certificate);
         writer.WriteByte(0); // empty certificate_request_context
-        var list = writer.BeginVector(3);
-        for (var i = 0; i < (certifiedKey?.Chain.Count ?? 1); i++)
+        var list = writer.BeginVector(lengthBytes: 3);
+        var entryCount = certifiedKey is null ? 1 : certifiedKey.Chain.Count;
+        for (var i = 0; i < entryCount; i++)
         {
-            var entry = writer.BeginVector(3);
+            var entry = writer.BeginVector(lengthBytes: 3);
             if (certifiedKey is null)
                 RawPublicKey.Write(writer, _settings.Identity.PublicKey.Span);
             else
@@ -75,8 +76,12 @@ internal abstract partial class TlsHandshakeCore
         WriteFinished(writer, trafficSecret);
     }
 
-    private ReadOnlySpan<byte> BuildCurrentSignatureInput(bool signerIsServer, Span<byte> destination) =>
-        destination[..BuildSignatureInput(signerIsServer, Transcript.GetCurrentHash(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
+    private ReadOnlySpan<byte> BuildCurrentSignatureInput(bool signerIsServer, Span<byte> destination)
+    {
+        Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
+        var length = BuildSignatureInput(signerIsServer, Transcript.GetCurrentHash(hash), destination).Length;
+        return destination[..length];
+    }
 
     /// <summary>Writes the Finished message and adds it to the transcript.</summary>
     private protected void WriteFinished(TlsWriter writer, ReadOnlySpan<byte> trafficSecret)
@@ -105,12 +110,8 @@ internal abstract partial class TlsHandshakeCore
         if (list.IsEmpty)
             return Fail(alertIfEmpty, "the peer sent no certificate");
         reader = new TlsReader(list);
-        if (!reader.TryReadVector24(out var keyInfo)
-            || !reader.TryReadVector16(out var extensions)
-            || keyInfo.IsEmpty)
-        {
+        if (!reader.TryReadVector24(out var keyInfo) || !reader.TryReadVector16(out var extensions) || keyInfo.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed certificate entry");
-        }
         if (!reader.IsEmpty)
             return Fail(TlsAlert.BadCertificate, "more than one certificate entry");
         if (TlsExtensions.Validate(extensions) is { } alert)

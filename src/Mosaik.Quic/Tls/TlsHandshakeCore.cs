@@ -68,7 +68,8 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     internal IReadOnlyList<byte[]> PeerCertificates { get; private protected set; } = [];
 
     /// <summary>Whether both sides authenticate with raw public keys, as all connections between nodes do.</summary>
-    private protected bool UsesRawPublicKeys => _settings is not (TlsClientSettings { IsAnonymous: true } or TlsServerSettings { Certificate: not null });
+    private protected bool UsesRawPublicKeys =>
+        _settings is not (TlsClientSettings { IsAnonymous: true } or TlsServerSettings { Certificate: not null });
 
     /// <summary>The extensions that negotiate raw public keys; empty for X.509.</summary>
     private protected ReadOnlySpan<ushort> CertificateTypeExtensions => UsesRawPublicKeys ? RawKeyExtensions : [];
@@ -163,12 +164,10 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         _events.Enqueue(new TlsEvent(TlsEventKind.SendCrypto, level, data, Keys: null));
 
     private protected void InstallReadKeys(EncryptionLevel level, ReadOnlySpan<byte> secret) =>
-        _events.Enqueue(new TlsEvent(
-            TlsEventKind.InstallReadKeys, level, default, PacketKeys.FromSecret(CipherSuite, secret)));
+        _events.Enqueue(new TlsEvent(TlsEventKind.InstallReadKeys, level, default, PacketKeys.FromSecret(CipherSuite, secret)));
 
     private protected void InstallWriteKeys(EncryptionLevel level, ReadOnlySpan<byte> secret) =>
-        _events.Enqueue(new TlsEvent(
-            TlsEventKind.InstallWriteKeys, level, default, PacketKeys.FromSecret(CipherSuite, secret)));
+        _events.Enqueue(new TlsEvent(TlsEventKind.InstallWriteKeys, level, default, PacketKeys.FromSecret(CipherSuite, secret)));
 
     private protected void ReportTransportParameters(ReadOnlySpan<byte> parameters) =>
         _events.Enqueue(new TlsEvent(
@@ -216,7 +215,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     private void LogSecret(string label, ReadOnlySpan<byte> secret) =>
         _settings.KeyLog?.Invoke($"{label} {Convert.ToHexStringLower(ClientRandom)} {Convert.ToHexStringLower(secret)}");
 
-    // Consumes one message, or as much of it as has arrived.
+    // Consumes one message, or as much of it as has arrived. A complete message is handled in place; ReceiveFragment buffers any other.
     private void ReceiveNextMessage(ref ReadOnlySpan<byte> data)
     {
         if (_bytesToSkip > 0)

@@ -26,28 +26,30 @@ internal sealed class TlsKeySchedule : IDisposable
     private readonly HashAlgorithmName _hash;
     private readonly int _hashLength;
 
-    // Six consecutive secrets: current, client handshake, server handshake, client application, server application, exporter.
+    // All secrets, back to back in the order of the Secret enum.
     private readonly byte[] _secrets;
 
     internal TlsKeySchedule(CipherSuite suite)
     {
         _hash = suite.Hash;
         _hashLength = suite.HashLength;
-        _secrets = new byte[6 * _hashLength];
+        _secrets = new byte[(int)Secret.Count * _hashLength];
     }
 
+    private enum Secret { Current, ClientHandshake, ServerHandshake, ClientApplication, ServerApplication, Exporter, Count }
+
     /// <summary>The handshake secret, and after <see cref="DeriveApplicationSecrets"/> the master secret.</summary>
-    internal ReadOnlySpan<byte> CurrentSecret => GetSecret(0);
+    internal ReadOnlySpan<byte> CurrentSecret => GetSecret(Secret.Current);
 
-    internal ReadOnlySpan<byte> ClientHandshakeTraffic => GetSecret(1);
+    internal ReadOnlySpan<byte> ClientHandshakeTraffic => GetSecret(Secret.ClientHandshake);
 
-    internal ReadOnlySpan<byte> ServerHandshakeTraffic => GetSecret(2);
+    internal ReadOnlySpan<byte> ServerHandshakeTraffic => GetSecret(Secret.ServerHandshake);
 
-    internal ReadOnlySpan<byte> ClientApplicationTraffic => GetSecret(3);
+    internal ReadOnlySpan<byte> ClientApplicationTraffic => GetSecret(Secret.ClientApplication);
 
-    internal ReadOnlySpan<byte> ServerApplicationTraffic => GetSecret(4);
+    internal ReadOnlySpan<byte> ServerApplicationTraffic => GetSecret(Secret.ServerApplication);
 
-    internal ReadOnlySpan<byte> ExporterMaster => GetSecret(5);
+    internal ReadOnlySpan<byte> ExporterMaster => GetSecret(Secret.Exporter);
 
     private ReadOnlySpan<byte> EmptyHash => _hashLength == MaxHashLength ? EmptyHashSha384 : EmptyHashSha256;
 
@@ -55,9 +57,9 @@ internal sealed class TlsKeySchedule : IDisposable
     internal void DeriveHandshakeSecrets(ReadOnlySpan<byte> sharedSecret, ReadOnlySpan<byte> transcriptHash)
     {
         var salt = _hashLength == MaxHashLength ? DerivedEarlySha384 : DerivedEarlySha256;
-        HKDF.Extract(_hash, sharedSecret, salt, GetSecret(0));
-        Derive("c hs traffic"u8, transcriptHash, GetSecret(1));
-        Derive("s hs traffic"u8, transcriptHash, GetSecret(2));
+        HKDF.Extract(_hash, sharedSecret, salt, GetSecret(Secret.Current));
+        Derive("c hs traffic"u8, transcriptHash, GetSecret(Secret.ClientHandshake));
+        Derive("s hs traffic"u8, transcriptHash, GetSecret(Secret.ServerHandshake));
     }
 
     /// <summary>
@@ -69,12 +71,11 @@ internal sealed class TlsKeySchedule : IDisposable
         Span<byte> zeros = stackalloc byte[_hashLength];
         zeros.Clear();
         Derive("derived"u8, EmptyHash, salt);
-        HKDF.Extract(_hash, zeros, salt, GetSecret(0));
+        HKDF.Extract(_hash, zeros, salt, GetSecret(Secret.Current));
         CryptographicOperations.ZeroMemory(salt);
-        Derive("c ap traffic"u8, transcriptHash, GetSecret(3));
-        Derive("s ap traffic"u8, transcriptHash, GetSecret(4));
-        // RFC 8446 §7.1: like the traffic secrets, this uses the transcript through the server's Finished.
-        Derive("exp master"u8, transcriptHash, GetSecret(5));
+        Derive("c ap traffic"u8, transcriptHash, GetSecret(Secret.ClientApplication));
+        Derive("s ap traffic"u8, transcriptHash, GetSecret(Secret.ServerApplication));
+        Derive("exp master"u8, transcriptHash, GetSecret(Secret.Exporter));
     }
 
     /// <summary>Computes the verify_data of a Finished message from a handshake traffic secret (RFC 8446 §4.4.4).</summary>
@@ -116,14 +117,14 @@ internal sealed class TlsKeySchedule : IDisposable
     /// Zeroes all secrets except the exporter secret. Call as soon as the packet keys have been derived, because a leaked traffic secret
     /// would reveal every later key generation.
     /// </summary>
-    internal void ClearAllButExporter() => CryptographicOperations.ZeroMemory(_secrets.AsSpan(0, 5 * _hashLength));
+    internal void ClearAllButExporter() => CryptographicOperations.ZeroMemory(_secrets.AsSpan(0, (int)Secret.Exporter * _hashLength));
 
     public void Dispose() => CryptographicOperations.ZeroMemory(_secrets);
 
-    private Span<byte> GetSecret(int index) => _secrets.AsSpan(index * _hashLength, _hashLength);
+    private Span<byte> GetSecret(Secret secret) => _secrets.AsSpan((int)secret * _hashLength, _hashLength);
 
     private void Derive(ReadOnlySpan<byte> label, ReadOnlySpan<byte> transcriptHash, Span<byte> destination) =>
-        HkdfLabel.Expand(_hash, GetSecret(0), label, transcriptHash, destination);
+        HkdfLabel.Expand(_hash, GetSecret(Secret.Current), label, transcriptHash, destination);
 
     private static byte[] DeriveFromEarly(HashAlgorithmName hash, int length)
     {

@@ -4,7 +4,8 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
 
-/// <content>Validates a ClientHello and negotiates parameters; see docs/protocol/quic.md#refused-handshakes.</content>
+// Validates a ClientHello, negotiates the parameters, and responds. Every check rejects the hello by calling Fail, which records the alert
+// and returns false. See docs/protocol/quic.md#refused-handshakes.
 internal sealed partial class TlsServerHandshake
 {
     private bool HandleClientHello(ReadOnlySpan<byte> message)
@@ -28,15 +29,17 @@ internal sealed partial class TlsServerHandshake
         {
             return false;
         }
-        if (!ClientHello.TryReadUInt16List(groupList, out var groups)
-            || !ClientHello.TryReadUInt16List(schemeList, out var schemes))
-        {
+        if (!ClientHello.TryReadUInt16List(groupList, out var groups) || !ClientHello.TryReadUInt16List(schemeList, out var schemes))
             return Fail(TlsAlert.DecodeError, "malformed list in ClientHello");
-        }
+
+        // Negotiate the cipher suite, signature scheme, certificate types, application protocol and key exchange group.
         if (!TrySelectSuite(hello.CipherSuites))
             return Fail(TlsAlert.HandshakeFailure, "no common cipher suite");
         if (!ClientHello.Contains(schemes, _settings.Certificate?.Scheme ?? TlsConstants.Ed25519Scheme))
-            return Fail(TlsAlert.HandshakeFailure, $"the client does not accept {(UsesRawPublicKeys ? "Ed25519 signatures" : "signatures of our certificate")}");
+        {
+            var signatures = UsesRawPublicKeys ? "Ed25519 signatures" : "signatures of our certificate";
+            return Fail(TlsAlert.HandshakeFailure, $"the client does not accept {signatures}");
+        }
         foreach (var type in CertificateTypeExtensions)
         {
             if (!CheckCertificateType(hello.Extensions, type))
@@ -47,6 +50,8 @@ internal sealed partial class TlsServerHandshake
         if (TlsExtensions.TryFind(hello.Extensions, ExtensionType.ServerName, out var name))
             ServerName = ReadServerName(name);
         hello.Random.CopyTo(ClientRandom);
+
+        // Request a key share for the selected group if the client sent none. Otherwise send ServerHello through Finished.
         if (share.IsEmpty)
             return SendHelloRetryRequest(message, group);
         if (!Transcript.IsHashSelected)
@@ -165,12 +170,13 @@ internal sealed partial class TlsServerHandshake
         NamedGroup? commonGroup = null;
         foreach (var candidate in _settings.Groups)
         {
-            if (!ClientHello.TryReadKeyShare(shares, candidate, out var candidateShare, out var occurrences, out var count))
+            if (!ClientHello.TryReadKeyShare(shares, candidate, out var candidateShare, out var occurrences, out var totalShareCount))
                 return Fail(TlsAlert.DecodeError, "malformed key share");
             var isListed = ClientHello.Contains(clientGroups, (ushort)candidate);
             if (occurrences > 1 || (occurrences == 1 && !isListed))
                 return Fail(TlsAlert.IllegalParameter, "duplicate key share, or key share for an unlisted group");
-            if (_state == State.SecondClientHello && candidate == _retryGroup && (occurrences != 1 || count != 1))
+            var isOnlyShare = occurrences == 1 && totalShareCount == 1;
+            if (_state == State.SecondClientHello && candidate == _retryGroup && !isOnlyShare)
                 return Fail(TlsAlert.IllegalParameter, "the second ClientHello must contain only the requested key share");
             if (!isListed)
                 continue;

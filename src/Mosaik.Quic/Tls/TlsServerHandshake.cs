@@ -86,8 +86,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         var hello = WriteServerHello(random, exchange.Group, exchange.PublicShare);
         if (!TryDeriveHandshakeSecrets(exchange, share))
             return Fail(TlsAlert.IllegalParameter, "an unusable key share");
-        // Set by TryDeriveHandshakeSecrets.
-        var schedule = KeySchedule!;
+        var schedule = KeySchedule!; // created by TryDeriveHandshakeSecrets
         SendCrypto(EncryptionLevel.Initial, hello);
         InstallWriteKeys(EncryptionLevel.Handshake, schedule.ServerHandshakeTraffic);
         InstallReadKeys(EncryptionLevel.Handshake, schedule.ClientHandshakeTraffic);
@@ -115,8 +114,8 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         writer.WriteBytes(random);
         writer.WriteByte(0); // empty legacy_session_id_echo
         writer.WriteUInt16((ushort)CipherSuite);
-        writer.WriteByte(0);
-        var extensions = writer.BeginVector(2);
+        writer.WriteByte(0); // no compression
+        var extensions = writer.BeginVector(lengthBytes: 2);
         writer.WriteExtension(ExtensionType.SupportedVersions, [TlsConstants.Tls13 >> 8, TlsConstants.Tls13 & 0xff]);
         var keyShare = writer.BeginExtension(ExtensionType.KeyShare);
         writer.WriteUInt16((ushort)group);
@@ -177,8 +176,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 
     private bool HandleClientFinished(ReadOnlySpan<byte> message)
     {
-        // Created by SendFlight.
-        var schedule = KeySchedule!;
+        var schedule = KeySchedule!; // created by SendFlight
         if (!HandleFinished(message, schedule.ClientHandshakeTraffic))
             return false;
         InstallReadKeys(EncryptionLevel.OneRtt, schedule.ClientApplicationTraffic);
@@ -196,8 +194,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         reader = new TlsReader(list);
         if (!reader.TryReadByte(out var type) || type != 0 || !reader.TryReadVector16(out var name)) // 0 = host_name
             return null;
-        return name.Length is > 0 and <= byte.MaxValue && !name.ContainsAnyExceptInRange((byte)0x21, (byte)0x7e)
-            ? Encoding.ASCII.GetString(name)
-            : null;
+        var isPrintable = name.Length is > 0 and <= byte.MaxValue && !name.ContainsAnyExceptInRange((byte)'!', (byte)'~');
+        return isPrintable ? Encoding.ASCII.GetString(name) : null;
     }
 }

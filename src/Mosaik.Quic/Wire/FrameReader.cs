@@ -21,8 +21,10 @@ internal ref struct FrameReader
     private readonly bool _receiverIsServer;
     private readonly FrameExtensions _extensions;
     private int _position;
-    // A field, because ref safety rules prevent using an out parameter.
-    private Frame _frame;   // filled by the Read methods; see Frame for the meaning of Field1 to Field3
+
+    // The frame being read. Frame is a union: Field1 to Field3 hold integers whose meaning depends on the frame type. The Read methods fill
+    // this field, because ref safety rules prevent an out parameter. A Read method that returns false without calling Fail means "truncated".
+    private Frame _frame;
 
     public FrameReader(ReadOnlySpan<byte> payload, PacketType packetType, bool receiverIsServer, FrameExtensions extensions = default)
     {
@@ -64,7 +66,7 @@ internal ref struct FrameReader
             FrameType.ConnectionClose or FrameType.ApplicationClose => ReadClose(),
             FrameType.NewToken => ReadToken(),
             FrameType.PathChallenge or FrameType.PathResponse => ReadPathData(),
-            >= FrameType.PathAbandon => ReadExtension(),
+            >= FrameType.PathAbandon => ReadExtension(), // multipath, NAT traversal and address discovery frames
             _ => ReadVarIntFields(),
         };
         if (!isComplete && Error is null)
@@ -85,8 +87,12 @@ internal ref struct FrameReader
             return TryReadExtensionType(_position - start, out type);
         if (_position - start != 1)
             return Fail(QuicError.ProtocolViolation, "frame type not in its shortest form");
-        type = (value & 0xf8) == (ulong)FrameType.Stream ? FrameType.Stream
-            : value > (ulong)FrameType.HandshakeDone ? FrameType.Datagram : (FrameType)value;
+        type = value switch
+        {
+            >= (ulong)FrameType.Stream and < (ulong)FrameType.MaxData => FrameType.Stream, // the low three bits are flags
+            >= (ulong)FrameType.Datagram => FrameType.Datagram, // the lowest bit is a flag
+            _ => (FrameType)value,
+        };
         if (!FrameTypes.IsAllowed(type, _packetType))
             return Fail(QuicError.ProtocolViolation, "frame not allowed in this packet");
         if (_receiverIsServer && FrameTypes.IsServerOnly(type))
@@ -103,11 +109,12 @@ internal ref struct FrameReader
             return Fail(QuicError.ProtocolViolation, "frame type not in its shortest form");
         if (_packetType != PacketType.OneRtt)
             return Fail(QuicError.ProtocolViolation, "frame not allowed in this packet");
-        if (_receiverIsServer ? FrameTypes.IsServerOnly(type) : type == FrameType.ReachOut)
+        var isClientOnly = type == FrameType.ReachOut;
+        if (_receiverIsServer ? FrameTypes.IsServerOnly(type) : isClientOnly)
             return Fail(QuicError.ProtocolViolation, "frame of the other role");
         if (extension != FrameExtensions.Multipath)
             return true;
-        if (!TryReadVarInt(out var pathId))
+        if (!TryReadVarInt(out var pathId)) // every multipath frame starts with a path id
             return Fail(QuicError.FrameEncodingError, "truncated frame");
         _frame.PathId = (uint)pathId;
         return pathId <= uint.MaxValue || Fail(QuicError.ProtocolViolation, "path id beyond 2^32 - 1");
@@ -116,12 +123,14 @@ internal ref struct FrameReader
     private bool ReadExtension()
     {
         if (_frame.Type is FrameType.MaxPathId or FrameType.PathsBlocked)
-            return true;
+            return true; // the only field is the path id, which has already been read
         if (!TryReadVarInt(out var number))
             return false;
         _frame.Field1 = _frame.Field2 = number; // read as SequenceNumber or ErrorCode, depending on the type
-        return _frame.Type is not (FrameType.AddAddress or FrameType.ReachOut or FrameType.ObservedAddress)
-            || TryReadData((LastFrameType & 1) == 0 ? 4ul + 2 : 16ul + 2); // an IPv4 or IPv6 address, and a port
+        if (_frame.Type is not (FrameType.AddAddress or FrameType.ReachOut or FrameType.ObservedAddress))
+            return true;
+        var addressLength = (LastFrameType & 1) == 0 ? 4ul : 16ul; // even wire types carry IPv4, odd ones IPv6
+        return TryReadData(addressLength + sizeof(ushort)); // a port follows the address
     }
 
     private bool ReadPadding()
@@ -129,7 +138,7 @@ internal ref struct FrameReader
         var nonZeroIndex = _payload[_position..].IndexOfAnyExcept((byte)0);
         var count = nonZeroIndex < 0 ? _payload.Length - _position : nonZeroIndex;
         _position += count;
-        _frame.CountOrOffset = count + 1;
+        _frame.CountOrOffset = count + 1; // the type byte is padding too
         return true;
     }
 
@@ -148,7 +157,7 @@ internal ref struct FrameReader
         {
             if (!TryReadVarInt(out var gap) || !TryReadVarInt(out var length))
                 return false;
-            if (smallest < gap + 2 || smallest - gap - 2 < length)
+            if (smallest < gap + 2 || smallest - gap - 2 < length) // the next range ends at smallest - gap - 2 (RFC 9000 §19.3.1)
                 return Fail(QuicError.FrameEncodingError, "ACK range below zero");
             smallest = smallest - gap - 2 - length;
         }
@@ -168,16 +177,19 @@ internal ref struct FrameReader
 
     private bool ReadStream()
     {
-        var flags = (byte)LastFrameType; // 0x04 = offset present, 0x02 = length present, 0x01 = FIN
+        const byte FinBit = 0x01, LengthBit = 0x02, OffsetBit = 0x04;
+        var flags = (byte)LastFrameType;
+        if (!TryReadVarInt(out var id))
+            return false;
         ulong offset = 0;
-        if (!TryReadVarInt(out var id) || ((flags & 0x04) != 0 && !TryReadVarInt(out offset)))
+        if ((flags & OffsetBit) != 0 && !TryReadVarInt(out offset))
             return false;
         var length = (ulong)(_payload.Length - _position);
-        if ((flags & 0x02) != 0 && !TryReadVarInt(out length))
+        if ((flags & LengthBit) != 0 && !TryReadVarInt(out length))
             return false;
         _frame.Field1 = id;
         _frame.Field2 = offset;
-        _frame.Fin = (flags & 0x01) != 0;
+        _frame.Fin = (flags & FinBit) != 0;
         return TryReadData(length) && (offset + length <= VarInt.MaxValue
             || Fail(QuicError.FrameEncodingError, "stream data beyond 2^62 - 1"));
     }
@@ -236,12 +248,12 @@ internal ref struct FrameReader
     }
 
     private bool ReadClose() =>
-        TryReadVarInt(out _frame.Field2)
-        && (_frame.Type != FrameType.ConnectionClose || TryReadVarInt(out _frame.Field3))
+        TryReadVarInt(out _frame.Field2) // the error code
+        && (_frame.Type != FrameType.ConnectionClose || TryReadVarInt(out _frame.Field3)) // the type of the frame that caused the error
         && TryReadVarInt(out var length)
         && TryReadData(length);
 
-    /// <summary>Reads a frame that consists of one to three varints.</summary>
+    /// <summary>Reads a frame of varints. Field1 is the stream id or sequence number, Field2 the limit or error code, Field3 the final size.</summary>
     private bool ReadVarIntFields() => _frame.Type switch
     {
         FrameType.ResetStream => TryReadVarInt(out _frame.Field1) && TryReadVarInt(out _frame.Field2) && TryReadVarInt(out _frame.Field3),

@@ -64,11 +64,11 @@ internal static class FrameTypes
     [
         AllPackets,     // 0x00 PADDING
         AllPackets,     // 0x01 PING
-        AllButZeroRtt,       // 0x02 ACK
-        AllButZeroRtt,       // 0x03 ACK with ECN counts
+        AllButZeroRtt,  // 0x02 ACK
+        AllButZeroRtt,  // 0x03 ACK with ECN counts
         Application,    // 0x04 RESET_STREAM
         Application,    // 0x05 STOP_SENDING
-        AllButZeroRtt,       // 0x06 CRYPTO
+        AllButZeroRtt,  // 0x06 CRYPTO
         OneRtt,         // 0x07 NEW_TOKEN
         Application, Application, Application, Application,     // 0x08–0x0f STREAM
         Application, Application, Application, Application,
@@ -92,8 +92,10 @@ internal static class FrameTypes
     /// <summary>True when a packet of type <paramref name="packet"/> may carry the frame.</summary>
     public static bool IsAllowed(FrameType frame, PacketType packet)
     {
-        var allowedMask = frame == FrameType.Datagram ? Application : (byte)frame < AllowedPacketTypes.Length ? AllowedPacketTypes[(byte)frame] : 0;
-        return (allowedMask & (1 << (int)packet)) != 0;
+        var packetBit = 1 << (int)packet;
+        if (frame == FrameType.Datagram)
+            return (Application & packetBit) != 0;
+        return (byte)frame < AllowedPacketTypes.Length && (AllowedPacketTypes[(byte)frame] & packetBit) != 0;
     }
 
     /// <summary>

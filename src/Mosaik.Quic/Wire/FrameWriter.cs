@@ -66,6 +66,7 @@ internal ref struct FrameWriter(Span<byte> destination)
     public bool TryWriteAck(
         scoped ReadOnlySpan<PacketNumberRange> newestFirst, ulong ackDelay, in EcnCounts ecn = default, uint pathId = 0, int reservedBytes = 0)
     {
+        // First measure the mandatory fields, then count the further ranges that fit, and finally write the frame.
         var hasCounts = ecn != default;
         var first = newestFirst[0];
         var length = (pathId == 0 ? 1 : 1 + VarInt.GetLength(pathId)) + VarInt.GetLength(first.Largest) + VarInt.GetLength(ackDelay)
@@ -83,7 +84,8 @@ internal ref struct FrameWriter(Span<byte> destination)
                 break;
             length += rangeSize;
         }
-        WriteType(hasCounts ? FrameType.AckEcn : FrameType.Ack, hasCounts ? ExtensionFrames.PathAck + 1 : ExtensionFrames.PathAck, pathId);
+        var multipathType = hasCounts ? ExtensionFrames.PathAck + 1 : ExtensionFrames.PathAck;
+        WriteType(hasCounts ? FrameType.AckEcn : FrameType.Ack, multipathType, pathId);
         WriteVarInt(first.Largest);
         WriteVarInt(ackDelay);
         WriteVarInt((ulong)count - 1);
@@ -167,8 +169,9 @@ internal ref struct FrameWriter(Span<byte> destination)
     public bool TryWriteNewConnectionId(
         ulong sequenceNumber, ulong retirePriorTo, in ConnectionId id, scoped ReadOnlySpan<byte> statelessResetToken, uint pathId = 0)
     {
-        var length = 2 + VarInt.GetLength(sequenceNumber) + VarInt.GetLength(retirePriorTo) + id.Length + statelessResetToken.Length;
-        if (length + (pathId == 0 ? 0 : 1 + VarInt.GetLength(pathId)) > RemainingBytes)
+        var prefixLength = pathId == 0 ? 1 : 2 + VarInt.GetLength(pathId); // the multipath frame has a two-byte type and a path id
+        var bodyLength = VarInt.GetLength(sequenceNumber) + VarInt.GetLength(retirePriorTo) + 1 + id.Length + statelessResetToken.Length;
+        if (prefixLength + bodyLength > RemainingBytes)
             return false;
         WriteType(FrameType.NewConnectionId, ExtensionFrames.PathNewConnectionId, pathId);
         WriteVarInt(sequenceNumber);
@@ -266,11 +269,11 @@ internal ref struct FrameWriter(Span<byte> destination)
 
     private bool TryWritePathData(FrameType type, ulong data)
     {
-        if (RemainingBytes < 9)
+        if (RemainingBytes < 1 + sizeof(ulong))
             return false;
         WriteType(type);
         BinaryPrimitives.WriteUInt64BigEndian(_destination[_position..], data);
-        _position += 8;
+        _position += sizeof(ulong);
         return true;
     }
 

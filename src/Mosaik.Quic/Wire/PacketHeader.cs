@@ -121,7 +121,7 @@ internal readonly struct PacketHeader
     {
         header = default;
         var position = offset + 1;
-        if (datagram.Length - position < 5)
+        if (datagram.Length - position < sizeof(uint) + 1) // the version and the length of the destination id
             return false;
         var version = BinaryPrimitives.ReadUInt32BigEndian(datagram[position..]);
         position += 4;

@@ -25,7 +25,7 @@ internal static class PacketHeaderWriter
     /// <summary>The bytes a long header needs, packet number included.</summary>
     public static int GetLongHeaderLength(
         PacketType type, int destinationLength, int sourceLength, int tokenLength, int lengthSize, int packetNumberLength) =>
-        1 + 4 + 1 + destinationLength + 1 + sourceLength
+        1 + 4 + 1 + destinationLength + 1 + sourceLength // the first byte, the version and two length-prefixed ids
         + (type == PacketType.Initial ? VarInt.GetLength((ulong)tokenLength) + tokenLength : 0) + lengthSize + packetNumberLength;
 
     /// <summary>The bytes a short header needs, packet number included.</summary>
@@ -67,13 +67,13 @@ internal static class PacketHeaderWriter
         packet[0] = (byte)(PacketHeader.FixedBit | (keyPhase ? 0x04 : 0) | (packetNumberLength - 1));
         var position = 1 + destination.CopyTo(packet[1..]);
         PacketNumber.Write(packet[position..], packetNumber, packetNumberLength);
-        return new PacketHeaderLayout(0, 0, position, packetNumberLength);
+        return new PacketHeaderLayout(LengthOffset: 0, LengthSize: 0, position, packetNumberLength);
     }
 
     /// <summary>Writes a Retry packet up to its integrity tag (RFC 9001 §5.8) and returns the length so far.</summary>
     public static int WriteRetry(Span<byte> packet, in ConnectionId destination, in ConnectionId source, ReadOnlySpan<byte> token)
     {
-        var position = WriteLongStart(packet, PacketType.Retry, 0, destination, source);
+        var position = WriteLongStart(packet, PacketType.Retry, lowBits: 0, destination, source);
         token.CopyTo(packet[position..]);
         return position + token.Length;
     }

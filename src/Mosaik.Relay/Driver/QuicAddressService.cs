@@ -54,7 +54,8 @@ internal sealed class QuicAddressService : IAsyncDisposable
                 IdleTimeout = IdleTimeout,
                 KeepAliveInterval = TimeSpan.Zero,
                 TimeProvider = options.TimeProvider,
-                ConfigureConnectionSettings = settings => certificate is null ? settings : settings with { CertificateProvider = () => certificate.QuicCertificate },
+                ConfigureConnectionSettings = settings =>
+                    certificate is null ? settings : settings with { CertificateProvider = () => certificate.QuicCertificate },
             }));
         }
         catch (SocketException error)

@@ -12,7 +12,8 @@ internal sealed class RelayCertificate
     private static readonly TimeSpan ReloadCheckInterval = TimeSpan.FromSeconds(10);
 
     // Certificates are usually renewed a month before they expire, so with two weeks left the renewal was probably missed.
-    private static readonly TimeSpan ExpiryWarningPeriod = TimeSpan.FromDays(14), WarningInterval = TimeSpan.FromDays(1);
+    private static readonly TimeSpan ExpiryWarningPeriod = TimeSpan.FromDays(14);
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromDays(1);
 
     private readonly Lock _lock = new();
     private readonly string _file;
@@ -28,7 +29,10 @@ internal sealed class RelayCertificate
     /// <exception cref="RelayServerException">The certificate or key cannot be read.</exception>
     public RelayCertificate(string file, string? keyFile, TimeProvider timeProvider, ILogger logger)
     {
-        (_file, _keyFile, _timeProvider, _logger) = (file, keyFile, timeProvider, logger);
+        _file = file;
+        _keyFile = keyFile;
+        _timeProvider = timeProvider;
+        _logger = logger;
         try
         {
             _loadedWriteTimes = CurrentWriteTimes;
@@ -37,9 +41,10 @@ internal sealed class RelayCertificate
         }
         catch (Exception error) when (IsLoadError(error))
         {
-            throw new RelayServerException(
-                $"The certificate in {file}{(keyFile is null ? "" : $" with the key in {keyFile}")} cannot be read: {SuggestFix(file, keyFile) ?? error.Message + " Provide the certificate and the key as two PEM files, or as one PEM file that contains both."}",
-                error);
+            var files = keyFile is null ? file : $"{file} with the key in {keyFile}";
+            var advice = SuggestFix(file, keyFile)
+                ?? $"{error.Message} Provide the certificate and the key as two PEM files, or as one PEM file that contains both.";
+            throw new RelayServerException($"The certificate in {files} cannot be read: {advice}", error);
         }
     }
 
@@ -82,7 +87,8 @@ internal sealed class RelayCertificate
     /// <summary>Logs a warning, at most once a day, if the certificate is not valid now or expires soon.</summary>
     public void WarnAboutValidity()
     {
-        var (certificate, now) = (Current.TargetCertificate, _timeProvider.GetUtcNow());
+        var certificate = Current.TargetCertificate;
+        var now = _timeProvider.GetUtcNow();
         var (notBefore, notAfter) = (new DateTimeOffset(certificate.NotBefore), new DateTimeOffset(certificate.NotAfter));
         if (now - _warnedAt < WarningInterval)
             return;

@@ -39,7 +39,7 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
         }
         else if (ReferenceEquals(source, _source) && ecn == _ecn)
         {
-            return;
+            return; // nothing has changed, so the control messages are still valid
         }
 
         (_source, _ecn) = (source, ecn);
@@ -70,7 +70,7 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
         datagrams.Remote = remote;
         datagrams.Ecn = info.Ecn;
         datagrams.LocalAddress = _endPointCache.GetLocalAddress(info.LocalAddress);
-        datagrams.SegmentSize = info.SegmentSize is > 0 and var size && size < length ? size : length;
+        datagrams.SegmentSize = info.SegmentSize > 0 ? Math.Min(info.SegmentSize, length) : length;
     }
 
     /// <summary>Returns a pointer to the buffer. Pooled arrays are permanently pinned.</summary>

@@ -5,10 +5,11 @@ namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>Receives from a socket with blocking calls on a dedicated thread.</summary>
 /// <remarks>
-/// Each receive call blocks until a datagram arrives and also returns further queued datagrams, which are processed as one batch. At high
-/// packet rates the thread polls instead of blocking (<see cref="AdaptivePolling"/>). When a datagram completes an application's pending
-/// read, the read's continuation may run inline on this thread (<see cref="ReceiveSupervisor"/>). If an error stops the loop while the
-/// socket is open, the <see cref="IDatagramReceiver"/> is notified.
+/// <para>Each iteration has four steps: wait for a datagram, receive the datagrams queued behind it, run the continuations of the
+/// application reads that those datagrams completed, and call OnDrained so that the endpoint sends its responses. At high packet rates the
+/// thread waits by polling instead of blocking (<see cref="AdaptivePolling"/>).</para>
+/// <para>A continuation is user code and may block this thread. The <see cref="ReceiveSupervisor"/> then starts a replacement thread, which
+/// takes over the socket and the buffers.</para>
 /// </remarks>
 internal sealed class ReceiveLoop : IDisposable
 {
@@ -31,7 +32,9 @@ internal sealed class ReceiveLoop : IDisposable
     /// <summary>Starts the receive thread for a bound socket. It polls for up to <paramref name="busyPollDuration"/> before blocking.</summary>
     public ReceiveLoop(SystemSocket socket, IDatagramReceiver receiver, string threadName, TimeSpan busyPollDuration)
     {
-        (_socket, _receiver, _busyPollDuration) = (socket, receiver, busyPollDuration);
+        _socket = socket;
+        _receiver = receiver;
+        _busyPollDuration = busyPollDuration;
         _supervisor = new ReceiveSupervisor(StartThread, $"{threadName} watch", ReceiveSchedulingPolicy.WatchdogInterval);
         _supervisor.Start();
 
@@ -66,7 +69,8 @@ internal sealed class ReceiveLoop : IDisposable
         var lastArrivalAt = clock.GetTimestamp();
         while (isOpen && !_isClosing)
         {
-            var (datagramCount, filledAllBuffers) = (0, false);
+            var datagramCount = 0;
+            var filledAllBuffers = false;
             while (isOpen && datagramCount == 0 && clock.GetElapsedTime(lastArrivalAt) < polling.PollTime)
                 isOpen = TryReceive(canBlock: false, out datagramCount, out filledAllBuffers);
             if (isOpen && datagramCount == 0)
@@ -87,7 +91,9 @@ internal sealed class ReceiveLoop : IDisposable
 
             // Run the application's continuation before sending. This lowers read latency, and lets the ACK share a packet with the
             // application's response.
-            var isStillReceiveThread = ContinuationChain.EndCollecting() is not { } continuation || _supervisor.RunInline(generation, continuation);
+            var isStillReceiveThread = true;
+            if (ContinuationChain.EndCollecting() is { } continuation)
+                isStillReceiveThread = _supervisor.RunInline(generation, continuation);
             if (datagramCount > 0)
                 _receiver.OnDrained();
             if (!isStillReceiveThread)
@@ -117,13 +123,17 @@ internal sealed class ReceiveLoop : IDisposable
         }
 
         filledAllBuffers = filledCount == _rentedCount;
-        var count = CollectBatch(filledCount, ref datagramCount);
-        if (count == 0)
-            return datagramCount == 0 || !_isClosing; // closing the socket can look like an empty datagram
+        var batchLength = CollectBatch(filledCount, ref datagramCount);
+        if (batchLength == 0)
+        {
+            // Closing the socket can end a blocked call with what looks like an empty datagram.
+            var wasWokenByClose = datagramCount != 0 && _isClosing;
+            return !wasWokenByClose;
+        }
         // Collect the continuations of the reads that this batch completes, so that Run can execute them on this thread.
         if (_supervisor.CanRunInline)
             ContinuationChain.BeginCollecting(_supervisor.Batch);
-        _receiver.OnReceivedBatch(_batch.AsSpan(0, count));
+        _receiver.OnReceivedBatch(_batch.AsSpan(0, batchLength));
         return true;
     }
 
@@ -154,7 +164,8 @@ internal sealed class ReceiveLoop : IDisposable
             var buffer = _buffers[i];
             if (i >= filledCount || buffer.Length <= 0)
             {
-                datagramCount += i < filledCount && buffer.Length == 0 ? 1 : 0;
+                if (i < filledCount && buffer.Length == 0)
+                    datagramCount++; // an empty datagram is counted but not delivered
                 _buffers[unusedCount++] = buffer;
                 continue;
             }

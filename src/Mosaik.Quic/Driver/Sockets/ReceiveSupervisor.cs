@@ -11,16 +11,17 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// <para>A continuation is user code, which may be slow, block on the network or close the endpoint. If a continuation runs for a whole
 /// <see cref="ReceiveSchedulingPolicy.WatchdogInterval"/>, a watchdog thread starts a replacement receive thread. The old thread exits when the
 /// continuation returns. Inlining is disabled until then, so at most one thread is stuck. Slow continuations also disable inlining for a
-/// cooldown period (<see cref="ReceiveSchedulingPolicy.ComputeCooldown"/>).</para> <para>Each replacement thread gets the next generation number. The
-/// _state field holds the current generation times two, plus one while a continuation is running. The receive thread, the watchdog and
-/// Dispose resolve their races with a compare-and-swap on this field.</para>
+/// cooldown period (<see cref="ReceiveSchedulingPolicy.ComputeCooldown"/>).</para>
+/// <para>Receive threads are numbered by <em>generation</em>. The _state field holds the current generation times two, plus one while a
+/// continuation is running. For example, thread 0 sets the state to 1 before a continuation and back to 0 afterwards. To retire the thread
+/// in between, the watchdog or Dispose changes the 1 to 2. The thread's compare-and-swap from 1 to 0 then fails, and the thread exits.</para>
 /// </remarks>
-internal sealed class ReceiveSupervisor : IDisposable
+/// <param name="startThread">Creates and starts the receive thread for a generation.</param>
+/// <param name="watchdogName">The name of the watchdog thread.</param>
+/// <param name="watchInterval">How long a continuation may run before its thread is replaced.</param>
+internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string watchdogName, TimeSpan watchInterval) : IDisposable
 {
     private readonly object _lock = new();
-    private readonly Func<long, Thread> _startThread;
-    private readonly string _watchdogName;
-    private readonly TimeSpan _watchInterval;
     private readonly long _epoch = Clock.GetTimestamp();
     private Thread? _receiveThread;
     private Thread? _watchdog;
@@ -31,21 +32,10 @@ internal sealed class ReceiveSupervisor : IDisposable
     private long _cooldownUntil;
     private volatile bool _hasStuckThread;
 
-    /// <summary>Creates the supervisor without starting a thread.</summary>
-    /// <param name="startThread">Creates and starts the receive thread for a generation.</param>
-    /// <param name="watchdogName">The name of the watchdog thread.</param>
-    /// <param name="watchInterval">How long a continuation may run before its thread is replaced.</param>
-    public ReceiveSupervisor(Func<long, Thread> startThread, string watchdogName, TimeSpan watchInterval)
-    {
-        _startThread = startThread;
-        _watchdogName = watchdogName;
-        _watchInterval = watchInterval;
-    }
-
     /// <summary>Whether the receive thread may run a continuation inline now.</summary>
     public bool CanRunInline => !_hasStuckThread && ReceiveSchedulingPolicy.AllowsInlining(GetRemainingCooldown(Elapsed));
 
-    /// <summary>The continuations that <see cref="RunInline"/> runs after the first one. QueueAll hands the rest to other threads.</summary>
+    /// <summary>The continuations that <see cref="RunInline"/> runs after the first one, unless they are moved to other threads.</summary>
     public ContinuationBatch Batch { get; } = new();
 
     private static TimeProvider Clock => TimeProvider.System;
@@ -55,7 +45,7 @@ internal sealed class ReceiveSupervisor : IDisposable
     public void Start()
     {
         lock (_lock)
-            _receiveThread = _startThread(0);
+            _receiveThread = startThread(0);
     }
 
     /// <summary>Runs a continuation on the calling thread, or posts it if the socket is being closed.</summary>
@@ -64,7 +54,8 @@ internal sealed class ReceiveSupervisor : IDisposable
     /// <returns>False if the calling thread was replaced and must not use the socket again.</returns>
     public bool RunInline(long generation, IChainableContinuation work)
     {
-        var (idleState, runningState) = (generation * 2, (generation * 2) + 1);
+        var idleState = generation * 2;
+        var runningState = idleState + 1;
         Volatile.Write(ref _runCount, _runCount + 1);
         Interlocked.Exchange(ref _state, runningState);
         // After the fence above, either Dispose sees the running state and does not wait, or this thread sees _isClosed.
@@ -96,7 +87,7 @@ internal sealed class ReceiveSupervisor : IDisposable
             Interlocked.MemoryBarrier();
             Batch.MoveAllToOtherThreads();
             var state = Volatile.Read(ref _state);
-            if (IsRunning(state) && Interlocked.CompareExchange(ref _state, state + 1, state) == state)
+            if (IsRunning(state) && TryRetireThread(state))
                 return;
             thread = _receiveThread;
         }
@@ -106,6 +97,9 @@ internal sealed class ReceiveSupervisor : IDisposable
     }
 
     private static bool IsRunning(long state) => (state & 1) != 0;
+
+    /// <summary>Advances to the next generation. Returns false if the continuation has returned in the meantime.</summary>
+    private bool TryRetireThread(long runningState) => Interlocked.CompareExchange(ref _state, runningState + 1, runningState) == runningState;
 
     private TimeSpan GetRemainingCooldown(TimeSpan time) => TimeSpan.FromTicks(Volatile.Read(ref _cooldownUntil)) - time;
 
@@ -130,7 +124,7 @@ internal sealed class ReceiveSupervisor : IDisposable
     {
         if (Interlocked.CompareExchange(ref _state, idleState, runningState) == runningState)
             return true;
-        _hasStuckThread = false;
+        _hasStuckThread = false; // this thread was retired and now exits, so its replacement may run continuations inline
         return false;
     }
 
@@ -140,7 +134,7 @@ internal sealed class ReceiveSupervisor : IDisposable
         {
             if (_watchdog is null && !_isClosed)
             {
-                _watchdog = new Thread(RunWatchdog) { IsBackground = true, Name = _watchdogName };
+                _watchdog = new Thread(RunWatchdog) { IsBackground = true, Name = watchdogName };
                 _watchdog.UnsafeStart();
             }
 
@@ -160,9 +154,10 @@ internal sealed class ReceiveSupervisor : IDisposable
             while (!_isClosed)
             {
                 Volatile.Write(ref _isWatching, true);
-                if (Monitor.Wait(_lock, _watchInterval))
+                if (Monitor.Wait(_lock, watchInterval))
                     continue; // signaled early: wait for a full interval again
-                if (Volatile.Read(ref _runCount) is var runCount && runCount != runsAtLastCheck)
+                var runCount = Volatile.Read(ref _runCount);
+                if (runCount != runsAtLastCheck)
                 {
                     runsAtLastCheck = runCount;
                     continue;
@@ -189,8 +184,8 @@ internal sealed class ReceiveSupervisor : IDisposable
         if (_isClosed)
             return;
         _hasStuckThread = true;
-        if (Interlocked.CompareExchange(ref _state, state + 1, state) == state)
-            _receiveThread = _startThread((state + 1) / 2);
+        if (TryRetireThread(state))
+            _receiveThread = startThread((state + 1) / 2);
         else
             _hasStuckThread = false;
         Batch.MoveAllToOtherThreads();

@@ -91,7 +91,10 @@ internal abstract class SegmentedSender
             TryChangeSegmentSize(0);
         var error = SendRaw(datagram);
         var mayBeSizeError = IsSegmentationError(error) || error == SocketError.MessageSize;
-        return mayBeSizeError && _currentSegmentSize != 0 && TryChangeSegmentSize(0) ? SendRaw(datagram) : error;
+        if (!mayBeSizeError || _currentSegmentSize == 0)
+            return error;
+        // The route may have rejected the segment size option instead of the datagram. Retry once without the option.
+        return TryChangeSegmentSize(0) ? SendRaw(datagram) : error;
     }
 
     private DatagramSendResult SendOneByOne(ReadOnlySpan<byte> part, int segmentSize, out int bytesSent)

@@ -27,7 +27,8 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     /// <summary>Takes ownership of a bound socket.</summary>
     public UdpSocketDriver(SystemSocket socket, ILogger logger, TimeSpan busyPollDuration = default)
     {
-        (_socket, _busyPollDuration) = (socket, busyPollDuration);
+        _socket = socket;
+        _busyPollDuration = busyPollDuration;
         // LocalEndPoint is never null for a bound socket.
         LocalEndPoint = (IPEndPoint)socket.Socket.LocalEndPoint!;
         _isWildcard = IsWildcard(LocalEndPoint.Address);
@@ -166,7 +167,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
                 return error;
             // The source address may no longer be assigned to this host. Retry and let the OS choose the address. The peer still recognizes
             // the connection by its id.
-            socket.SetDestination(_remote, null, _ecn);
+            socket.SetDestination(_remote, source: null, _ecn);
             error = socket.Send(payload);
             socket.SetDestination(_remote, _source, _ecn);
             return error;

@@ -108,7 +108,8 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
                     var mayBeIcmp = LinuxError.MayBeIcmp(errno);
                     if (mayBeIcmp)
                         DrainErrors();
-                    if (errno != LinuxError.Interrupted && (!mayBeIcmp || attempt >= MaxSendAttempts))
+                    var shouldRetry = errno == LinuxError.Interrupted || (mayBeIcmp && attempt < MaxSendAttempts);
+                    if (!shouldRetry)
                         return LinuxError.ToSocketError(errno);
                 }
             }
@@ -150,7 +151,8 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             {
                 Header = new() { Vectors = &vector, VectorCount = 1, Control = control, ControlLength = ControlLayout.BufferLength },
             };
-            if (LinuxNativeMethods.ReceiveMessages(Socket.SafeHandle, &message, 1, LinuxNativeMethods.FlagErrorQueue | LinuxNativeMethods.FlagDontWait, null) <= 0)
+            var flags = LinuxNativeMethods.FlagErrorQueue | LinuxNativeMethods.FlagDontWait;
+            if (LinuxNativeMethods.ReceiveMessages(Socket.SafeHandle, &message, 1, flags, null) <= 0)
                 return;
             if (LinuxControlMessages.IsPortUnreachable(new ReadOnlySpan<byte>(control, (int)message.Header.ControlLength)))
                 _onPortUnreachable(new ReadOnlySpan<byte>(rejectedDatagram, (int)Math.Min(message.Length, RejectedDatagramPrefixLength)));

@@ -72,8 +72,11 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
 
     public override bool TrySetSegmentSize(int size) => TrySetOption(WindowsOption.LevelUdp, WindowsOption.SendMessageSize, size);
 
-    protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn) =>
-        WindowsControlMessages.Write(buffer, family, source, (family == AddressFamily.InterNetworkV6 ? _hasEcnIpv6 : _hasEcnIpv4) ? ecn : Ecn.NotEct);
+    protected override int WriteControl(Span<byte> buffer, AddressFamily family, IPAddress? source, Ecn ecn)
+    {
+        var supportsEcn = family == AddressFamily.InterNetworkV6 ? _hasEcnIpv6 : _hasEcnIpv4;
+        return WindowsControlMessages.Write(buffer, family, source, supportsEcn ? ecn : Ecn.NotEct);
+    }
 
     /// <summary>Blocks until one datagram is received.</summary>
     protected virtual SocketError ReceiveMessage(WindowsNativeMethods.Message* message, out int length)
