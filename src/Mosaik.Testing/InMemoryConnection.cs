@@ -7,7 +7,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Testing;
 
-/// <summary>One side of an in-memory connection.</summary>
+/// <summary>One side of a simulated QUIC connection. A message is a callback that runs on the other side after the link's latency.</summary>
 internal sealed class InMemoryConnection(
     InMemoryTransportNetwork network,
     InMemoryTransport transport,
@@ -27,7 +27,7 @@ internal sealed class InMemoryConnection(
     private readonly List<InMemoryStream> _incomingStreams = [];
     private readonly List<PendingAccept> _pendingAccepts = [];
     private readonly List<(TransportStreamDirection Direction, Completion<bool> Granted)> _pendingOpens = [];
-    private readonly int[] _openCount = new int[2];
+    private readonly int[] _openCount = new int[2]; // the locally opened streams, indexed by TransportStreamDirection
     private readonly int[] _openLimit = [InitialStreamLimit, InitialStreamLimit];
     private long _nextStreamId = isDialler ? 0 : 1;
     private bool _isIdleTimerRunning;
@@ -182,11 +182,11 @@ internal sealed class InMemoryConnection(
                     if (Network.Links.IsBlocked(Transport.EndPoint.Address, RemoteTransport.EndPoint.Address))
                         remote.UpdateIdleTimer();
                     else
-                        remote.MarkClosed(new TransportCloseInfo(TransportCloseKind.Application, true, code, reason));
+                        remote.MarkClosed(new TransportCloseInfo(TransportCloseKind.Application, IsRemote: true, code, reason));
                 });
             }
 
-            MarkClosed(new TransportCloseInfo(TransportCloseKind.Application, false, code, reason));
+            MarkClosed(new TransportCloseInfo(TransportCloseKind.Application, IsRemote: false, code, reason));
             remote.UpdateIdleTimer();
         }
     }
@@ -245,14 +245,16 @@ internal sealed class InMemoryConnection(
     internal void RespondAfterClose()
     {
         var (local, remote) = (Transport.EndPoint.Address, RemoteTransport.EndPoint.Address);
-        if (RemoteSide.CloseInfo is not null || Network.FindTransport(Transport.EndPoint)?.LocalId != Transport.LocalId
-            || !Network.TrySampleLatency(local, remote, out var latency))
+        var boundTransport = Network.FindTransport(Transport.EndPoint); // null after a crash, and a new instance after a restart
+        if (RemoteSide.CloseInfo is not null || boundTransport is null || boundTransport.LocalId != Transport.LocalId)
+            return;
+        if (!Network.TrySampleLatency(local, remote, out var latency))
             return;
         var response = CloseInfo is { Kind: TransportCloseKind.Application, IsRemote: false } localClose
-            && Network.FindTransport(Transport.EndPoint) == Transport
+            && boundTransport == Transport
             && Transport.Options.TimeProvider.GetElapsedTime(_closedAt) < ClosingPeriod
                 ? localClose with { IsRemote = true }
-                : new TransportCloseInfo(TransportCloseKind.Reset, true, CloseCode.None, "");
+                : new TransportCloseInfo(TransportCloseKind.Reset, IsRemote: true, CloseCode.None, "");
         Network.ScheduleLocked(latency, () =>
         {
             if (!Network.Links.IsBlocked(local, remote))
@@ -315,8 +317,11 @@ internal sealed class InMemoryConnection(
 
     private void GrantStreamSlots(TransportStreamDirection direction)
     {
-        while (_openCount[(int)direction] < _openLimit[(int)direction] && _pendingOpens.FindIndex(o => o.Direction == direction) is >= 0 and var next)
+        while (_openCount[(int)direction] < _openLimit[(int)direction])
         {
+            var next = _pendingOpens.FindIndex(o => o.Direction == direction);
+            if (next < 0)
+                return;
             var slotGranted = _pendingOpens[next].Granted;
             _pendingOpens.RemoveAt(next);
             _openCount[(int)direction]++;

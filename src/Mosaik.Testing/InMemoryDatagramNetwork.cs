@@ -113,6 +113,7 @@ public sealed class InMemoryDatagramNetwork : IDisposable
         if (payload.Length > 0 && Links.SampleEvent(conditions.Corruption))
             payload[Links.NextBelow(payload.Length)] ^= (byte)(1 << Links.NextBelow(8));
         var latency = Links.SampleLatency(conditions);
+        // A reordered datagram is delayed by one to three more latencies, so that later datagrams overtake it.
         var arrival = Links.SampleEvent(conditions.Reordering)
             ? sentAt + latency + (Links.SampleLatency(conditions) * (1 + (2 * (Links.NextBelow(1000) / 1000.0))))
             : Links.PreserveOrder(from.Address, to.Address, sentAt + latency);

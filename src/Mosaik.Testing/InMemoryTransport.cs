@@ -147,10 +147,13 @@ internal sealed class InMemoryTransport(InMemoryTransportNetwork network, Transp
         }
 
         var alpn = Array.Find(remote._acceptedAlpn, name => operation.Protocols.Contains(name, StringComparer.Ordinal));
-        var rejection = operation.Peer is { } expectedPeer && remote.LocalId != expectedPeer ? CreateRejection(BadCertificate, "the peer has an unexpected identity")
-            : alpn is null ? CreateRejection(NoApplicationProtocol, "no common protocol")
-            : remote._acceptQueue.Count >= InMemoryTransportNetwork.AcceptQueueCapacity ? CreateRejection(ConnectionRefused, "accept queue full")
-            : null;
+        TransportCloseInfo? rejection = null;
+        if (operation.Peer is { } expectedPeer && remote.LocalId != expectedPeer)
+            rejection = CreateRejection(BadCertificate, "the peer has an unexpected identity");
+        else if (alpn is null)
+            rejection = CreateRejection(NoApplicationProtocol, "no common protocol");
+        else if (remote._acceptQueue.Count >= InMemoryTransportNetwork.AcceptQueueCapacity)
+            rejection = CreateRejection(ConnectionRefused, "accept queue full");
         if (rejection is not null)
         {
             network.Actions.ScheduleAfter(returnLatency, () => operation.FailAttempt(rejection));

@@ -161,8 +161,8 @@ public sealed class InMemoryTransportNetwork : IDisposable
     {
         var secret = new byte[32];
         _random.Fill(secret);
-        var client = new InMemoryConnection(this, dialler, acceptor, ++_lastConnectionId, alpn, true, secret);
-        var server = new InMemoryConnection(this, acceptor, dialler, ++_lastConnectionId, alpn, false, secret);
+        var client = new InMemoryConnection(this, dialler, acceptor, ++_lastConnectionId, alpn, isDialler: true, secret);
+        var server = new InMemoryConnection(this, acceptor, dialler, ++_lastConnectionId, alpn, isDialler: false, secret);
         client.RemoteSide = server;
         server.RemoteSide = client;
         client.NetworkListNode = _connections.AddLast(client);

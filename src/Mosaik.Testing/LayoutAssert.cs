@@ -7,7 +7,8 @@ namespace Mosaik.Testing;
 
 /// <summary>
 /// Fails a unit test if a type's serialized layout has become incompatible with the layout that an earlier release recorded in a file
-/// (docs/guides/serialization.md#testing-a-change-before-you-deploy-it).
+/// (docs/guides/serialization.md#testing-a-change-before-you-deploy-it). A layout is the type's schema: its fields, their order and their
+/// types. The type's wire name is the name by which other nodes identify the type.
 /// </summary>
 public static class LayoutAssert
 {
@@ -52,7 +53,8 @@ public static class LayoutAssert
         if (currentLayout.FindConflict(recordedLayout) is { } conflict)
             throw new InvalidOperationException($"{typeof(T).GetDisplayName()} is incompatible with the release recorded in '{path}'. {conflict}");
 
-        var recordedName = File.ReadLines(path).LastOrDefault(static line => line.StartsWith(WireNamePrefix, StringComparison.Ordinal))?[WireNamePrefix.Length..].Trim();
+        var nameLine = File.ReadLines(path).LastOrDefault(static line => line.StartsWith(WireNamePrefix, StringComparison.Ordinal));
+        var recordedName = nameLine?[WireNamePrefix.Length..].Trim();
         if (recordedName is not null && recordedName != name)
         {
             throw new InvalidOperationException(
@@ -61,8 +63,9 @@ public static class LayoutAssert
                 + "delete the line with the wire name from the file instead.");
         }
 
-        // Compare the text form, which omits type numbering: renumbering alone should not rewrite a committed file.
-        if (currentLayout.Merge(recordedLayout) is var mergedLayout && (recordedName is null || mergedLayout.ToString() != recordedLayout.ToString()))
+        // Record a compatible change. Compare the text forms, because the binary forms can differ merely in how they number the types.
+        var mergedLayout = currentLayout.Merge(recordedLayout);
+        if (recordedName is null || mergedLayout.ToString() != recordedLayout.ToString())
             Write(path, mergedLayout, name);
     }
 
@@ -79,10 +82,13 @@ public static class LayoutAssert
     {
         var line = File.ReadLines(path).LastOrDefault(static line => !string.IsNullOrWhiteSpace(line))?.Trim() ?? "";
         var bytes = new byte[line.Length];
-        return line.StartsWith(LayoutPrefix, StringComparison.Ordinal) && Convert.TryFromBase64Chars(line.AsSpan(LayoutPrefix.Length), bytes, out var length)
-            && Layout.Decode(bytes.AsSpan(0, length)) is { } layout && layout.FindRole("value") is not null
-            ? layout
-            : throw new InvalidOperationException($"'{path}' is not a layout file, or it is damaged. Restore it from version control.");
+        Layout? layout = null;
+        if (line.StartsWith(LayoutPrefix, StringComparison.Ordinal)
+            && Convert.TryFromBase64Chars(line.AsSpan(LayoutPrefix.Length), bytes, out var length))
+            layout = Layout.Decode(bytes.AsSpan(0, length));
+        if (layout is null || layout.FindRole("value") is null) // Check records the type under this name
+            throw new InvalidOperationException($"'{path}' is not a layout file, or it is damaged. Restore it from version control.");
+        return layout;
     }
 
     private static void Write(string path, Layout layout, string name)

@@ -169,9 +169,10 @@ public sealed class SimulatedLinks
                 return null;
             var latency = SampleLatencyLocked(conditions);
             // Reliable messages must not be dropped, so a huge datagram size makes the queue practically unlimited.
-            var arrival = latency + (conditions.Bandwidth is null
-                ? now
-                : Enqueue(from, to, conditions with { MaxDatagramSize = int.MaxValue / MinQueueDatagrams }, now, bytes) ?? now);
+            var sentAt = now;
+            if (conditions.Bandwidth is not null)
+                sentAt = Enqueue(from, to, conditions with { MaxDatagramSize = int.MaxValue / MinQueueDatagrams }, now, bytes) ?? now;
+            var arrival = sentAt + latency;
             for (var retransmissionDelay = latency * 2; SampleEventLocked(conditions.Loss); retransmissionDelay *= 2)
             {
                 retransmissionDelay = TimeSpan.FromTicks(Math.Clamp(retransmissionDelay.Ticks, minRetransmissionDelay.Ticks, maxRetransmissionDelay.Ticks));

@@ -112,10 +112,13 @@ public sealed class SimulatedWorld : IDisposable
         url is not null && url.Contains("://", StringComparison.Ordinal) && !url.Contains("file://", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Uses a custom clock only if its timestamps show that it is based on the virtual clock.</summary>
-    private TimeProvider SelectClock(TimeProvider? customClock) =>
-        customClock is not null && customClock != Time && (customClock.GetTimestamp(), customClock.TimestampFrequency) == (Time.GetTimestamp(), Time.TimestampFrequency)
-            ? new HostClock(Time, customClock)
-            : Time;
+    private TimeProvider SelectClock(TimeProvider? customClock)
+    {
+        if (customClock is null || customClock == Time)
+            return Time;
+        var isVirtual = (customClock.GetTimestamp(), customClock.TimestampFrequency) == (Time.GetTimestamp(), Time.TimestampFrequency);
+        return isVirtual ? new HostClock(Time, customClock) : Time;
+    }
 
     /// <summary>Waits for a period of virtual time.</summary>
     /// <param name="duration">The virtual time to wait.</param>

@@ -27,7 +27,8 @@ internal static class CanonicalJson
         var members = GetSortedMembers(JsonElement.Parse(claims.ToJsonString())).ToArray();
         foreach (var member in members)
         {
-            OptionCheck.Require(!RegisteredClaimNames.Contains(member.Name, StringComparer.Ordinal), optionName, $"must not contain the registered claim {member.Name}, which is configured separately");
+            OptionCheck.Require(!RegisteredClaimNames.Contains(member.Name, StringComparer.Ordinal), optionName,
+                $"must not contain the registered claim {member.Name}, which is configured separately");
             OptionCheck.Require(!HasFraction(member.Value), optionName, $"contains a non-integer number in {member.Name}. Use a string instead");
         }
 

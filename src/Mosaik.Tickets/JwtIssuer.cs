@@ -84,8 +84,12 @@ public sealed record JwtIssuer
         var header = EncodePart([("alg", ToJsonString(_key.Algorithm)), ("typ", ToJsonString("JWT")), ("kid", ToJsonString(_key.Id))]);
         var claims = EncodePart(
         [
-            ("iss", ToJsonString(Issuer)), ("sub", ToJsonString(Subject ?? node.ToString(null, CultureInfo.InvariantCulture))), ("aud", ToJsonString(Audience)), ("exp", ToNumericDate(now + Lifetime)),
-            ("nbf", ToNumericDate(NotBefore)), ("iat", ToNumericDate(now)), ("jti", ToJsonString(TokenId)), .. _claims,
+            ("iss", ToJsonString(Issuer)),
+            ("sub", ToJsonString(Subject ?? node.ToString(null, CultureInfo.InvariantCulture))),
+            ("aud", ToJsonString(Audience)),
+            ("exp", ToNumericDate(now + Lifetime)), ("nbf", ToNumericDate(NotBefore)), ("iat", ToNumericDate(now)),
+            ("jti", ToJsonString(TokenId)),
+            .. _claims,
         ]);
         var signingInput = $"{header}.{claims}";
         return $"{signingInput}.{Base64Url.EncodeToString(_key.Sign(Encoding.ASCII.GetBytes(signingInput)))}";

@@ -96,7 +96,7 @@ public sealed class JwtKey
     /// <summary>Creates an Ed25519 public key for the <c>EdDSA</c> algorithm.</summary>
     /// <param name="key">The 32-byte public key.</param>
     /// <returns>The key.</returns>
-    public static JwtKey Ed25519Public(ReadOnlySpan<byte> key) => FromEd25519(key.ToArray(), null, null);
+    public static JwtKey Ed25519Public(ReadOnlySpan<byte> key) => FromEd25519(key.ToArray(), seed: null, id: null);
 
     /// <summary>Creates an Ed25519 key pair for the <c>EdDSA</c> algorithm from a private key.</summary>
     /// <param name="seed">The 32-byte private key.</param>
@@ -123,7 +123,8 @@ public sealed class JwtKey
         if (key is JsonWebKey { Kty: "OKP", Crv: "Ed25519" } okp && algorithm == EdDsa)
             return FromEd25519(Base64Url.DecodeFromChars(okp.X), okp.D is null ? null : Base64Url.DecodeFromChars(okp.D), id);
         var secret = key is JsonWebKey { Kty: "oct" } oct ? Base64Url.DecodeFromChars(oct.K) : (key as SymmetricSecurityKey)?.Key;
-        if (secret is not null && secret.Length < algorithm switch { "HS384" => 48, "HS512" => 64, _ => 32 })
+        var minSecretLength = algorithm switch { "HS384" => 48, "HS512" => 64, _ => 32 };
+        if (secret is not null && secret.Length < minSecretLength)
             throw CreateShortSecretException(secret.Length, algorithm, nameof(key));
         var factory = key.CryptoProviderFactory;
         SignatureProvider verifier;
@@ -139,9 +140,13 @@ public sealed class JwtKey
 
         var signer = new Lazy<SignatureProvider>(() => factory.CreateForSigning(key, algorithm, cacheProvider: false));
         var point = GetCompressedPoint(key);
-        var keyMaterial = secret ?? point ?? (key.CanComputeJwkThumbprint()
-            ? key.ComputeJwkThumbprint()
-            : UniqueId.From(id ?? throw new ArgumentException("A custom key type must have a KeyId that identifies the key.", nameof(key))).ToByteArray());
+        var keyMaterial = secret ?? point; // the input of the fingerprint
+        if (keyMaterial is null && key.CanComputeJwkThumbprint())
+            keyMaterial = key.ComputeJwkThumbprint();
+        else if (keyMaterial is null)
+            keyMaterial = id is not null
+                ? UniqueId.From(id).ToByteArray()
+                : throw new ArgumentException("A custom key type must have a KeyId that identifies the key.", nameof(key));
         return new JwtKey(algorithm, keyMaterial, verifier.Verify, data => signer.Value.Sign(data)) { PublicBytes = point, Id = id };
     }
 
@@ -211,6 +216,7 @@ public sealed class JwtKey
         }
     }
 
+    /// <summary>Returns an ECDSA key's point in SEC 1 form: 2 if Y is even or 3 if Y is odd, then X. Returns null for other keys.</summary>
     private static byte[]? GetCompressedPoint(SecurityKey key)
     {
         var point = key switch

@@ -7,7 +7,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Tickets;
 
 /// <summary>
-/// Renews the token in a node's peer entry, so that the node's connections stay authorized when a token expires.
+/// Renews a node's JSON Web Token, so that the node's connections stay authorized. The node publishes the token as a ticket (a credential)
+/// in its peer entry, the record that it gossips to other nodes.
 /// </summary>
 /// <remarks>
 /// A new token is requested halfway through the current token's lifetime, and failed requests are retried. The previous token stays
@@ -28,7 +29,9 @@ public sealed class JwtRenewal : IAsyncDisposable
 
     private JwtRenewal(Network network, Func<CancellationToken, Task<string>> getToken, Ticket ticket, Expiration expiration)
     {
-        (_network, _context, _getToken) = (network, network.Local.Links, getToken);
+        _network = network;
+        _context = network.Local.Links;
+        _getToken = getToken;
         _stopSource = CancellationTokenSource.CreateLinkedTokenSource(network.Local.Termination);
         _loop = _context.Scheduler.StartApplicationCode(() => RunAsync(ticket, expiration));
     }

@@ -150,7 +150,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
     private static TimeSpan? ValidateAndTruncateToSeconds(TimeSpan? time, string property)
     {
         OptionCheck.Require(time is not { TotalSeconds: < 1 }, property, "must be at least one second, or null");
-        return time - TimeSpan.FromTicks(time?.Ticks % TimeSpan.TicksPerSecond ?? 0);
+        return time is { } value ? TimeSpan.FromSeconds(value.Ticks / TimeSpan.TicksPerSecond) : null;
     }
 
     /// <summary>Formats a claim for an error message, truncated and restricted to printable ASCII.</summary>
@@ -165,7 +165,10 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
         expiration = default;
         if (!SignedToken.TryRead(ticket, out var token))
             return "is not a signed JSON Web Token";
-        return CheckSignature(token) ?? CheckIdentityClaims(token, peer.Id.ToString(null, CultureInfo.InvariantCulture)) ?? CheckTimes(token, out expiration) ?? CheckClaims(token);
+        return CheckSignature(token)
+            ?? CheckIdentityClaims(token, peer.Id.ToString(null, CultureInfo.InvariantCulture))
+            ?? CheckTimes(token, out expiration)
+            ?? CheckClaims(token);
     }
 
     private string? CheckSignature(SignedToken token)
@@ -191,7 +194,10 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
             return $"has {FormatClaim(token, "iss")}, but {string.Join(" or ", Issuers)} is required";
         if (Subject is not null && token.GetString("sub") != Subject)
             return $"has {FormatClaim(token, "sub")}, but a different subject is required";
-        if (NodeClaim is not null ? !token.ClaimContains(NodeClaim, node) : Subject is null && token.GetString("sub") != node)
+        var isIssuedForPeer = NodeClaim is not null
+            ? token.ClaimContains(NodeClaim, node)
+            : Subject is not null || token.GetString("sub") == node; // a token with a fixed subject is valid for any node
+        if (!isIssuedForPeer)
             return $"has {FormatClaim(token, NodeClaim ?? "sub")}, but the id of the node that presents it is required";
         return Audiences.Count > 0 && !Audiences.Any(audience => token.ClaimContains("aud", audience))
             ? $"has {FormatClaim(token, "aud")}, but {string.Join(" or ", Audiences)} is required"
@@ -204,6 +210,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
         if (!token.TryGetTime("nbf", out var notBefore) || !token.TryGetTime("exp", out var expiresAt) || !token.TryGetTime("iat", out var issuedAt))
             return "has a time claim that is not a valid number of seconds since 1970";
         var now = DateTimeOffset.FromUnixTimeSeconds(TimeProvider.GetUtcNow().ToUnixTimeSeconds());
+        // A comparison with a missing claim or an unset limit (null) is false, so that check passes.
         if (notBefore > now)
             return FormattableString.Invariant($"is not valid before {notBefore:u} (this node's time is {now:u})");
         if (expiresAt is null && !AllowNonExpiring)

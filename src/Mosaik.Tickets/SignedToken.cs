@@ -26,7 +26,9 @@ internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[
         if (text.ContainsAnyExcept(Alphabet) || text.Count((byte)'.') != 2)
             return false;
         var (firstDot, lastDot) = (text.IndexOf((byte)'.'), text.LastIndexOf((byte)'.'));
-        if (Decode(text[..firstDot]) is null || Decode(text[(firstDot + 1)..lastDot]) is not { } claims || Decode(text[(lastDot + 1)..]) is not { } signature)
+        if (Decode(text[..firstDot]) is null
+            || Decode(text[(firstDot + 1)..lastDot]) is not { } claims
+            || Decode(text[(lastDot + 1)..]) is not { } signature)
             return false;
         try
         {

@@ -18,7 +18,8 @@ internal sealed class DashboardEndpoints(string? nodeKey)
 
     public static async Task WriteStateAsync(DashboardRequest request)
     {
-        var overview = await request.Node.Monitor.SharedWatcher.GetOrStart().WaitUntilSettledAsync(CompleteOverviewTimeout, request.RequestAborted).ConfigureAwait(false);
+        var watcher = request.Node.Monitor.SharedWatcher.GetOrStart();
+        var overview = await watcher.WaitUntilSettledAsync(CompleteOverviewTimeout, request.RequestAborted).ConfigureAwait(false);
         await request.WriteAsync("application/json", OverviewJson.Format(overview)).ConfigureAwait(false);
     }
 
@@ -32,7 +33,8 @@ internal sealed class DashboardEndpoints(string? nodeKey)
     {
         if (await _guard.GetDenialReasonAsync(request.Context).ConfigureAwait(false) is { } denialReason)
             throw new BadHttpRequestException(denialReason, StatusCodes.Status403Forbidden);
-        if (request.Context.GetEndpoint()?.Metadata.GetMetadata<DashboardSource>() is { IsDevelopmentOnly: true } source && !source.IsAvailable(request.Context))
+        var source = request.Context.GetEndpoint()?.Metadata.GetMetadata<DashboardSource>();
+        if (source is { IsDevelopmentOnly: true } && !source.IsAvailable(request.Context))
             throw new BadHttpRequestException("Application data is available only through MapMosaikJobs and MapMosaikData.", StatusCodes.Status403Forbidden);
         await handler(request).ConfigureAwait(false);
     });
@@ -50,12 +52,16 @@ internal sealed class DashboardEndpoints(string? nodeKey)
 
             var watcher = sharedWatcher.GetOrStart();
             var feed = new DashboardFeed(watcher.History);
-            (context.Response.ContentType, context.Response.Headers["X-Accel-Buffering"]) = ("text/event-stream", "no"); // disables nginx buffering
+            context.Response.ContentType = "text/event-stream";
+            context.Response.Headers["X-Accel-Buffering"] = "no"; // disables nginx buffering
             context.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();
-            for (var overview = watcher.Overview; ; overview = await sharedWatcher.GetOrStart().WaitForNextAsync(stop.Token).ConfigureAwait(false))
+            var overview = watcher.Overview;
+            while (true)
             {
-                await context.Response.Body.WriteAsync(DashboardPage.EncodeServerSentEvent(feed.CreateNextMessage(overview)), stop.Token).ConfigureAwait(false);
+                var eventBytes = DashboardPage.EncodeServerSentEvent(feed.CreateNextMessage(overview));
+                await context.Response.Body.WriteAsync(eventBytes, stop.Token).ConfigureAwait(false);
                 await context.Response.Body.FlushAsync(stop.Token).ConfigureAwait(false);
+                overview = await sharedWatcher.GetOrStart().WaitForNextAsync(stop.Token).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)

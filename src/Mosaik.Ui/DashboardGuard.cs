@@ -26,8 +26,11 @@ internal sealed partial class DashboardGuard
     public static void RequireDataAccess(HttpContext context, string mapMethodName)
     {
         var metadata = context.GetEndpoint()?.Metadata;
-        if ((metadata?.GetMetadata<IAuthorizeData>() is null || metadata.GetMetadata<IAllowAnonymous>() is not null) && !IsLocalDevelopment(context))
-            throw new BadHttpRequestException($"Application data requires authorization. Add RequireAuthorization to {mapMethodName}, without AllowAnonymous.", StatusCodes.Status403Forbidden);
+        var requiresAuthorization = metadata?.GetMetadata<IAuthorizeData>() is not null && metadata.GetMetadata<IAllowAnonymous>() is null;
+        if (requiresAuthorization || IsLocalDevelopment(context))
+            return;
+        var message = $"Application data requires authorization. Add RequireAuthorization to {mapMethodName}, without AllowAnonymous.";
+        throw new BadHttpRequestException(message, StatusCodes.Status403Forbidden);
     }
 
     /// <summary>Prevents cross-site request forgery. Browsers send <c>Sec-Fetch-Site</c> over HTTPS, and <c>Origin</c> with every POST.</summary>
@@ -36,7 +39,8 @@ internal sealed partial class DashboardGuard
     {
         var isSameOrigin = request.Headers["Sec-Fetch-Site"].FirstOrDefault() is { } site
             ? site == "same-origin"
-            : Uri.TryCreate(request.Headers.Origin, UriKind.Absolute, out var origin) && string.Equals(origin.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase);
+            : Uri.TryCreate(request.Headers.Origin, UriKind.Absolute, out var origin)
+                && string.Equals(origin.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase);
         if (!isSameOrigin)
             throw new BadHttpRequestException("The request did not come from the dashboard. Use 'mosaik jobs' in scripts.", StatusCodes.Status403Forbidden);
     }
@@ -48,7 +52,8 @@ internal sealed partial class DashboardGuard
         if (context.GetEndpoint()?.Metadata.Any(static item => item is IAuthorizeData or IAllowAnonymous) == true)
             return null;
         var services = context.RequestServices;
-        var fallbackPolicy = services.GetService<IAuthorizationPolicyProvider>() is { } policies ? await policies.GetFallbackPolicyAsync().ConfigureAwait(false) : null;
+        var policies = services.GetService<IAuthorizationPolicyProvider>();
+        var fallbackPolicy = policies is null ? null : await policies.GetFallbackPolicyAsync().ConfigureAwait(false);
         if (fallbackPolicy is not null && await SatisfiesPolicyAsync(context, fallbackPolicy).ConfigureAwait(false))
             return null;
         if (services.GetService<IHostEnvironment>()?.IsDevelopment() == true)
@@ -69,7 +74,7 @@ internal sealed partial class DashboardGuard
         && (await authorization.AuthorizeAsync(context.User, context, fallbackPolicy).ConfigureAwait(false)).Succeeded;
 
     private static bool IsLocal(HttpContext context) =>
-        context.Connection.RemoteIpAddress is { } remoteAddress && IPAddress.IsLoopback(remoteAddress.IsIPv4MappedToIPv6 ? remoteAddress.MapToIPv4() : remoteAddress)
+        context.Connection.RemoteIpAddress is { } address && IPAddress.IsLoopback(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address)
         && DashboardPage.IsLoopback(context.Request.Host.Value ?? "") && !context.Request.Headers.Keys.Any(IsProxyHeader);
 
     private static bool IsProxyHeader(string name) => ProxyHeaderPrefixes.Any(prefix => name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase));

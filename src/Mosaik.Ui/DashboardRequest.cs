@@ -25,7 +25,8 @@ internal sealed class DashboardRequest(HttpContext context, string? nodeKey)
     public static RequestDelegate CreateDelegate(string? nodeKey, Func<DashboardRequest, Task> handler) => async context =>
     {
         var request = new DashboardRequest(context, nodeKey);
-        (context.Response.Headers.CacheControl, context.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
+        context.Response.Headers.CacheControl = "no-store";
+        context.Response.Headers.XContentTypeOptions = "nosniff";
         try
         {
             await handler(request).ConfigureAwait(false);
@@ -51,12 +52,13 @@ internal sealed class DashboardRequest(HttpContext context, string? nodeKey)
         : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number
         : throw new BadHttpRequestException($"The parameter '{name}' must be an integer of at least 0.");
 
-    /// <summary>Writes the page, which opens at the section <paramref name="initialSection"/>.</summary>
+    /// <summary>Writes the HTML page. An attribute tells the page's script which URLs serve data, and which section to open first.</summary>
     public Task WritePageAsync(string initialSection)
     {
         const string RoutesAttribute = "<body data-routes=\"";
         var routes = WebUtility.HtmlEncode(DashboardSource.ListPaths(context, nodeKey).Add("home", initialSection).ToString());
-        (context.Response.Headers.ContentSecurityPolicy, context.Response.Headers["Referrer-Policy"]) = (Page.ContentSecurityPolicy, "no-referrer");
+        context.Response.Headers.ContentSecurityPolicy = Page.ContentSecurityPolicy;
+        context.Response.Headers["Referrer-Policy"] = "no-referrer";
         return WriteAsync("text/html; charset=utf-8", Page.Html.Replace(RoutesAttribute, RoutesAttribute + routes, StringComparison.Ordinal));
     }
 

@@ -18,18 +18,26 @@ internal static partial class JobActions
 
         // The action is logged first, because the action can take effect even if the request is aborted.
         var logger = context.RequestServices.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.Ui");
-        var (user, query) = (JsonTree.EncodeString(context.User.Identity?.Name ?? ""), QueryString.Create(context.Request.Query).Value);
+        var user = JsonTree.EncodeString(context.User.Identity?.Name ?? "");
+        var query = QueryString.Create(context.Request.Query).Value;
         ActionRequested(logger, user, query);
         var outcome = await PerformAsync(request, queue).ConfigureAwait(false);
         if (request.GetQueryText("view") is not null)
+        {
             await request.WriteAsync(new JsonTree().Add("text", outcome)).ConfigureAwait(false);
-        else // the pages of earlier releases post a form and expect a redirect
-            (context.Response.StatusCode, context.Response.Headers.Location) = (StatusCodes.Status303SeeOther, $"?queue={Uri.EscapeDataString(queue.Name)}");
+            return;
+        }
+
+        // A request without "view" is a form post from an earlier release's page, which expects a redirect.
+        context.Response.StatusCode = StatusCodes.Status303SeeOther;
+        context.Response.Headers.Location = $"?queue={Uri.EscapeDataString(queue.Name)}";
     }
 
     private static Task<string> PerformAsync(DashboardRequest request, JobDriver queue)
     {
-        var (state, group, cancellationToken) = (JobsEndpoint.ParseStateParameter(request) ?? JobState.DeadLetter, request.GetQueryText("group", JobLimits.MaxNameLength), request.RequestAborted);
+        var state = JobsEndpoint.ParseStateParameter(request) ?? JobState.DeadLetter;
+        var group = request.GetQueryText("group", JobLimits.MaxNameLength);
+        var cancellationToken = request.RequestAborted;
         return request.GetQueryText("action") switch
         {
             "requeue" => ChangeJobsAsync(queue.RequeueAsync, "Requeued"),
@@ -48,7 +56,9 @@ internal static partial class JobActions
         {
             var number = request.GetQueryNumber("job") ?? throw new BadHttpRequestException("The parameter 'job' must be a job number, or 0 for all jobs.");
             var count = await change(state, group, number, cancellationToken).ConfigureAwait(false);
-            return count > 0 ? FormattableString.Invariant($"{verb} {count:N0} {(count == 1 ? "job" : "jobs")}.") : "Nothing was changed, because no such job is in this state any longer.";
+            return count > 0
+                ? FormattableString.Invariant($"{verb} {count:N0} {(count == 1 ? "job" : "jobs")}.")
+                : "Nothing was changed, because no such job is in this state any longer.";
         }
 
         async Task<string> SetPausedAsync(bool isPaused)
@@ -60,7 +70,8 @@ internal static partial class JobActions
         async Task<string> ChangeScheduleAsync(Func<string, CancellationToken, ValueTask<bool>> change, string verb)
         {
             var name = request.GetQueryText("schedule") ?? throw new BadHttpRequestException("The parameter 'schedule' must name a schedule.");
-            return await change(name, cancellationToken).ConfigureAwait(false) ? $"{verb} the schedule." : "Nothing was changed, because the schedule no longer exists.";
+            var exists = await change(name, cancellationToken).ConfigureAwait(false);
+            return exists ? $"{verb} the schedule." : "Nothing was changed, because the schedule no longer exists.";
         }
     }
 

@@ -8,8 +8,8 @@ using Mosaik.Monitoring.Protocol.Presentation;
 namespace Mosaik.Ui;
 
 /// <summary>
-/// Serves jobs and schedules to the dashboard. Reads are local, so they need no quorum and never raise a queue's feature level (the
-/// protocol version that its members must support).
+/// Serves jobs and schedules to the dashboard. A POST performs an action. A GET returns the JSON that the <c>view</c> parameter selects, or
+/// the HTML page if there is no such parameter. Reads use the local replica of the work queue, so they need no quorum and change nothing.
 /// </summary>
 internal static class JobsEndpoint
 {
@@ -44,34 +44,48 @@ internal static class JobsEndpoint
         static BadHttpRequestException CreateNotFound() => new("This replica has no such work queue. Register it with AddWorkQueue.", StatusCodes.Status404NotFound);
     }
 
-    public static JobState? ParseStateParameter(DashboardRequest request) => request.GetQueryText("state") is not { } name ? null
-        : Enum.GetNames<JobState>().Contains(name, StringComparer.Ordinal) ? Enum.Parse<JobState>(name)
-        : throw new BadHttpRequestException($"The parameter 'state' must be one of {string.Join(", ", Enum.GetNames<JobState>())}.");
+    public static JobState? ParseStateParameter(DashboardRequest request) => request.GetQueryText("state") switch
+    {
+        null => null,
+        var name when Enum.GetNames<JobState>().Contains(name, StringComparer.Ordinal) => Enum.Parse<JobState>(name),
+        _ => throw new BadHttpRequestException($"The parameter 'state' must be one of {string.Join(", ", Enum.GetNames<JobState>())}."),
+    };
 
     private static JsonTree ListJobs(DashboardRequest request, JobDriver queue)
     {
         var state = ParseStateParameter(request) ?? JobState.Waiting;
         var page = queue.GetJobs(state, request.GetQueryText("group"), PageSize, request.GetQueryText("after", MaxTokenLength));
-        return ToJson(queue).Add("state", state.ToString()).Add("next", page.ContinuationToken).AddList("rows", page.Jobs.Select(job => ToJson(job)
+        var rows = page.Jobs.Select(job => ToJson(job)
             .Add("error", JobText.Truncate(job.LastError ?? "", PreviewLength))
-            .Add("payload", job.Payload.Length > MaxPreviewBytes ? "…" : JobText.Truncate(FormatPayload(queue, job), PreviewLength))));
+            .Add("payload", job.Payload.Length > MaxPreviewBytes ? "…" : JobText.Truncate(FormatPayload(queue, job), PreviewLength)));
+        return ToJson(queue).Add("state", state.ToString()).Add("next", page.ContinuationToken).AddList("rows", rows);
     }
 
     private static JsonTree FindJob(DashboardRequest request, JobDriver queue)
     {
-        var (id, number, group) = (request.GetQueryText("id"), request.GetQueryNumber("job"), request.GetQueryText("group"));
-        // Each consumer group has its own copy of a job.
-        var job = number is { } jobNumber ? queue.Read(replica => JobQueries.FindCopies(replica, jobNumber).FirstOrDefault(copy => group is null || copy.ConsumerGroup == group))
-            : id is not null ? queue.Read(replica => JobQueries.FindStatus(replica, id))
-            : throw new BadHttpRequestException("The request must have the parameter 'job' or 'id'.");
-        return job is null ? ToJson(queue) : ToJson(queue).Add("job", ToJson(job)
-            .Add("error", job.LastError).Add("payload", ItemRenderer.Truncate(FormatPayload(queue, job))).Add("bytes", job.Payload.Length).Add("orderingKey", job.Key)
+        var id = request.GetQueryText("id");
+        var number = request.GetQueryNumber("job");
+        var group = request.GetQueryText("group");
+        JobStatus? job;
+        if (number is { } jobNumber) // each consumer group has its own copy of a job
+            job = queue.Read(replica => JobQueries.FindCopies(replica, jobNumber).FirstOrDefault(c => group is null || c.ConsumerGroup == group));
+        else if (id is not null)
+            job = queue.Read(replica => JobQueries.FindStatus(replica, id));
+        else
+            throw new BadHttpRequestException("The request must have the parameter 'job' or 'id'.");
+
+        if (job is null)
+            return ToJson(queue);
+        return ToJson(queue).Add("job", ToJson(job)
+            .Add("error", job.LastError).Add("payload", ItemRenderer.Truncate(FormatPayload(queue, job)))
+            .Add("bytes", job.Payload.Length).Add("orderingKey", job.Key)
             .AddList("headers", job.Headers.Select(static header => new JsonTree().Add("name", header.Key).Add("value", header.Value))));
     }
 
     private static JsonTree ListSchedules(DashboardRequest request, List<JobDriver> queues)
     {
-        var (search, start) = (request.GetQueryText("search") ?? "", int.CreateSaturating(request.GetQueryNumber("from") ?? 0));
+        var search = request.GetQueryText("search") ?? "";
+        var start = int.CreateSaturating(request.GetQueryNumber("from") ?? 0);
         var rows = queues.SelectMany(static queue => queue.Schedules.List(), static (queue, schedule) => (Queue: queue, Schedule: schedule))
             .Where(row => row.Schedule.Name.Contains(search, StringComparison.OrdinalIgnoreCase)).ToList();
         return new JsonTree().Add("count", rows.Count).Add("from", start).Add("pageSize", PageSize).Add("isOffline", queues.Exists(IsOffline))
@@ -82,13 +96,16 @@ internal static class JobsEndpoint
     private static bool IsOffline(JobDriver queue) => !queue.Group.IsOnline || queue.Read(static replica => replica.IsUnloaded);
 
     // A job that has left the queue has no consumer group and no payload.
-    private static string FormatPayload(JobDriver queue, JobStatus job) => job.ConsumerGroup is null ? "" : ItemRenderer.FormatCell(queue.PayloadFormatter, job.Payload.ToArray());
+    private static string FormatPayload(JobDriver queue, JobStatus job) =>
+        job.ConsumerGroup is null ? "" : ItemRenderer.FormatCell(queue.PayloadFormatter, job.Payload.ToArray());
 
     private static JsonTree ToJson(JobDriver queue)
     {
         var statistics = queue.GetStatistics();
-        return new JsonTree().Add("name", queue.Name).Add("isOffline", IsOffline(queue)).Add("level", queue.Read(static replica => replica.FeatureLevel))
-            .Add("isPaused", statistics.IsPaused).Add("concurrencyLimit", statistics.ConcurrencyLimit).Add("bytes", statistics.Bytes).Add("maxBytes", statistics.MaxBytes)
+        return new JsonTree().Add("name", queue.Name).Add("isOffline", IsOffline(queue))
+            .Add("level", queue.Read(static replica => replica.FeatureLevel)) // the queue's protocol version
+            .Add("isPaused", statistics.IsPaused).Add("concurrencyLimit", statistics.ConcurrencyLimit)
+            .Add("bytes", statistics.Bytes).Add("maxBytes", statistics.MaxBytes)
             .AddList("groups", statistics.ConsumerGroups.Select(ToJson));
     }
 
@@ -102,6 +119,7 @@ internal static class JobsEndpoint
         .Add("attempts", job.Attempts).Add("time", job.Time).Add("node", job.Node);
 
     private static JsonTree ToJson(JobDriver queue, JobSchedule schedule) => new JsonTree()
-        .Add("queue", queue.Name).Add("level", queue.Read(static replica => replica.FeatureLevel)).Add("name", schedule.Name).Add("cron", schedule.Cron).Add("zone", schedule.TimeZone)
+        .Add("queue", queue.Name).Add("level", queue.Read(static replica => replica.FeatureLevel))
+        .Add("name", schedule.Name).Add("cron", schedule.Cron).Add("zone", schedule.TimeZone)
         .Add("isPaused", schedule.IsPaused).Add("isDeclared", schedule.IsDeclared).Add("lastRun", schedule.LastRun).Add("nextRun", schedule.NextRun);
 }

@@ -35,15 +35,18 @@ public static class MosaikUiExtensions
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik", string? key = null)
     {
         RequireNode(endpoints, pattern, key, nameof(MapMosaikUi));
-        var (group, dashboard) = (endpoints.MapGroup(pattern), new DashboardEndpoints(key));
+        var group = endpoints.MapGroup(pattern);
+        var dashboard = new DashboardEndpoints(key);
         group.MapGet("/", dashboard.WithAccessCheck(DashboardEndpoints.WritePageAsync));
         group.MapGet("/state.json", dashboard.WithAccessCheck(DashboardEndpoints.WriteStateAsync));
         group.MapGet("/events", dashboard.WithAccessCheck(dashboard.StreamEventsAsync)).WithMetadata(new DashboardSource("status", key));
         group.MapGet("/backups.json", dashboard.WithAccessCheck(new BackupsEndpoint().HandleAsync)).WithMetadata(new DashboardSource("backups", key));
         if (endpoints.ServiceProvider.GetService<IHostEnvironment>()?.IsDevelopment() == true)
         {
-            group.MapGet("/data.json", dashboard.WithAccessCheck(new DataEndpoint(exposedNames: null).HandleAsync)).WithMetadata(new DashboardSource("data", key, IsDevelopmentOnly: true));
-            group.MapMethods("/jobs.json", ["GET", "POST"], dashboard.WithAccessCheck(JobsEndpoint.HandleAsync)).WithMetadata(new DashboardSource("jobs", key, IsDevelopmentOnly: true));
+            group.MapGet("/data.json", dashboard.WithAccessCheck(new DataEndpoint(exposedNames: null).HandleAsync))
+                .WithMetadata(new DashboardSource("data", key, IsDevelopmentOnly: true));
+            group.MapMethods("/jobs.json", ["GET", "POST"], dashboard.WithAccessCheck(JobsEndpoint.HandleAsync))
+                .WithMetadata(new DashboardSource("jobs", key, IsDevelopmentOnly: true));
         }
 
         // A route group does not reveal its prefix, so the address of a dashboard inside a group is unknown.

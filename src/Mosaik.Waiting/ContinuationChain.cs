@@ -1,15 +1,15 @@
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// A trampoline that runs a chain of continuations on one thread. Each continuation may schedule one successor, which runs when the
-/// continuation returns.
+/// A trampoline that runs async continuations one after another on the current thread. Most continuations finish sooner than a pool thread
+/// could wake up, so this is faster than queuing them.
 /// </summary>
 /// <remarks>
-/// <para>Chaining is faster than queuing, because most continuations finish sooner than another thread could wake up. To avoid delaying the
-/// successor, code should schedule a successor only when it is about to await. Additional continuations are queued to the thread
-/// pool.</para> <para>A socket's receive thread starts a chain by <em>collecting</em>: while the thread processes datagrams, the first
-/// continuation that becomes ready is saved instead of queued. The thread runs that continuation afterwards, followed by a
-/// <see cref="ContinuationBatch"/> of further internal continuations.</para>
+/// <para>Suppose that continuation A sets a signal that B awaits. B is saved as the thread's <i>successor</i>, and runs when A returns, so A
+/// should be about to await. There is only one successor at a time. Further continuations go to the thread pool.</para>
+/// <para>A socket's receive thread starts a chain by <i>collecting</i> the continuations that it wakes while it processes datagrams. The
+/// first becomes the successor. If that is <i>node work</i> (Mosaik's internal code, not the application's), further node work joins a
+/// queue, the <i>batch</i>. Afterwards, the thread runs the successor and then the batch.</para>
 /// </remarks>
 internal static class ContinuationChain
 {
@@ -17,7 +17,7 @@ internal static class ContinuationChain
     private const int MaxSuccessors = 3;
 
     [ThreadStatic]
-    private static bool AcceptsSuccessor;
+    private static bool AcceptsSuccessor; // true inside Run, until the chain reaches its maximum length
 
     [ThreadStatic]
     private static bool IsCollecting;
@@ -55,14 +55,19 @@ internal static class ContinuationChain
     /// <summary>Runs a continuation and its successors.</summary>
     public static void Run(IChainableContinuation work)
     {
-        var remainingSuccessors = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be application code, which StandbyThread must not run
+        // The standby thread replaces a starved thread pool for node work only. It accepts no successor, which might be application code.
+        var remainingSuccessors = StandbyThread.IsCurrent ? 0 : MaxSuccessors;
         HasRunBuiltInStep = false;
         try
         {
-            for (var next = work; next is not null; (next, Successor) = (Successor, null))
+            var next = work;
+            while (next is not null)
             {
-                AcceptsSuccessor = remainingSuccessors-- > 0;
+                AcceptsSuccessor = remainingSuccessors > 0;
+                remainingSuccessors--;
                 next.Run();
+                next = Successor;
+                Successor = null;
             }
         }
         finally
@@ -76,11 +81,13 @@ internal static class ContinuationChain
     /// </summary>
     public static bool TrySetSuccessor(IChainableContinuation work)
     {
-        // Prefer the end of the batch: a Raft group's event loop then runs after all connection readers, and handles their messages at
-        // once.
-        if (AcceptsSuccessor && TryAppendToBatch(work))
+        if (!AcceptsSuccessor)
+            return false;
+
+        // Prefer the end of the batch. If several connection readers in the batch wake the same event loop, the loop then runs only once.
+        if (TryAppendToBatch(work))
             return true;
-        if (!AcceptsSuccessor || Successor is not null)
+        if (Successor is not null)
             return false;
         Successor = work;
         return true;
@@ -90,10 +97,14 @@ internal static class ContinuationChain
     /// Starts collecting, so that <see cref="TryCollect"/> saves continuations for this thread. Collecting is disabled while the thread
     /// pool is starved, because all of Mosaik's internal work must then run on one fallback thread, the <see cref="StandbyThread"/>.
     /// </summary>
-    public static void BeginCollecting(ContinuationBatch batch) => (IsCollecting, Batch) = (!StarvationMonitor.IsStarved, batch);
+    public static void BeginCollecting(ContinuationBatch batch)
+    {
+        IsCollecting = !StarvationMonitor.IsStarved;
+        Batch = batch;
+    }
 
-    /// <summary>Schedules internal work after the other continuations of this thread's batch. Returns false if no continuation is waiting.</summary>
-    public static bool TryAppendToBatch(IChainableContinuation work) => Batch?.TryAdd(work, mayAddToEmptyBatch: false) == true;
+    /// <summary>Appends node work to this thread's batch. Returns false if the batch is missing, empty or full.</summary>
+    public static bool TryAppendToBatch(IChainableContinuation work) => Batch is { } batch && batch.TryAdd(work, mayAddToEmptyBatch: false);
 
     /// <summary>
     /// Moves the scheduled successor to the thread pool. Call this method if the current continuation keeps running instead of awaiting.
@@ -115,7 +126,7 @@ internal static class ContinuationChain
         if (!IsCollecting)
             return false;
         if (Successor is not null)
-            return Successor.IsNodeWork && Batch?.TryAdd(work, mayAddToEmptyBatch: true) == true;
+            return Successor.IsNodeWork && Batch is { } batch && batch.TryAdd(work, mayAddToEmptyBatch: true);
         Successor = work;
         return true;
     }

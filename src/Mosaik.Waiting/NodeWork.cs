@@ -19,9 +19,9 @@ public static class NodeWork
     private static List<Action>? DeferredRegistrations, CachedRegistrationList;
 
     /// <summary>
-    /// While Block is starting an operation on this thread, the list of deferred continuation registrations; otherwise null. Deferring them
-    /// prevents an inner async method from resuming while its callers are still attaching their continuations. If a task completes during
-    /// that window, the runtime queues the caller's continuation to the thread pool, which may be starved.
+    /// The continuation registrations that Block postpones while it starts an operation on this thread; otherwise null. Suppose that
+    /// method A calls B, and B awaits a signal. If B finished on another thread just as A was attaching its continuation, the runtime
+    /// would queue A to the thread pool, which may be starved. B therefore registers with the signal only after A has returned to Block.
     /// </summary>
     internal static List<Action>? CurrentDeferredRegistrations => DeferredRegistrations;
 
@@ -31,7 +31,7 @@ public static class NodeWork
     internal static Scope Enter()
     {
         var scope = new Scope(Marker.Value);
-        Marker.Value = Marker;
+        Marker.Value = Marker; // any non-null object will do
         return scope;
     }
 
@@ -90,8 +90,10 @@ public static class NodeWork
     {
         public static DeferralScope Begin()
         {
-            var (outer, registrations) = (DeferredRegistrations, CachedRegistrationList ?? []);
-            (DeferredRegistrations, CachedRegistrationList) = (registrations, null);
+            var outer = DeferredRegistrations;
+            var registrations = CachedRegistrationList ?? [];
+            CachedRegistrationList = null; // a nested scope must not reuse this list
+            DeferredRegistrations = registrations;
             return new DeferralScope(outer, registrations);
         }
 

@@ -125,7 +125,9 @@ public sealed class Signal
         lock (_lock)
         {
             var wasWaiting = _isWaiting;
-            (_isSet, _isWaiting) = (_isSet || !wasWaiting, false);
+            _isWaiting = false;
+            if (!wasWaiting)
+                _isSet = true;
             return wasWaiting;
         }
     }

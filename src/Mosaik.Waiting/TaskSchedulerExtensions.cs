@@ -30,7 +30,8 @@ public static class TaskSchedulerExtensions
     public static Task Start(this TaskScheduler scheduler, Func<Task> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return StartWithoutContext(GetNodeWorkScheduler(scheduler), MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body).Unwrap();
+        var method = MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body;
+        return StartWithoutContext(GetNodeWorkScheduler(scheduler), method).Unwrap();
     }
 
     /// <summary>Starts an async method on a scheduler and returns the method's result. Otherwise the same as the non-generic overload.</summary>
@@ -41,7 +42,8 @@ public static class TaskSchedulerExtensions
     public static Task<T> Start<T>(this TaskScheduler scheduler, Func<Task<T>> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return StartWithoutContext(GetNodeWorkScheduler(scheduler), MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body).Unwrap();
+        var method = MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body;
+        return StartWithoutContext(GetNodeWorkScheduler(scheduler), method).Unwrap();
     }
 
     /// <summary>
@@ -99,9 +101,7 @@ public static class TaskSchedulerExtensions
 
     private static Task<T> StartWithoutContext<T>(TaskScheduler scheduler, Func<T> body)
     {
-        Task<T> task;
         using (CallerContext.Leave())
-            task = Task.Factory.StartNew(body, CancellationToken.None, Options, scheduler);
-        return task;
+            return Task.Factory.StartNew(body, CancellationToken.None, Options, scheduler);
     }
 }

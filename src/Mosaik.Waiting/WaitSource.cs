@@ -14,8 +14,9 @@ namespace Mosaik.Waiting;
 /// wait. The awaiter calls GetResult once, which increments the version and makes the source reusable. A cancellation callback can arrive
 /// after the source has been reused. Such a callback is ignored unless the new wait uses the same token.
 /// </remarks>
-internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, IChainableContinuation
+internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSource<T>, IValueTaskSource, IChainableContinuation
 {
+    // Stored in _continuation if the wait completes before the awaiter has registered.
     private static readonly Action<object?> CompletedSentinel = static _ => throw new InvalidOperationException();
     private static readonly Action<object?> ResumeCallback = static self => ((WaitSource<T>)self!).Execute();
     private static readonly Action<object?, CancellationToken> CancellationCallback =
@@ -26,19 +27,20 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         continuation(state);
     };
 
-    private readonly TaskScheduler _scheduler;
+    private readonly TaskScheduler _scheduler = scheduler;
     private Action<object?>? _continuation;
     private object? _state;
     private ExecutionContext? _context;
     private CancellationTokenRegistration _registration;
     private Exception? _error;
     private T? _result;
-    private NodeWorkSlot? _workSlot;
     private short _version;
-    private bool _isNodeWork;
     private volatile bool _completed;
 
-    protected WaitSource(TaskScheduler scheduler) => _scheduler = scheduler;
+    // Node work is Mosaik's internal code, as opposed to application code. It is queued through a slot, from which a fallback thread can
+    // take it if the thread pool is starved.
+    private bool _isNodeWork;
+    private NodeWorkSlot? _workSlot;
 
     /// <summary>The cancellation token of the pending wait. The owner sets it when it starts the wait.</summary>
     internal CancellationToken Token { get; set; }
@@ -64,7 +66,9 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     /// </summary>
     internal void Succeed(T result)
     {
-        if (SetResult(result) && !(_isNodeWork && ContinuationChain.TryHandOff(this)))
+        if (!SetResult(result))
+            return;
+        if (!_isNodeWork || !ContinuationChain.TryHandOff(this))
             Post();
     }
 
@@ -73,17 +77,21 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     /// </summary>
     internal void SucceedAndRunNext(T result)
     {
-        if (SetResult(result) && !(UsesThreadPool && ContinuationChain.TrySetSuccessor(this)))
+        if (!SetResult(result))
+            return;
+        if (!UsesThreadPool || !ContinuationChain.TrySetSuccessor(this))
             Post();
     }
 
     /// <summary>
-    /// Completes the wait. If this thread has called <see cref="ContinuationChain.BeginCollecting"/>, the awaiter may be saved to run later
-    /// on this thread. Otherwise the awaiter is queued.
+    /// Completes the wait. If this is a socket's receive thread (<see cref="ContinuationChain.BeginCollecting"/>), the awaiter may run on
+    /// this thread after the received datagrams have been processed. Otherwise the awaiter is queued.
     /// </summary>
     internal void SucceedAndCollect(T result)
     {
-        if (SetResult(result) && !(UsesThreadPool && ContinuationChain.TryCollect(this)))
+        if (!SetResult(result))
+            return;
+        if (!UsesThreadPool || !ContinuationChain.TryCollect(this))
             Post();
     }
 
@@ -137,15 +145,19 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
         if ((flags & Flow) == Flow)
             _context = ExecutionContext.Capture();
         _state = state;
-        // Node work is Mosaik's internal work. It may defer registration, so that it cannot resume before its callers have awaited it.
         _isNodeWork = UsesThreadPool && NodeWork.IsCurrent;
+
+        // NodeWork.Block postpones the registration until all outer async methods have awaited. If the awaiter finished sooner, the
+        // runtime could queue those methods to a starved thread pool.
         if (_isNodeWork && NodeWork.CurrentDeferredRegistrations is { } deferredRegistrations)
             DeferRegistration(continuation, deferredRegistrations);
         else
             RegisterContinuation(continuation);
     }
 
-    private void DeferRegistration(Action<object?> continuation, List<Action> deferredRegistrations) => deferredRegistrations.Add(() => RegisterContinuation(continuation));
+    // A separate method, so that OnCompleted does not allocate a closure on every call.
+    private void DeferRegistration(Action<object?> continuation, List<Action> deferredRegistrations) =>
+        deferredRegistrations.Add(() => RegisterContinuation(continuation));
 
     private void RegisterContinuation(Action<object?> continuation)
     {

@@ -102,9 +102,11 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
                     response = new RelayHttpResponse("400 Bad Request", "");
                 if (response.IsWrongToken)
                     RelayServerLog.WrongToken(server.Logger, address);
-                var closeAfterResponse = request?.ClosesConnection != false && response.Protocol is null;
-                await _stream.WriteAsync(response.Serialize(closeAfterResponse, request?.Method != "HEAD"), deadline.Token).ConfigureAwait(false);
-                if (closeAfterResponse || response.Protocol is not null)
+                var isUpgrade = response.Protocol is not null;
+                var closeAfterResponse = !isUpgrade && (request is null || request.ClosesConnection);
+                var responseBytes = response.Serialize(closeAfterResponse, includeBody: request?.Method != "HEAD");
+                await _stream.WriteAsync(responseBytes, deadline.Token).ConfigureAwait(false);
+                if (closeAfterResponse || isUpgrade)
                     return response.Protocol;
                 requestTimeout = HttpIdleTimeout;
             }

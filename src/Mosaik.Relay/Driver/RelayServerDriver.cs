@@ -109,7 +109,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         return driver;
     }
 
-    public bool IsAllowed(RelayId id) => _allowedPeers?.Contains(id) != false;
+    public bool IsAllowed(RelayId id) => _allowedPeers is null || _allowedPeers.Contains(id);
 
     public T ReadUnderLock<T>(Func<RelayServerCore, RelayAdmission, T> read)
     {
@@ -169,8 +169,8 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            ReadUnderLock((_, _) => _connections.Keys.ToArray()).ToList().ForEach(static c => c.Abort(
-                "the relay is shutting down"));
+            foreach (var connection in ReadUnderLock((_, _) => _connections.Keys.ToArray()))
+                connection.Abort("the relay is shutting down");
         }
 
         _wakeSignal.Set();

@@ -110,8 +110,12 @@ internal sealed class RelayClientCore
             _failureCount = 0;
         Disconnect(IsClosing ? State : new RelayClientState.Connecting(reason));
         _nextAttemptAt = now + ComputeNextBackOff();
-        if (_announcedReconnectAt is { } reconnectAt) // jitter of up to a tenth of the restart window: all clients got the same reconnect time
-            _nextAttemptAt = Max(_nextAttemptAt, reconnectAt + (Max(_restartDeadline - reconnectAt, TimeSpan.Zero) / 10 * _random.NextDouble()));
+        if (_announcedReconnectAt is not { } reconnectAt)
+            return;
+
+        // A restarting relay gives all clients the same reconnect time, so spread them over a tenth of its restart window.
+        var maxJitter = Max(_restartDeadline - reconnectAt, TimeSpan.Zero) / 10;
+        _nextAttemptAt = Max(_nextAttemptAt, reconnectAt + (maxJitter * _random.NextDouble()));
         _announcedReconnectAt = null;
     }
 

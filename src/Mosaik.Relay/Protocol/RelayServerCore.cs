@@ -71,9 +71,11 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
             return;
         client.SendQueue.Clear();
         client.Link.OnClosed();
-        var newerClient = _activeClientsById[client.Id];
-        if (newerClient != client)
+        var activeClient = _activeClientsById[client.Id];
+        if (activeClient != client)
         {
+            // The connections with one id form a linked list from newest (active) to oldest. Unlink this connection.
+            var newerClient = activeClient;
             while (newerClient.Previous != client)
                 newerClient = newerClient.Previous!; // not null: the client is in this list
             newerClient.Previous = client.Previous;
@@ -179,7 +181,8 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
             return;
         }
 
-        var (bytes, datagramCount) = (frame.Payload.Length, frame.SegmentSize == 0 ? 1 : ((frame.Payload.Length - 1) / frame.SegmentSize) + 1);
+        var bytes = frame.Payload.Length;
+        var datagramCount = frame.SegmentSize == 0 ? 1 : ((bytes - 1) / frame.SegmentSize) + 1;
         if (!destination.SendQueue.TryAdd(message.RewriteForForwarding(sender.Id), datagramCount, now))
         {
             Counters.QueueFullDrops++;

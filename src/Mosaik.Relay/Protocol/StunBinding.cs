@@ -19,6 +19,8 @@ internal static class StunBinding
 
     public const int MaxResponseLength = HeaderLength + (2 * AttributeHeaderLength) + (2 * MaxUnknownAttributes) + ErrorCodeValueLength;
 
+    // Layouts, with sizes in bytes. Header: type (2), body length (2), magic cookie (4), transaction id (12).
+    // Attribute: type (2), value length (2), value padded to a multiple of 4. Address value: zero (1), family (1), port (2), IP (4 or 16).
     private const int HeaderLength = 20, AttributeHeaderLength = 4, TransactionIdOffset = 8;
     private const int MaxUnknownAttributes = 8, ErrorCodeValueLength = 4 + 20;
     private const ushort BindingRequest = 0x0001, BindingSuccess = 0x0101, BindingError = 0x0111;

@@ -13,9 +13,10 @@ using Mosaik.Waiting;
 namespace Mosaik.ServiceDiscovery.Driver;
 
 /// <summary>
-/// Tracks the servers that announce services in the peer catalog. Liveness probing of a server starts with the first query for one of its
-/// services, and continues until the server withdraws its announcement. Disposing the endpoint providers does not stop the probing, because
-/// YARP discards its provider but still relies on the change token. Thread-safe.
+/// Resolves service names to the URLs of live servers. Servers announce their services in the catalog, the gossiped list of all nodes.
+/// Liveness probing of a server starts with the first query for one of its services, and continues until the server withdraws its
+/// announcement. Disposing the endpoint providers does not stop the probing, because YARP discards its provider but still relies on the
+/// change token. Thread-safe.
 /// </summary>
 internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsyncDisposable, IDisposable
 {
@@ -81,12 +82,14 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         lock (_lock)
         {
             hasChanged = _isAwaitingFirstPeer && update.Catalog.PeersCount > 0;
-            _isAwaitingFirstPeer &= !hasChanged;
+            if (hasChanged)
+                _isAwaitingFirstPeer = false;
             foreach (var id in update.Added.Concat(update.Updated).Concat(update.Removed).Append(update.Catalog.LocalId))
             {
                 var peer = update.Catalog.Get(id);
                 var announcement = peer?.Description(ServiceOffer.DescriptionKey);
-                if (_servers.TryGetValue(id, out var existingServer) ? existingServer.Matches(peer, announcement) : announcement is null)
+                var isUnchanged = _servers.TryGetValue(id, out var known) ? known.Matches(peer, announcement) : announcement is null;
+                if (isUnchanged)
                     continue;
                 hasChanged = true;
                 if (_servers.Remove(id, out var previousServer))
@@ -118,9 +121,11 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
             var (servers, isAwaitingFirstPeer, change) = FindAndProbeServers(name);
             var liveServers = Array.FindAll(servers, static s => s.IsAlive == true);
             // If no server is known to be alive, wait for the first peer or for pending probes (IsAlive is null).
-            var timeout = isAwaitingFirstPeer && servers.Length == 0 ? JoinTimeout - TimeProvider.System.GetElapsedTime(_startedAt)
-                : liveServers.Length == 0 && servers.Any(static s => s.IsAlive is null) ? ServerProbe.ResponseTimeout
-                : TimeSpan.Zero;
+            var timeout = TimeSpan.Zero;
+            if (isAwaitingFirstPeer && servers.Length == 0)
+                timeout = JoinTimeout - TimeProvider.System.GetElapsedTime(_startedAt);
+            else if (liveServers.Length == 0 && servers.Any(static s => s.IsAlive is null))
+                timeout = ServerProbe.ResponseTimeout;
             if (timeout <= TimeSpan.Zero)
             {
                 // If no server responds, the cause may be a stall in this process, so return all servers instead of none.
@@ -137,7 +142,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
     }
 
     /// <summary>Returns the servers of a service, and starts to probe them.</summary>
-    private (Server[] Servers, bool IsStarting, CancellationToken Change) FindAndProbeServers(string name)
+    private (Server[] Servers, bool IsAwaitingFirstPeer, CancellationToken Change) FindAndProbeServers(string name)
     {
         lock (_lock)
         {
@@ -157,9 +162,14 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
     private Uri[] SelectUrls(Server[] servers, string name, IReadOnlyList<string> schemes)
     {
         var urlsByServer = servers.Select(server => server.GetUrls(name).Select(GetLocation(server.Peer).Resolve).OfType<Uri>().ToArray()).ToArray();
-        return (schemes.Count > 0 ? schemes : ["https", "http"])
-            .Select(scheme => urlsByServer.Select(urls => Array.Find(urls, url => url.Scheme == scheme)).OfType<Uri>().ToArray())
-            .FirstOrDefault(static urls => urls.Length > 0) ?? [];
+        foreach (var scheme in schemes.Count > 0 ? schemes : ["https", "http"])
+        {
+            var matchingUrls = urlsByServer.Select(urls => Array.Find(urls, url => url.Scheme == scheme)).OfType<Uri>().ToArray();
+            if (matchingUrls.Length > 0)
+                return matchingUrls;
+        }
+
+        return [];
     }
 
     private ServerLocation GetLocation(PeerInfo peer)

@@ -33,7 +33,8 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? sharedClient) : IDispos
             throw new IdentityProviderException(configurationUrl,
                 $"belongs to a different issuer, {reportedIssuer.AbsoluteUri}. If that is the intended provider, use its URL as "
                 + "the issuer.");
-        if (!Uri.TryCreate(GetString(configuration, "jwks_uri"), UriKind.Absolute, out var address) || !IsSafe(address) || (address.IsLoopback && !issuer.IsLoopback))
+        if (!Uri.TryCreate(GetString(configuration, "jwks_uri"), UriKind.Absolute, out var address) || !IsSafe(address)
+            || (address.IsLoopback && !issuer.IsLoopback)) // a remote provider must not direct requests to this host
             throw new IdentityProviderException(configurationUrl, "does not specify a jwks_uri that uses https.");
         var keySet = await GetAsync(address, cancellationToken).ConfigureAwait(false);
         if (!keySet.TryGetProperty("keys", out var keys) || keys.ValueKind != JsonValueKind.Array)

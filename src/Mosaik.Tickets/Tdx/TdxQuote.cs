@@ -9,9 +9,13 @@ namespace Mosaik.Tickets.Tdx;
 /// </summary>
 public sealed class TdxQuote
 {
-    private const int HeaderBytes = 48, BodyBytes = 584, Tdx15BodyBytes = 648, SignatureBytes = 64, KeyBytes = 64;
-    private const int AttributesOffset = 120, MrtdOffset = 136, RtmrOffset = 328, ReportDataOffset = 520;
-    private const int EcdsaP256 = 2, TeeTdx = 0x81;
+    // A quote is: header, body, 32-bit size of the signature data, signature data (signature, attestation key, certification data).
+    // A descriptor, which is a 16-bit type and a 32-bit size, precedes the certification data and, in version 5, the body.
+    private const int HeaderBytes = 48, BodyBytes = 584, Tdx15BodyBytes = 648, SignatureBytes = 64, KeyBytes = 64, DescriptorBytes = 6;
+    private const int VersionOffset = 0, KeyTypeOffset = 2, TeeTypeOffset = 4; // in the header
+    private const int AttributesOffset = 120, MrtdOffset = 136, RtmrOffset = 328, ReportDataOffset = 520; // in the body
+    private const int CertificationOffset = SignatureBytes + KeyBytes + DescriptorBytes; // in the signature data
+    private const int EcdsaP256 = 2, TeeTdx = 0x81, Tdx10BodyType = 2, Tdx15BodyType = 3;
 
     private readonly ReadOnlyMemory<byte> _body;
 
@@ -24,7 +28,7 @@ public sealed class TdxQuote
         Signature = signatureData[..SignatureBytes];
         AttestationKey = signatureData.Slice(SignatureBytes, KeyBytes);
         CertificationType = BinaryPrimitives.ReadUInt16LittleEndian(signatureData.Span[(SignatureBytes + KeyBytes)..]);
-        Certification = signatureData.Slice(SignatureBytes + KeyBytes + 6, certificationBytes);
+        Certification = signatureData.Slice(CertificationOffset, certificationBytes);
         Measurements = new TdxMeasurements { Mrtd = ReadRegister(MrtdOffset), Rtmr0 = ReadRtmr(0), Rtmr1 = ReadRtmr(1), Rtmr2 = ReadRtmr(2), Rtmr3 = ReadRtmr(3) };
 
         string ReadRtmr(int index) => ReadRegister(RtmrOffset + (index * TdxMeasurements.RegisterLength));
@@ -73,24 +77,26 @@ public sealed class TdxQuote
     /// <returns>False if the bytes are not a supported quote or are truncated.</returns>
     public static bool TryParse(ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out TdxQuote? quote)
     {
-        // The certification data and a version 5 body each follow 6 bytes: a 16-bit type and a 32-bit size.
-        const int minSignatureDataBytes = SignatureBytes + KeyBytes + 6;
         quote = null;
-        if (bytes.Length < HeaderBytes + 6 || ReadUInt16(bytes, 2) != EcdsaP256 || ReadUInt32(bytes, 4) != TeeTdx)
+        if (bytes.Length < HeaderBytes + DescriptorBytes)
             return false;
-        var (bodyOffset, bodyBytes) = (ReadUInt16(bytes, 0), ReadUInt16(bytes, HeaderBytes), ReadUInt32(bytes, HeaderBytes + 2)) switch
+        if (ReadUInt16(bytes, KeyTypeOffset) != EcdsaP256 || ReadUInt32(bytes, TeeTypeOffset) != TeeTdx)
+            return false;
+        var bodyDescriptor = (Type: ReadUInt16(bytes, HeaderBytes), Size: ReadUInt32(bytes, HeaderBytes + sizeof(ushort)));
+        var (bodyOffset, bodyBytes) = ReadUInt16(bytes, VersionOffset) switch
         {
-            (4, _, _) => (HeaderBytes, BodyBytes), // (version, body type, body size)
-            (5, 2, BodyBytes) => (HeaderBytes + 6, BodyBytes),
-            (5, 3, Tdx15BodyBytes) => (HeaderBytes + 6, Tdx15BodyBytes),
-            _ => (0, 0),
+            4 => (HeaderBytes, BodyBytes),
+            5 when bodyDescriptor is (Tdx10BodyType, BodyBytes) => (HeaderBytes + DescriptorBytes, BodyBytes),
+            5 when bodyDescriptor is (Tdx15BodyType, Tdx15BodyBytes) => (HeaderBytes + DescriptorBytes, Tdx15BodyBytes),
+            _ => (0, 0), // unsupported
         };
         var bodyEnd = bodyOffset + bodyBytes;
         var signatureDataOffset = bodyEnd + sizeof(uint);
-        if (bodyBytes == 0 || bytes.Length < signatureDataOffset + minSignatureDataBytes)
+        if (bodyBytes == 0 || bytes.Length < signatureDataOffset + CertificationOffset)
             return false;
-        var (signatureDataBytes, certificationBytes) = (ReadUInt32(bytes, bodyEnd), ReadUInt32(bytes, signatureDataOffset + minSignatureDataBytes - sizeof(uint)));
-        if (signatureDataBytes > bytes.Length - signatureDataOffset || certificationBytes > signatureDataBytes - minSignatureDataBytes)
+        var signatureDataBytes = ReadUInt32(bytes, bodyEnd);
+        var certificationBytes = ReadUInt32(bytes, signatureDataOffset + CertificationOffset - sizeof(uint));
+        if (signatureDataBytes > bytes.Length - signatureDataOffset || certificationBytes > signatureDataBytes - CertificationOffset)
             return false;
         quote = new TdxQuote(bytes.ToArray(), bodyOffset, bodyEnd, (int)certificationBytes);
         return true;

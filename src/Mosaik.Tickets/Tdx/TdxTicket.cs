@@ -8,8 +8,8 @@ using ZstdSharp;
 namespace Mosaik.Tickets.Tdx;
 
 /// <summary>
-/// A credential that contains an Intel TDX attestation quote. The quote's report data binds the quote to one node, network and time. See
-/// docs/operations/security.md.
+/// A credential that contains an Intel TDX quote: a signed report of the software in a confidential VM (a trust domain). The VM chooses 64
+/// bytes of the quote, the report data. A hash in these bytes binds the quote to one node, network and time. See docs/operations/security.md.
 /// </summary>
 public sealed class TdxTicket
 {
@@ -96,18 +96,25 @@ public sealed class TdxTicket
         }
 
         var reader = new PostcardReader(decompressedData.AsSpan(0, length));
-        DateTimeOffset expiresAt = default;
-        if (!reader.TryReadBytes(out var bytes) || !TdxQuote.TryParse(bytes, out var quote)
-            || !reader.TryReadRaw(PeerId.Length, out var id) || !PeerId.TryFromRaw(id, out var peer)
-            || !reader.TryReadRaw(UniqueId.Length, out var network)
-            || !reader.TryReadTimestamp(out var startedAt) || !reader.TryReadTimestamp(out var quotedAt)
-            || !reader.TryReadVariant(2, out var expirationVariant) || (expirationVariant == 1 && !reader.TryReadTimestamp(out expiresAt)))
+        if (!reader.TryReadBytes(out var bytes) || !TdxQuote.TryParse(bytes, out var quote))
             return false;
+        if (!reader.TryReadRaw(PeerId.Length, out var id) || !PeerId.TryFromRaw(id, out var peer))
+            return false;
+        if (!reader.TryReadRaw(UniqueId.Length, out var network))
+            return false;
+        if (!reader.TryReadTimestamp(out var startedAt) || !reader.TryReadTimestamp(out var quotedAt))
+            return false;
+        if (!reader.TryReadVariant(2, out var expirationVariant)) // 0: never expires; 1: a timestamp follows
+            return false;
+        var expiration = Expiration.Never;
+        if (expirationVariant == 1)
+        {
+            // Reject Unix time 0. The digest uses 0 for "never expires", so both values would have the same digest.
+            if (!reader.TryReadTimestamp(out var expiresAt) || expiresAt.ToUnixTimeSeconds() == 0)
+                return false;
+            expiration = Expiration.At(TruncateToSeconds(expiresAt));
+        }
 
-        // Reject an expiration at Unix time 0. The digest uses 0 for "never expires", so both values would have the same digest.
-        if (expirationVariant == 1 && expiresAt.ToUnixTimeSeconds() == 0)
-            return false;
-        var expiration = expirationVariant == 1 ? Expiration.At(TruncateToSeconds(expiresAt)) : Expiration.Never;
         var binding = new Binding(peer, NetworkId.FromRaw(network), TruncateToSeconds(startedAt), TruncateToSeconds(quotedAt), expiration);
         ticket = binding.MatchesReportData(quote) ? new TdxTicket(quote, binding) : null;
         return ticket is not null;

@@ -103,7 +103,8 @@ public sealed record TdxValidator : ITicketValidator
             return $"has {mismatch}, but a different value is required";
         if (Variants.Count > 0 && Variants.All(variant => variant.FindMismatch(quote.Measurements) is not null))
             return "has measurements that match none of the allowed variants";
-        if (ticket.QuotedAt < NotBefore || (MaxAge is not null && (ticket.QuotedAt > now || now - ticket.QuotedAt > MaxAge)))
+        var violatesMaxAge = MaxAge is not null && (ticket.QuotedAt > now || now - ticket.QuotedAt > MaxAge);
+        if (ticket.QuotedAt < NotBefore || violatesMaxAge)
             return FormattableString.Invariant($"was quoted at {ticket.QuotedAt:u}, which violates NotBefore or MaxAge (this node's time is {now:u})");
         if (MaxLifetime is not null && (ticket.Expiration.Time is not { } expiresAt || expiresAt - ticket.QuotedAt > MaxLifetime))
             return FormattableString.Invariant($"exceeds the maximum lifetime of {MaxLifetime}");

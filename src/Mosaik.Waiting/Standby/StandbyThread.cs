@@ -65,8 +65,12 @@ internal static class StandbyThread
     {
         lock (WorkItems)
         {
-            var limit = ActiveThread?.ThreadState.HasFlag(ThreadState.WaitSleepJoin) == true ? 1 : MaxChecksWithoutProgress;
-            if (IsBusy && ChecksWithoutProgress++ >= limit && WorkItems.Count > 0 && ThreadCount < MaxThreads)
+            if (!IsBusy)
+                return;
+            var isInManagedWait = ActiveThread is not null && ActiveThread.ThreadState.HasFlag(ThreadState.WaitSleepJoin);
+            var isBlocked = ChecksWithoutProgress >= (isInManagedWait ? 1 : MaxChecksWithoutProgress);
+            ChecksWithoutProgress++;
+            if (isBlocked && WorkItems.Count > 0 && ThreadCount < MaxThreads)
                 StartThread();
         }
     }
@@ -75,7 +79,8 @@ internal static class StandbyThread
     {
         var thread = new Thread(Run) { IsBackground = true, Name = "Mosaik standby" };
         thread.UnsafeStart();
-        (ActiveThread, IsBusy) = (thread, false);
+        ActiveThread = thread;
+        IsBusy = false;
         ThreadCount++;
     }
 
@@ -93,22 +98,24 @@ internal static class StandbyThread
         IThreadPoolWorkItem? item = null;
         lock (WorkItems)
         {
-            for (var wasSignaled = true; ActiveThread == Thread.CurrentThread && !WorkItems.TryDequeue(out item);)
+            var hasTimedOut = false;
+            while (ActiveThread == Thread.CurrentThread && !WorkItems.TryDequeue(out item))
             {
                 IsBusy = false;
-                if (wasSignaled)
-                    wasSignaled = Monitor.Wait(WorkItems, IdleTimeout);
-                else
+                if (hasTimedOut)
                     ActiveThread = null;
+                else
+                    hasTimedOut = !Monitor.Wait(WorkItems, IdleTimeout);
             }
 
-            if (item is null)
+            if (item is null) // this thread was replaced, or has been idle for too long
             {
                 ThreadCount--;
                 return false;
             }
 
-            (IsBusy, ChecksWithoutProgress) = (true, 0);
+            IsBusy = true;
+            ChecksWithoutProgress = 0;
         }
 
         item.Execute();

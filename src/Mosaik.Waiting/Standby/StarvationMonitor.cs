@@ -7,8 +7,9 @@ namespace Mosaik.Waiting;
 /// until the pool recovers.
 /// </summary>
 /// <remarks>
-/// Each work item is queued to the pool in a reusable slot (<see cref="NodeWorkSlot"/>). The monitor checks at a fixed interval how long
-/// these slots have been waiting. The checks run on the <see cref="TimerThread"/> and stop when there is nothing to watch.
+/// An item cannot be removed from the pool's queue, so each item is wrapped in a slot (<see cref="NodeWorkSlot"/>). The monitor checks at a
+/// fixed interval how long the slots have been waiting. After too long a wait, it also queues them to the standby thread, and the first
+/// thread to reach a slot runs the work. The checks run on the <see cref="TimerThread"/> and stop when there is nothing to watch.
 /// </remarks>
 internal static class StarvationMonitor
 {
@@ -65,11 +66,12 @@ internal static class StarvationMonitor
     private static void Check()
     {
         var completedCount = ThreadPool.CompletedWorkItemCount;
-        var isStuck = completedCount == LastCompletedCount;
+        var hasPoolProgressed = completedCount != LastCompletedCount;
         LastCompletedCount = completedCount;
-        if (CheckSlots() >= (isStuck ? 1 : MaxWaitChecksOnBusyPool))
+        var longestWait = CheckSlots();
+        if (longestWait >= (hasPoolProgressed ? MaxWaitChecksOnBusyPool : 1))
             Volatile.Write(ref StarvedChecksLeft, ChecksUntilRecovery);
-        else if (IsStarved && !(isStuck && ThreadPool.PendingWorkItemCount > 0))
+        else if (IsStarved && (hasPoolProgressed || ThreadPool.PendingWorkItemCount <= 0))
             Volatile.Write(ref StarvedChecksLeft, StarvedChecksLeft - 1);
         if (IsStarved)
             WatchedSlots.ForEach(StandbyThread.Enqueue);
@@ -94,7 +96,8 @@ internal static class StarvationMonitor
         }
         else if (IsStarved)
         {
-            (ChecksSinceProbe, IsProbeQueued) = (0, true);
+            ChecksSinceProbe = 0;
+            IsProbeQueued = true;
             ThreadPool.UnsafeQueueUserWorkItem(static _ => Volatile.Write(ref IsProbeQueued, false), null);
         }
     }
@@ -104,11 +107,14 @@ internal static class StarvationMonitor
     {
         for (var count = NewSlots.Count; count > 0 && NewSlots.TryDequeue(out var slot); count--)
             WatchedSlots.Add(slot);
-        var (retainedCount, maxWait) = (0, 0);
+        var retainedCount = 0;
+        var maxWait = 0;
         for (var i = 0; i < WatchedSlots.Count; i++)
         {
-            if (WatchedSlots[i].UpdateIntervalsWaited() is { } checks)
-                (WatchedSlots[retainedCount++], maxWait) = (WatchedSlots[i], Math.Max(maxWait, checks));
+            if (WatchedSlots[i].UpdateIntervalsWaited() is not { } intervalsWaited)
+                continue;
+            WatchedSlots[retainedCount++] = WatchedSlots[i];
+            maxWait = Math.Max(maxWait, intervalsWaited);
         }
 
         WatchedSlots.RemoveRange(retainedCount, WatchedSlots.Count - retainedCount);

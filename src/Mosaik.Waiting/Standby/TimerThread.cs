@@ -75,7 +75,8 @@ internal static class TimerThread
                 // Keep the planned wake-up time even if its entry was cancelled. Schedule wakes this thread only for an earlier due time,
                 // so repeatedly setting and cancelling timeouts causes no extra wake-ups.
                 var next = Heap.Count > 0 && Heap[0].DueTime - now < MaxSleep ? Heap[0].DueTime : now + MaxSleep;
-                NextWakeUp = NextWakeUp > now && NextWakeUp < next ? NextWakeUp : next;
+                if (NextWakeUp <= now || next < NextWakeUp)
+                    NextWakeUp = next;
                 Monitor.Wait(Heap, (int)Math.Ceiling((NextWakeUp - now).TotalMilliseconds));
             }
 
@@ -99,12 +100,14 @@ internal static class TimerThread
             index = Move(child, index);
         }
 
-        (Heap[index], entry.HeapIndex) = (entry, index);
+        Heap[index] = entry;
+        entry.HeapIndex = index;
 
         static int Move(int from, int to)
         {
-            (Heap[to] = Heap[from]).HeapIndex = to;
-            return from;
+            Heap[to] = Heap[from];
+            Heap[to].HeapIndex = to;
+            return from; // the index that is now vacant
         }
     }
 

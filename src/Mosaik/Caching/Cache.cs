@@ -40,8 +40,13 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     private readonly ValueCodec<TValue> _valueCodec;
     private int _disposed;
 
-    internal Cache(NetworkCollections collections, CacheDriver driver, TimeSpan lifetime) =>
-        (_collections, _driver, _defaultLifetime, _valueCodec) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Codec); // type checked on opening
+    internal Cache(NetworkCollections collections, CacheDriver driver, TimeSpan lifetime)
+    {
+        _collections = collections;
+        _driver = driver;
+        _defaultLifetime = lifetime;
+        _valueCodec = (ValueCodec<TValue>)driver.Codec; // the caller has checked the type
+    }
 
     /// <summary>Gets the name of the cache.</summary>
     public string Name => _driver.Name;
@@ -149,8 +154,9 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public void Set(TKey key, TValue value, TimeSpan? lifetime = null, TimeSpan? slidingLifetime = null)
     {
-        var (expiry, bytes) = (CreateExpiry(lifetime, slidingLifetime), EncodeKey(key));
-        _driver.Write(bytes, EncodeValue(key, bytes, value), expiry);
+        var expiry = CreateExpiry(lifetime, slidingLifetime);
+        var keyBytes = EncodeKey(key);
+        _driver.Write(keyBytes, EncodeValue(key, keyBytes, value), expiry);
     }
 
     /// <summary>
@@ -175,8 +181,9 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     public ValueTask SetAsync(
         TKey key, TValue value, TimeSpan? lifetime = null, TimeSpan? slidingLifetime = null, CancellationToken cancellationToken = default)
     {
-        var (expiry, bytes) = (CreateExpiry(lifetime, slidingLifetime), EncodeKey(key));
-        return _driver.WriteAsync(bytes, EncodeValue(key, bytes, value), expiry, cancellationToken);
+        var expiry = CreateExpiry(lifetime, slidingLifetime);
+        var keyBytes = EncodeKey(key);
+        return _driver.WriteAsync(keyBytes, EncodeValue(key, keyBytes, value), expiry, cancellationToken);
     }
 
     /// <summary>
@@ -184,7 +191,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// </summary>
     /// <param name="key">The key.</param>
     /// <inheritdoc cref="Set" path="/exception"/>
-    public void Remove(TKey key) => _driver.Write(EncodeKey(key), null, default);
+    public void Remove(TKey key) => _driver.Write(EncodeKey(key), value: null, expiry: default);
 
     /// <summary>Removes a key and waits until all <see cref="Members"/> have removed it.</summary>
     /// <inheritdoc cref="SetAsync" path="/remarks"/>
@@ -192,7 +199,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <param name="cancellationToken">Cancels the wait. The removal still takes effect.</param>
     /// <inheritdoc cref="Set" path="/exception"/>
     public ValueTask RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
-        _driver.WriteAsync(EncodeKey(key), null, default, cancellationToken);
+        _driver.WriteAsync(EncodeKey(key), value: null, expiry: default, cancellationToken);
 
     /// <summary>Removes all entries, including those that only other nodes have, and waits until all <see cref="Members"/> have done so.</summary>
     /// <inheritdoc cref="SetAsync" path="/remarks"/>
@@ -299,7 +306,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     private byte[] EncodeKey(TKey key)
     {
         ValidateKeyAndState(key);
-        return Encode(key, key, CanonicalCodec<TKey>.Instance, static (codec, k) => codec.Encode(k), Math.Min(CacheSettings.MaxKeyBytes, _driver.MaxEntryBytes));
+        var maxBytes = Math.Min(CacheSettings.MaxKeyBytes, _driver.MaxEntryBytes);
+        return Encode(key, key, CanonicalCodec<TKey>.Instance, static (codec, k) => codec.Encode(k), maxBytes);
     }
 
     private byte[] EncodeValue(TKey key, byte[] keyBytes, TValue value) =>
@@ -309,11 +317,14 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         try
         {
-            // The lower bound holds only for postcard, because other formats may compress the value.
+            // The lower bound holds only for postcard, the default binary format. Other formats may compress the value.
             var isTooLarge = GetMinEncodedSize(keyOrValue) > maxBytes && codec is not ValueCodec { Format.IsPostcard: false };
             var bytes = isTooLarge ? null : encode(codec, keyOrValue);
-            return bytes?.Length <= maxBytes ? bytes : throw new InvalidDataException(
-                $"The serialized size is at least {bytes?.Length ?? GetMinEncodedSize(keyOrValue)} bytes, but the limit is {maxBytes}. A cache entry may use a "
+            if (bytes is not null && bytes.Length <= maxBytes)
+                return bytes;
+            var size = bytes?.Length ?? GetMinEncodedSize(keyOrValue);
+            throw new InvalidDataException(
+                $"The serialized size is at least {size} bytes, but the limit is {maxBytes}. A cache entry may use a "
                     + "quarter of MaxBytes and at most 16 MiB, and its key at most 16 KiB.");
         }
         catch (Exception e) when (e is not OutOfMemoryException)

@@ -8,7 +8,10 @@ using Mosaik.Streams.Driver;
 
 namespace Mosaik.Collections;
 
-/// <content>Opens and closes caches. Unlike the other collections, caches do not use Raft groups.</content>
+/// <content>
+/// Opens and closes caches. A cache replicates over a broadcast channel instead of a Raft group. The channel's name includes the wire names
+/// of the key and value types, that is, the names by which other nodes identify these types.
+/// </content>
 public sealed partial class NetworkCollections
 {
     private readonly Lock _lock = new();
@@ -90,8 +93,8 @@ public sealed partial class NetworkCollections
     private static string GetCacheChannel(string name, string[] typeNames) => $"cache/1/{name}/{string.Join('/', typeNames)}";
 
     /// <summary>
-    /// Identifies the channel that this cache would have on nodes that use postcard, so that a format mismatch can be reported. Returns
-    /// null if the cache itself uses postcard.
+    /// Identifies the channel that this cache would have on nodes that use postcard, the default serialization format, so that a format
+    /// mismatch can be reported. Returns null if the cache itself uses postcard.
     /// </summary>
     private static FormatMismatch? FindPostcardVariant(string name, Type keyType, ValueCodec valueCodec, bool usesNodeFormat)
     {

@@ -4,12 +4,16 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Caching.Driver;
 
-/// <content>The operations that cache handles call, and the state of pending calls.</content>
+/// <content>
+/// Implements the cache's reads and writes on top of the protocol state machine (<c>_core</c>). An asynchronous write waits in a queue until
+/// the other nodes acknowledge its sequence number. A local miss starts a <i>lookup</i>, which asks the other nodes for the value.
+/// Concurrent callers for the same key share the lookup.
+/// </content>
 internal sealed partial class CacheDriver
 {
     private readonly Queue<(long Sequence, PendingWrite Completion, bool IsLarge)> _pendingWrites = [], _pendingLargeWrites = [];
     private readonly Dictionary<Lookup, LookupWaiters> _waiters = [];
-    private (int Count, PeerId Peer) _unconfirmedWrites;
+    private (int Count, PeerId Peer) _unconfirmedWrites; // writes that completed without a peer's acknowledgement, and the last such peer
 
     /// <summary>
     /// Returns the local value of a key and records the read. A closed cache always misses, because it no longer receives removals.
@@ -41,7 +45,8 @@ internal sealed partial class CacheDriver
         lock (_lock)
         {
             ThrowIfClosed();
-            _pendingWrites.Enqueue((_core.Write(key, value, expiry, _context.ApplicationNow, isAwaited: true), completion, value?.Length > _chunkBytes));
+            var sequence = _core.Write(key, value, expiry, _context.ApplicationNow, isAwaited: true);
+            _pendingWrites.Enqueue((sequence, completion, IsLarge: value?.Length > _chunkBytes));
             ProcessOutputs();
         }
 
@@ -55,7 +60,7 @@ internal sealed partial class CacheDriver
         lock (_lock)
         {
             ThrowIfClosed();
-            _pendingWrites.Enqueue((_core.RemoveByPrefix(prefix, _context.ApplicationNow), completion, false));
+            _pendingWrites.Enqueue((_core.RemoveByPrefix(prefix, _context.ApplicationNow), completion, IsLarge: false));
             ProcessOutputs();
         }
 
@@ -97,7 +102,7 @@ internal sealed partial class CacheDriver
                 if (waiters.TryClaimFactory())
                     return await ComputeAsync(waiters, factory, expiry, cancellationToken).ConfigureAwait(false);
                 if (await waiters.FactoryResult.WaitAsync(cancellationToken).ConfigureAwait(false) is not { } value)
-                    continue;
+                    continue; // the caller that ran the factory was canceled
                 Metrics.RecordFetch();
                 return value;
             }
@@ -131,7 +136,10 @@ internal sealed partial class CacheDriver
                 _core.AbandonLookup(lookup);
 
             // One caller's cancellation must not fail the other callers, so they retry.
-            _ = cancellationToken.IsCancellationRequested ? waiters.FactoryResult.TrySetResult(null) : waiters.FactoryResult.TrySetException(e);
+            if (cancellationToken.IsCancellationRequested)
+                waiters.FactoryResult.TrySetResult(null);
+            else
+                waiters.FactoryResult.TrySetException(e);
             throw;
         }
     }
@@ -178,7 +186,7 @@ internal sealed partial class CacheDriver
 
     private byte[] RecordRead(CacheEntry entry, TimeSpan now)
     {
-        if (entry.RecordRead(now))
+        if (entry.RecordRead(now)) // true if the other nodes must renew the entry's sliding expiration
         {
             lock (_lock)
             {

@@ -18,8 +18,11 @@ namespace Mosaik.Caching.Driver;
 
 /// <summary>Runs one cache on this node: connects the protocol logic (<see cref="CacheCore"/>) to a broadcast channel and a timer.</summary>
 /// <remarks>
-/// Callers invoke the core directly under <c>_lock</c>, so that a write is immediately visible to reads. A cache hit takes no lock. Acquire
-/// <c>_sendLock</c> before <c>_lock</c>.
+/// <para>Three loops run until the cache closes: one receives messages, one sends them, and one handles timeouts. The <i>catalog</i> is the
+/// node's gossiped list of peers, and shows which peers have this cache open. Such a peer becomes a <i>member</i> once cache messages flow
+/// in both directions. The <i>warm-up</i> ends when a new cache has found all members and copied their entries.</para>
+/// <para>Callers invoke the core directly under <c>_lock</c>, so that a write is immediately visible to reads. A cache hit takes no lock.
+/// Acquire <c>_sendLock</c> before <c>_lock</c>.</para>
 /// </remarks>
 internal sealed partial class CacheDriver : IAsyncDisposable
 {
@@ -43,19 +46,32 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         string name, string channelName, CacheOptions options, PostcardConverter keyConverter, ValueCodec valueCodec, FormatMismatch? formatMismatch,
         NetworkStreams streams, GroupsContext context, ILogger logger)
     {
-        (Name, ChannelName, Options, Codec, _context, _logger) = (name, channelName, options, valueCodec, context, logger);
+        Name = name;
+        ChannelName = channelName;
+        Options = options;
+        Codec = valueCodec;
+        _context = context;
+        _logger = logger;
         _failureDetector = streams.FailureDetector;
+
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
-        _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.ApplicationNow.Ticks);
-        _core.Table.SetMemoryLimit(context.Budget.GetCacheLimit(0), context.ApplicationNow);
-        (_chunkAssembler, _chunkBytes, _displayName) = (new ChunkAssembler(_core.WriterId, MaxEntryBytes), settings.ChunkBytes, SettingText.Visible(name));
-        (_sendSignal, _closedSignal) = (new Signal(context.Scheduler), new Signal(context.Scheduler, context.TimeProvider));
-        (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
+        var writerId = context.Random.NextUInt64();
+        _core = new CacheCore(writerId, settings, wallClockOffset: context.TimeProvider.GetUtcNow().UtcTicks - context.ApplicationNow.Ticks);
+        _core.Table.SetMemoryLimit(context.Budget.GetCacheLimit(bytes: 0), context.ApplicationNow);
+        _chunkAssembler = new ChunkAssembler(_core.WriterId, MaxEntryBytes);
+        _chunkBytes = settings.ChunkBytes;
+        _displayName = SettingText.Visible(name);
+        _sendSignal = new Signal(context.Scheduler);
+        _closedSignal = new Signal(context.Scheduler, context.TimeProvider);
+        _loops = new TaskSet(context.Scheduler);
+        _logLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         WarmupCompletion = new Completion(context.Scheduler);
         Metrics = new CacheMetrics(context.Meter, context.NetworkId, _displayName);
+
         var codec = new CacheCodec(keyConverter, valueCodec, LogUndecodable, LogIncompatible);
-        _broadcast = streams.JoinCacheBroadcast(channelName, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false }, formatMismatch);
+        var broadcastOptions = new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false }; // _readiness reports instead
+        _broadcast = streams.JoinCacheBroadcast(channelName, codec, broadcastOptions, formatMismatch);
         _broadcast.HasDataToDeliver = HasWritten;
         SyncWithCatalog();
         ProcessOutputs();
@@ -132,10 +148,13 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     /// </summary>
     private bool IsJoining()
     {
-        var catalogPeers = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
+        var catalogPeers = GetCatalogPeers();
+        catalogPeers.Remove(_context.LocalId);
         lock (_lock)
             return _core.IsRefilling || !catalogPeers.IsSubsetOf(_core.Members);
     }
+
+    private HashSet<PeerId> GetCatalogPeers() => _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).ToHashSet();
 
     private bool HasWritten()
     {
@@ -173,14 +192,14 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     {
         await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
         {
+            // Each item is a cache message (Datum) or a gap: a notice that messages from that peer may have been lost. A gap does not
+            // invalidate entries, because the core detects actual losses from the write sequence numbers.
             if (message.IsGap)
                 _chunkAssembler.Discard(message.From);
             else
                 Assemble(message.From, message.Datum);
             lock (_lock)
             {
-                // A gap in the broadcast means that messages may have been lost, although a killed node usually loses none. The core
-                // detects actual losses from the write sequence numbers.
                 if (message.IsGap)
                     Disconnect(message.From);
                 else
@@ -257,7 +276,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     private async Task TickLoopAsync()
     {
-        long bytesChargedToBudget = 0;
+        long bytesChargedToBudget = 0; // this cache's current share of the node's memory budget
         while (!await _closedSignal.WaitAsync(CacheSettings.TickInterval).ConfigureAwait(false))
         {
             CheckQuietMembers();
@@ -284,18 +303,22 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     /// <summary>Uses the discovery catalog to notify the core when members have left, and when all listed peers have connected.</summary>
     private void SyncWithCatalog()
     {
-        var catalogPeers = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).ToHashSet();
+        var catalogPeers = GetCatalogPeers();
         _core.Disconnect(member => !catalogPeers.Contains(member), hasLeft: true, _context.ApplicationNow);
         catalogPeers.Remove(_context.LocalId);
         if (_core.HasFoundAllMembers || !catalogPeers.IsSubsetOf(_core.Members))
             return;
 
-        // If the catalog lists a peer that has the cache, that peer has already reported all other members. Otherwise, wait until the seed
-        // nodes or peer discovery respond.
+        // All listed peers are connected, but the catalog may be incomplete. If it lists a peer with this cache, that peer has already
+        // reported all other members. Otherwise, more peers may appear until the node's initial catalog sync ends.
         var initialSync = _context.Discovery.Driver.InitialSync;
-        var isSearching = initialSync is { IsPeerSearchEnabled: true, TimeSinceFirstSync: null };
-        if ((catalogPeers.Count > 0 ? TimeSpan.Zero : initialSync.GetRemainingTime()) is { } timeLeft && (timeLeft == TimeSpan.Zero || !isSearching))
-            _core.OnKnownPeersConnected(hasFoundAllMembers: timeLeft == TimeSpan.Zero, _context.ApplicationNow);
+        var isSearchingForFirstPeer = initialSync is { IsPeerSearchEnabled: true, TimeSinceFirstSync: null };
+        var remainingSyncTime = catalogPeers.Count > 0 ? TimeSpan.Zero : initialSync.GetRemainingTime();
+        if (remainingSyncTime is null)
+            return; // no configured seed node has responded yet
+        var hasFoundAllMembers = remainingSyncTime == TimeSpan.Zero;
+        if (hasFoundAllMembers || !isSearchingForFirstPeer)
+            _core.OnKnownPeersConnected(hasFoundAllMembers, _context.ApplicationNow);
     }
 
     /// <summary>

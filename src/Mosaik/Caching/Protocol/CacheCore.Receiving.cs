@@ -3,17 +3,24 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <content>
-/// Handles incoming messages. A writer is one instance of the cache on a node, and numbers its writes sequentially. A write is announced
-/// once this node learns that it exists, and known once this node has applied or skipped it.
-/// A watermark covers a writer's writes up to a sequence number. A member is a writer with which messages flow in both directions.
+/// <para>Applies incoming messages, and detects the writes that this node has missed.</para>
+/// <para>A <i>writer</i> is the cache on one node. It numbers its writes, and a <i>watermark</i> is a position in that sequence. A
+/// <i>member</i> is a remote writer with which messages flow in both directions.</para>
+/// <para>Suppose that a message shows that writer A has made 7 writes (the <i>announced</i> watermark), but this node has processed only 5
+/// (the <i>known</i> watermark). This node asks A to resend writes 6 and 7. If A has already discarded them, this node <i>skips</i> them:
+/// it counts them as known, and marks every older value as possibly stale.</para>
 /// </content>
 internal sealed partial class CacheCore
 {
+    private const ulong BroadcastRecipientId = 0;
+
     public void Receive(PeerId node, CacheMessage message, TimeSpan now)
     {
-        if (message.SenderId == _writerId || (message.RecipientId != 0 && message.RecipientId != _writerId))
+        if (message.SenderId == _writerId || (message.RecipientId != BroadcastRecipientId && message.RecipientId != _writerId))
             return;
-        var sentAt = now - _clock.Observe(message.Timestamp, now);
+        var transitTime = _clock.Observe(message.Timestamp, now);
+
+        // Learn which writes exist.
         var sender = RecordAnnouncedWrites(message.SenderId, message.WatermarkBeforeWrites);
         var isNewMember = UpdateSender(sender, node, message);
         foreach (var status in message.WriterStatuses)
@@ -21,14 +28,16 @@ internal sealed partial class CacheCore
         if (sender.KnownWatermark.Sequence < message.DiscardedWatermark.Sequence)
             SkipWrites(sender, message.DiscardedWatermark);
 
-        var incoming = new ReceivedMessage(message, sentAt, now);
+        // Apply the writes in this message.
+        var incoming = new ReceivedMessage(message, SentAt: now - transitTime, now);
         foreach (var record in message.Writes)
             Merge(record, incoming);
         if (message.Invalidations.Count > 0)
             Invalidate(message.Invalidations);
-        if (message.AssembledRecord is { } assembledRecord)
+        if (message.AssembledRecord is { } assembledRecord) // a large value whose last chunk is in this message
             Merge(assembledRecord, incoming);
         AdvanceKnownWatermark(sender, message);
+
         foreach (var renewal in message.Renewals)
             Renew(renewal, incoming);
         HandleResponses(sender, incoming);
@@ -59,7 +68,9 @@ internal sealed partial class CacheCore
     /// </summary>
     private void RecordThirdPartyWrites(ulong id, WriteWatermark watermark, long writtenAt, TimeSpan now)
     {
-        if (id != _writerId && watermark.Sequence > 0 && (_writers.Find(id) is not null || RemoteWriterSet.IsRecent(writtenAt, _clock.Read(now))))
+        if (id == _writerId || watermark.Sequence <= 0)
+            return;
+        if (_writers.Find(id) is not null || RemoteWriterSet.IsRecent(writtenAt, _clock.Read(now)))
             RecordAnnouncedWrites(id, watermark);
     }
 
@@ -70,31 +81,49 @@ internal sealed partial class CacheCore
         var wasMember = sender.IsMember;
         if (sender.Node is null)
             _writers.Disconnect(other => other == node, hasLeft: true); // a new writer id on a known node means a restart
-        var localStatus = message.GetStatusOrDefault(_writerId);
-        _isHeartbeatDue |= sender.LastReceivedTick is null;
+        if (sender.LastReceivedTick is null)
+            _isHeartbeatDue = true; // let a new or reconnected sender know that its messages arrive
 
         // After a long partition, this node may reject the sender's resent values, because they predate tombstones that have expired
         // locally. Check again whether a full copy (refill) is needed.
         if (message.Timestamp - sender.LastMessageTimestamp > TombstoneRetention)
             sender.IsRefillChecked = false;
-        (sender.Node, sender.LastReceivedTick, sender.HasLeft, sender.ValidValueCount) = (node, _tick, false, message.ValueCount);
-        (sender.SupportsExtensions, sender.IsTransferring, sender.LastMessageTimestamp) = (message.SupportsExtensions, message.IsTransferring, Math.Max(sender.LastMessageTimestamp, message.Timestamp));
-        if (!message.OmitsWatermarks || message.RecipientId != 0)
+        sender.Node = node;
+        sender.LastReceivedTick = _tick;
+        sender.HasLeft = false;
+        sender.ValidValueCount = message.ValueCount;
+        sender.SupportsExtensions = message.SupportsExtensions;
+        sender.IsTransferring = message.IsTransferring;
+        sender.LastMessageTimestamp = Math.Max(sender.LastMessageTimestamp, message.Timestamp);
+        UpdateAcknowledgements(sender, message);
+        if (!sender.IsMember)
+            return false;
+
+        if (!sender.IsRefillChecked && message.ValueCount > Table.ValidValueCount)
+            _refill.Schedule();
+        sender.IsRefillChecked = true;
+        sender.WasEverMember = true;
+        return !wasMember;
+    }
+
+    /// <summary>Records what the sender has received from this node, and whether this node owes the sender a reply.</summary>
+    private void UpdateAcknowledgements(RemoteWriter sender, CacheMessage message)
+    {
+        var localStatus = message.GetStatusOrDefault(_writerId); // the sender's view of this node
+        var includesLocalStatus = !message.OmitsWatermarks || message.RecipientId != BroadcastRecipientId;
+        if (includesLocalStatus)
             sender.IsReceivingOurMessages = localStatus.IsReceiving;
 
         // The sender is making progress if it acknowledges new messages. Incoming data also counts as progress, because the sender's
         // acknowledgements may be queued behind that data.
         if (localStatus.KnownWatermark.Sequence > sender.AckedWriteCount || message.AckedTimestamp > sender.AckedTimestamp || message.HasData)
             sender.LastProgressTick = _tick;
-        (sender.AckedWriteCount, sender.AckedTimestamp) = (Math.Max(sender.AckedWriteCount, localStatus.KnownWatermark.Sequence), Math.Max(sender.AckedTimestamp, message.AckedTimestamp));
-        sender.NeedsAck |= message.WatermarkAfterWrites != message.WatermarkBeforeWrites;
+        sender.AckedWriteCount = Math.Max(sender.AckedWriteCount, localStatus.KnownWatermark.Sequence);
+        sender.AckedTimestamp = Math.Max(sender.AckedTimestamp, message.AckedTimestamp);
+        var hasWrites = message.WatermarkAfterWrites != message.WatermarkBeforeWrites;
+        sender.NeedsAck |= hasWrites;
         if (message.IsAckRequested || message.LookupRequests.Count > 0)
             ScheduleReply(sender);
-        if (sender.IsMember && !sender.IsRefillChecked && message.ValueCount > Table.ValidValueCount)
-            _refill.Schedule();
-        sender.IsRefillChecked |= sender.IsMember;
-        sender.WasEverMember |= sender.IsMember;
-        return sender.IsMember && !wasMember;
     }
 
     private void AdvanceKnownWatermark(RemoteWriter sender, CacheMessage message)
@@ -106,6 +135,7 @@ internal sealed partial class CacheCore
             MarkKnown(sender, message.WatermarkAfterWrites);
     }
 
+    /// <summary>Extends the sliding expiration of an entry that the sender has read.</summary>
     private void Renew(CacheRenewal renewal, ReceivedMessage incoming)
     {
         if (Table.Find(renewal.Key) is not { } entry || entry.Version != renewal.Version || entry.UsedAt >= incoming.SentAt)
@@ -114,6 +144,7 @@ internal sealed partial class CacheCore
         _lookups.OnEntry(entry, incoming.Now); // the renewal may revive an entry that seemed expired
     }
 
+    /// <summary>Handles the responses to this node's lookups (queries after a local miss), and the pages of entries for its refill.</summary>
     private void HandleResponses(RemoteWriter sender, ReceivedMessage incoming)
     {
         foreach (var response in incoming.Message.LookupResponses)
@@ -125,7 +156,9 @@ internal sealed partial class CacheCore
             _lookups.OnResponse(sender.Id, response.Id, response.IsBusy, incoming.Now);
         }
 
-        if (incoming.Message.Page is not { } page || page.RecipientId != _writerId || !_refill.TryAcceptPage(sender, page, IsSenderUpToDate(incoming), _tick))
+        if (incoming.Message.Page is not { } page || page.RecipientId != _writerId)
+            return;
+        if (!_refill.TryAcceptPage(sender, page, IsSenderUpToDate(incoming), _tick))
             return;
         foreach (var record in page.Records)
             Merge(record, incoming);
@@ -164,7 +197,8 @@ internal sealed partial class CacheCore
     /// </summary>
     private void Merge(CacheRecord record, ReceivedMessage incoming)
     {
-        var (version, now) = (record.Version, incoming.Now);
+        var version = record.Version;
+        var now = incoming.Now;
         if (version.WriterId != incoming.Message.SenderId)
             RecordThirdPartyWrites(version.WriterId, new WriteWatermark(version.Sequence, incoming.Message.Timestamp), version.Timestamp, now);
         var localEntry = Table.Find(record.Key);
@@ -181,17 +215,19 @@ internal sealed partial class CacheCore
             UsedAt = usedAt,
             AnnouncedUsedAt = usedAt,
         };
-        // A newer write may have been dropped here without a tombstone. Accept an old value only if its sender knew all dropped writes.
-        if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // a live entry has a value
-            && (version.Timestamp > _writers.LatestDroppedTimestamp || IsSenderUpToDate(incoming)))
-        {
+        var isStorable = entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes; // a live entry has a value
+        if (isStorable && !MayHaveBeenOverwritten(version, incoming))
             Put(entry, localEntry, now);
-        }
         else if (isLater)
-        {
-            Put(new CacheEntry(key, version, null), localEntry, now);
-        }
+            Put(new CacheEntry(key, version, value: null), localEntry, now); // a tombstone, because any local value is outdated
     }
+
+    /// <summary>
+    /// Once this node has dropped an entry or a tombstone from memory, it cannot compare versions for that key. A received value is
+    /// therefore safe only if it is newer than all dropped writes, or if its sender is up to date, that is, knew all dropped writes.
+    /// </summary>
+    private bool MayHaveBeenOverwritten(CacheVersion version, ReceivedMessage incoming) =>
+        version.Timestamp <= _writers.LatestDroppedTimestamp && !IsSenderUpToDate(incoming);
 
     private bool IsSenderUpToDate(ReceivedMessage incoming) => _writers.IsSenderUpToDate(incoming.Message, _clock.Read(incoming.Now));
 

@@ -2,8 +2,12 @@ namespace Mosaik.Caching.Protocol;
 
 /// <content>Builds outgoing messages. Messages are not queued: each is built from the current cache entries just before it is sent.</content>
 /// <remarks>
-/// A writer is the cache on another node. A watermark is a position in one node's sequence of writes. A refill copies another node's
-/// entries, page by page. Extensions are message fields that early releases do not support.
+/// <para>A broadcast carries this node's writes and its requests, such as <i>lookups</i> (queries after a local miss). Any other message is
+/// either one chunk of a large value, or a reply to one node. A reply carries an acknowledgement, lookup responses, and a page of entries
+/// if that node is copying the whole cache (a <i>refill</i>).</para>
+/// <para>A <i>writer</i> is the cache on one node. It numbers its writes, and a <i>watermark</i> is a position in that sequence. Heartbeats
+/// report the watermark up to which this node has processed each writer's writes. Other messages omit that list if they can. Omitting it
+/// and sending chunks are protocol <i>extensions</i>, which older nodes do not support.</para>
 /// </remarks>
 internal sealed partial class CacheCore
 {
@@ -11,9 +15,8 @@ internal sealed partial class CacheCore
     private const int MaxResentValues = 1024;
 
     /// <summary>
-    /// The maximum age of a value, in 100 ns ticks, in a message that omits the watermarks, which report how many of each node's writes the
-    /// sender has processed. An older value may have been overwritten by a write that the receiver no longer stores. The receiver needs the
-    /// watermarks to rule that out.
+    /// The maximum age of a value, in 100 ns ticks, in a message that omits the watermarks. An older value may have been overwritten by a
+    /// write that the receiver no longer stores. The receiver needs the watermarks to rule that out.
     /// </summary>
     private const long MaxAgeWithoutWatermarks = 100 * TimeSpan.TicksPerMillisecond;
 
@@ -32,7 +35,8 @@ internal sealed partial class CacheCore
 
     public bool HasWritten => _log.WrittenWatermark.Sequence > 0;
 
-    private bool HasBroadcast => _isHeartbeatDue || _log.HasUnsent || _lookups.HasRequestsToSend || _renewals.Count > 0 || _refill.PendingRequest is not null;
+    private bool HasBroadcast =>
+        _isHeartbeatDue || _log.HasUnsent || _lookups.HasRequestsToSend || _renewals.Count > 0 || _refill.PendingRequest is not null;
 
     private bool HasUnicast => _replyQueue.Count > 0 || _chunkSender.HasChunkToSend || _refillServer.NextRecipient is not null;
 
@@ -65,11 +69,11 @@ internal sealed partial class CacheCore
         };
 
         // Alternate between broadcasts and unicast replies, so that a burst of local writes does not delay the callers on other nodes.
-        // Until it is assigned here, the field describes the previous message.
-        _isLatestMessageBroadcast = HasBroadcast && !(_isLatestMessageBroadcast && HasUnicast);
-        var isHeartbeat = _isLatestMessageBroadcast && _isHeartbeatDue;
-        RemoteWriter? recipient = null;
-        if (_isLatestMessageBroadcast)
+        var isBroadcast = HasBroadcast && !(_isLatestMessageBroadcast && HasUnicast);
+        _isLatestMessageBroadcast = isBroadcast;
+        var isHeartbeat = isBroadcast && _isHeartbeatDue;
+        RemoteWriter? recipient = null; // null addresses all nodes
+        if (isBroadcast)
         {
             FillBroadcast(message, now);
         }
@@ -81,23 +85,36 @@ internal sealed partial class CacheCore
         }
         else
         {
-            recipient = _replyQueue.TryDequeue(out var next) ? next : _refillServer.NextRecipient!; // without a queued reply, a refill is waiting for a page
-            (recipient.IsReplyQueued, recipient.NeedsAck) = (false, false);
+            // If no reply is queued, HasUnicast implies that a refill is waiting for a page.
+            recipient = _replyQueue.TryDequeue(out var next) ? next : _refillServer.NextRecipient!;
+            recipient.IsReplyQueued = false;
+            recipient.NeedsAck = false;
             AddLookupResponses(message, recipient, now);
             message.Page = _refillServer.BuildRequestedPage(recipient, now);
         }
 
         if (recipient is not null)
-            (message.RecipientId, message.RecipientPeer, message.AckedTimestamp) = (recipient.Id, recipient.Node, recipient.LastMessageTimestamp);
+        {
+            message.RecipientId = recipient.Id;
+            message.RecipientPeer = recipient.Node;
+            message.AckedTimestamp = recipient.LastMessageTimestamp;
+        }
+
         message.IsTransferring = !_chunkSender.IsIdle;
+        AddWatermarks(message, recipient, isHeartbeat);
+        return message;
+    }
+
+    /// <summary>Adds the watermarks of all writers if needed. A reply always has the recipient's watermark, which acknowledges its writes.</summary>
+    private void AddWatermarks(CacheMessage message, RemoteWriter? recipient, bool isHeartbeat)
+    {
         message.OmitsWatermarks = !isHeartbeat && !NeedsWatermarks(message) && _writers.AllSupportExtensions;
         if (!message.OmitsWatermarks)
             _writers.AddStatuses(message.WriterStatuses, message.Timestamp);
         else if (recipient is not null)
             message.WriterStatuses.Add(new WriterStatus(recipient.Id, recipient.KnownWatermark, recipient.LastReceivedTick is not null));
         if (recipient is null && !message.OmitsWatermarks)
-            _lastHeartbeatTick = _tick;
-        return message;
+            _lastHeartbeatTick = _tick; // any broadcast with all watermarks serves as a heartbeat
     }
 
     /// <summary>
@@ -125,23 +142,31 @@ internal sealed partial class CacheCore
     private void FillBroadcast(CacheMessage message, TimeSpan now)
     {
         AddInvalidations(message);
-        if (message.Invalidations.Count == 0)
+        if (message.Invalidations.Count == 0) // a message never contains both invalidations and writes
             AddWrites(message, now);
         message.WatermarkAfterWrites = _log.SentWatermark;
-        for (var bytes = 0; bytes < _settings.TargetMessageBytes && _renewals.TryDequeue(out var renewal); bytes += renewal.Key.Length + CacheRecord.OverheadBytes)
+        var renewalBytes = 0;
+        while (renewalBytes < _settings.TargetMessageBytes && _renewals.TryDequeue(out var renewal))
+        {
             message.Renewals.Add(renewal);
+            renewalBytes += renewal.Key.Length + CacheRecord.OverheadBytes;
+        }
+
         _lookups.DequeueRequests(message.LookupRequests);
         AddResendAndPageRequests(message);
 
         // Do not request an acknowledgement in every message. Otherwise, two nodes that are both waiting for a third node would exchange
         // acknowledgements endlessly.
         message.IsAckRequested = _shouldRequestAcks || (_acks.IsAwaitingAcks && message.WatermarkAfterWrites != message.WatermarkBeforeWrites);
-        (_isHeartbeatDue, _shouldRequestAcks) = (false, false);
+        _isHeartbeatDue = false;
+        _shouldRequestAcks = false;
     }
 
+    /// <summary>Adds unsent log entries as long as they are invalidations: removals that match keys by prefix or digest.</summary>
     private void AddInvalidations(CacheMessage message)
     {
-        for (var bytes = 0; bytes < 4 * _settings.TargetMessageBytes && _log.HasUnsent && message.Invalidations.Count < CacheInvalidation.MaxPerMessage;)
+        var bytes = 0;
+        while (bytes < 4 * _settings.TargetMessageBytes && _log.HasUnsent && message.Invalidations.Count < CacheInvalidation.MaxPerMessage)
         {
             var match = _log.NextKeyMatch;
             if (match == KeyMatch.Exact)
@@ -157,24 +182,30 @@ internal sealed partial class CacheCore
     /// </summary>
     private void AddWrites(CacheMessage message, TimeSpan now)
     {
-        _messageNumber = _messageNumber == int.MaxValue ? 1 : _messageNumber + 1;
-        for (var bytes = 0; bytes < _settings.TargetMessageBytes && _log.HasUnsent && _log.NextKeyMatch == KeyMatch.Exact; bytes += CacheRecord.OverheadBytes)
+        _messageNumber = _messageNumber == int.MaxValue ? 1 : _messageNumber + 1; // skips 0, which marks an entry as not sent
+        var bytes = 0;
+        while (bytes < _settings.TargetMessageBytes && _log.HasUnsent && _log.NextKeyMatch == KeyMatch.Exact)
         {
+            bytes += CacheRecord.OverheadBytes;
             var isResend = _log.SentWatermark.Sequence < _log.HighestSentSequence;
             var (key, timestamp, sequenceNumber) = _log.TakeNextToSend();
             var entry = Table.Find(key);
             if (entry?.LastSentMessageNumber == _messageNumber)
-                continue;
+                continue; // this message already contains the entry
             var record = new CacheRecord(key, new CacheVersion(timestamp, _writerId, sequenceNumber));
             if (entry is not null && !record.Version.IsAfter(entry.Version))
             {
-                var hasValue = sequenceNumber > _log.HighestSentSequence - MaxResentValues && Table.CanServe(entry, now);
+                var includesValue = sequenceNumber > _log.HighestSentSequence - MaxResentValues && Table.CanServe(entry, now);
 
                 // For a large value, send only the key and version now, which invalidates the old value. The new value follows in chunks.
-                if (hasValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AllSupportExtensions)
-                    hasValue = !_chunkSender.TryAdd(null, entry, writeSequence: isResend ? 0 : sequenceNumber);
-                record = hasValue ? CacheRecord.FromEntry(entry, now) : new CacheRecord(key, entry.Version);
-                entry.LastSentMessageNumber = hasValue ? _messageNumber : 0;
+                if (includesValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AllSupportExtensions)
+                {
+                    var waitingWrite = isResend ? 0 : sequenceNumber; // 0 means that no write waits for the chunks
+                    includesValue = !_chunkSender.TryAdd(recipient: null, entry, waitingWrite);
+                }
+
+                record = includesValue ? CacheRecord.FromEntry(entry, now) : new CacheRecord(key, entry.Version);
+                entry.LastSentMessageNumber = includesValue ? _messageNumber : 0;
             }
 
             message.Writes.Add(record);
@@ -184,25 +215,27 @@ internal sealed partial class CacheCore
 
     private void AddLookupResponses(CacheMessage message, RemoteWriter recipient, TimeSpan now)
     {
-        for (var bytes = 0; bytes < _settings.TargetMessageBytes && recipient.PendingLookupRequests.TryDequeue(out var request); bytes += CacheRecord.OverheadBytes)
+        var bytes = 0;
+        while (bytes < _settings.TargetMessageBytes && recipient.PendingLookupRequests.TryDequeue(out var request))
         {
-            var (id, key, claimTimestamp) = request; // competing claims decide which node runs the value factory
-            (_lookupRequestCount, _lookupRequestBytes) = (_lookupRequestCount - 1, _lookupRequestBytes - key.Length);
+            bytes += CacheRecord.OverheadBytes;
+            var (id, key, claimTimestamp) = request;
+            _lookupRequestCount--;
+            _lookupRequestBytes -= key.Length;
             CacheRecord? record = null;
             if (Table.Find(key) is { } entry && Table.CanServe(entry, now))
             {
                 // A large value is sent in chunks instead of in the response. The requesting node repeats its lookup until all chunks have
                 // arrived.
-                if (entry.Value?.Length > _settings.ChunkBytes && recipient.SupportsExtensions
-                    && (_chunkSender.Contains(recipient, entry.Version) || _chunkSender.TryAdd(recipient, entry, lookupId: id)))
-                {
+                var usesChunks = entry.Value?.Length > _settings.ChunkBytes && recipient.SupportsExtensions;
+                if (usesChunks && (_chunkSender.Contains(recipient, entry.Version) || _chunkSender.TryAdd(recipient, entry, lookupId: id)))
                     continue;
-                }
-
                 record = CacheRecord.FromEntry(entry, now);
             }
 
-            message.LookupResponses.Add(new LookupResponse(recipient.Id, id, _lookups.HasPriority(key, claimTimestamp, recipient.Id), record));
+            // If several nodes want to compute a missing value, the node that asked first (the earliest claim timestamp) does so.
+            var willComputeLocally = _lookups.HasPriority(key, claimTimestamp, recipient.Id);
+            message.LookupResponses.Add(new LookupResponse(recipient.Id, id, IsBusy: willComputeLocally, record));
             bytes += record?.Bytes ?? 0;
         }
 

@@ -3,12 +3,18 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Caching.Protocol;
 
-/// <summary>The cache protocol on one node (docs/protocol/cache.md). It tolerates lost, delayed, duplicated and reordered messages.</summary>
+/// <summary>
+/// The protocol of a leaderless, last-write-wins cache on one node (docs/protocol/cache.md), without I/O. It tolerates lost, delayed,
+/// duplicated and reordered messages. This file handles local writes and timeouts.
+/// </summary>
 /// <remarks>
-/// <para>A writer is one instance of the cache on a node, and numbers its writes sequentially. Each node reports how many writes of each
-/// writer it knows, that is, has applied or skipped.</para> <para>Invariant: if a node knows a write, then any value that the node has for
-/// that key is either at least as new as the write, or marked as possibly stale. A receiver can therefore use the sender's report to decide
-/// whether to trust the sender's values.</para>
+/// <para>A <i>writer</i> is the cache on one node. It numbers its writes and broadcasts them, and a <i>watermark</i> is a position in that
+/// sequence. A <i>member</i> is a remote writer with which messages flow in both directions.</para>
+/// <para>Suppose that writer A has <i>announced</i> 7 writes, but this node <i>knows</i> (has processed) only 5. This node asks A to resend
+/// writes 6 and 7. If they do not arrive in time, this node <i>skips</i> them: it counts them as known, marks every older value as possibly
+/// stale, and later copies the entries of other nodes (a <i>refill</i>).</para>
+/// <para>If a node knows a write, its value for that key is therefore at least as new as the write, or is marked as possibly stale. Nodes
+/// report which writes they know, so that a receiver can decide whether to trust their values.</para>
 /// </remarks>
 internal sealed partial class CacheCore
 {
@@ -19,18 +25,21 @@ internal sealed partial class CacheCore
     private readonly CacheSettings _settings;
     private readonly CacheClock _clock;
     private readonly RemoteWriterSet _writers;
-    private readonly WriteLog _log; // the local writes; a watermark covers a writer's writes up to a sequence number
-    private readonly LookupSet _lookups;
+    private readonly WriteLog _log; // the local writes, kept for sending and resending
+    private readonly LookupSet _lookups; // the queries to other nodes after local misses
     private readonly AckTracker _acks;
-    private readonly Refill _refill; // copies the entries of other nodes
-    private readonly RefillServer _refillServer;
-    private readonly ChunkSender _chunkSender;
-    private long _tick; // counts OnTick calls; the unit of the ...Tick and ...Ticks values in this file
+    private readonly Refill _refill;
+    private readonly RefillServer _refillServer; // serves the refills of other nodes
+    private readonly ChunkSender _chunkSender; // sends large values in chunks
+    private long _tick; // counts OnTick calls. Names ending in Tick or Ticks use this unit; timestamps use 100 ns units.
 
     /// <summary>Creates an empty cache. Pass a new random writer id. The offset is wall time minus monotonic time, in 100 ns units.</summary>
     public CacheCore(ulong writerId, CacheSettings settings, long wallClockOffset)
     {
-        (_writerId, _settings, _clock, _writers) = (writerId, settings, new CacheClock(wallClockOffset), new RemoteWriterSet(writerId));
+        _writerId = writerId;
+        _settings = settings;
+        _clock = new CacheClock(wallClockOffset);
+        _writers = new RemoteWriterSet(writerId);
         Table = new CacheTable(settings.MaxBytes, _writers.OnWriteDropped);
         _log = new WriteLog(settings.MaxLoggedWrites);
         _lookups = new LookupSet(writerId, settings, _writers, _clock);
@@ -53,10 +62,10 @@ internal sealed partial class CacheCore
     /// <inheritdoc cref="AckTracker.AckedWriteCount"/>
     public long AckedWriteCount => _acks.AckedWriteCount;
 
-    /// <inheritdoc cref="LookupSet.AreKnownPeersConnected"/>
+    /// <summary>Whether the peers discovered at startup have connected or timed out. Until then, asynchronous calls wait.</summary>
     public bool AreKnownPeersConnected => _lookups.AreKnownPeersConnected;
 
-    /// <summary>Whether no further members (nodes that exchange messages with this node in both directions) are expected.</summary>
+    /// <summary>Whether peer discovery has also finished or timed out, so that no further members are expected.</summary>
     public bool HasFoundAllMembers { get; private set; }
 
     /// <summary>Whether this node has found all members and copied their entries, or has timed out. Once true, it stays true.</summary>
@@ -67,19 +76,23 @@ internal sealed partial class CacheCore
     public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
 
     /// <summary>The members that have missed a heartbeat, or that are making no progress while a local call is waiting.</summary>
-    public IEnumerable<PeerId> QuietMembers => _writers.All
-        .Where(w => w.IsMember && (_tick - w.LastReceivedTick > CacheSettings.HeartbeatIntervalTicks || (HasPendingCalls && _tick > w.LastProgressTick)))
-        .Select(static w => w.Node.GetValueOrDefault());
+    public IEnumerable<PeerId> QuietMembers => _writers.All.Where(w => w.IsMember && IsQuiet(w)).Select(static w => w.Node.GetValueOrDefault());
 
     private bool HasPendingCalls => _acks.IsAwaitingAcks || _lookups.HasPending || !_chunkSender.IsIdle;
+
+    private bool IsQuiet(RemoteWriter member) =>
+        _tick - member.LastReceivedTick > CacheSettings.HeartbeatIntervalTicks || (HasPendingCalls && _tick > member.LastProgressTick);
 
     /// <summary>Resets a node's timeouts during a bulk transfer to or from that node, because the transfer delays its messages.</summary>
     public void OnTransferring(PeerId node)
     {
         foreach (var writer in _writers.All)
         {
-            if (writer.IsMember && writer.Node == node)
-                (writer.LastReceivedTick, writer.LastProgressTick, writer.StalledTicks) = (_tick, _tick, 0);
+            if (!writer.IsMember || writer.Node != node)
+                continue;
+            writer.LastReceivedTick = _tick;
+            writer.LastProgressTick = _tick;
+            writer.StalledTicks = 0;
         }
     }
 
@@ -153,15 +166,21 @@ internal sealed partial class CacheCore
     public int OnTick(TimeSpan now)
     {
         var currentTimestamp = _clock.Read(now);
-        if (++_tick == _settings.ResponseTimeoutTicks || _tick == CacheSettings.DiscoveryTimeoutTicks)
-            OnKnownPeersConnected(hasFoundAllMembers: _tick == CacheSettings.DiscoveryTimeoutTicks, now);
+        _tick++;
+
+        // Limit the waits at startup: for the discovered peers to connect, and for more peers to be discovered.
+        var hasDiscoveryTimedOut = _tick == CacheSettings.DiscoveryTimeoutTicks;
+        if (_tick == _settings.ResponseTimeoutTicks || hasDiscoveryTimedOut)
+            OnKnownPeersConnected(hasFoundAllMembers: hasDiscoveryTimedOut, now);
         foreach (var writer in _writers.All)
             CheckWriter(writer, currentTimestamp);
         _writers.Prune(currentTimestamp);
+
         var invalidatedCount = Table.ScheduleStaleExpiration(now, _settings.InvalidationSpread);
         if (invalidatedCount > 0)
             _refill.Schedule();
         Table.Sweep(now, currentTimestamp - TombstoneRetention);
+
         if (AreKnownPeersConnected)
             _acks.OnTick(_tick);
         _log.Trim();
@@ -178,11 +197,17 @@ internal sealed partial class CacheCore
     {
         var current = Table.Find(key);
         var version = new CacheVersion(timestamp, _writerId, _log.WrittenWatermark.Sequence + 1);
-        Invariant.Holds(current is null || version.IsAfter(current.Version), "a local write has a later version than "
-            + "the stored entry");
-        key = current?.Key ?? key;
+        Invariant.Holds(current is null || version.IsAfter(current.Version), "a local write has a later version than the stored entry");
+        key = current?.Key ?? key; // share the stored array instead of retaining a second copy
         _log.Append(key, version, _clock.Read(now), KeyMatch.Exact, isAwaited);
-        Put(new CacheEntry(key, version, value) { ExpiresAt = now + expiry.Lifetime, SlidingExpiration = expiry.SlidingExpiration, UsedAt = now, AnnouncedUsedAt = now }, current, now);
+        var entry = new CacheEntry(key, version, value)
+        {
+            ExpiresAt = now + expiry.Lifetime,
+            SlidingExpiration = expiry.SlidingExpiration,
+            UsedAt = now,
+            AnnouncedUsedAt = now,
+        };
+        Put(entry, current, now);
         if (isAwaited)
             TrackAcksOfLastWrite();
         return version.Sequence;
@@ -224,8 +249,9 @@ internal sealed partial class CacheCore
     private void CheckWriter(RemoteWriter writer, long currentTimestamp)
     {
         if (_tick - writer.LastReceivedTick > _settings.SilenceTimeoutTicks)
-            writer.LastReceivedTick = null;
-        _isHeartbeatDue |= writer is { LastReceivedTick: not null, IsReceivingOurMessages: false };
+            writer.LastReceivedTick = null; // marks the writer as disconnected
+        var isConnectedOneWay = writer is { LastReceivedTick: not null, IsReceivingOurMessages: false };
+        _isHeartbeatDue |= isConnectedOneWay;
         writer.WasResendRequestedThisTick = false;
 
         // Acknowledge the writes received so far. Otherwise, the writer could time out this node while it waits for the acknowledgement of
@@ -238,14 +264,15 @@ internal sealed partial class CacheCore
         // After a long partition, the two directions of a connection can recover at different times, and the writer cannot resend until
         // this node's requests reach it. Allow extra time, because skipping the writes would make both sides invalidate all their older
         // entries.
-        var isReconnecting = writer is { LastReceivedTick: not null, IsReceivingOurMessages: false } || (writer.Node is not null && currentTimestamp - writer.LastMessageTimestamp > TombstoneRetention);
+        var isLongSilent = writer.Node is not null && currentTimestamp - writer.LastMessageTimestamp > TombstoneRetention;
+        var isReconnecting = isConnectedOneWay || isLongSilent;
         if (isReconnecting && writer.ReconnectingTicks < CacheSettings.ReconnectTimeoutTicks)
             writer.ReconnectingTicks++;
         else
             writer.StalledTicks++;
         if (writer.StalledTicks > _settings.SilenceTimeoutTicks)
             SkipWrites(writer, writer.AnnouncedWatermark);
-        else if ((writer.StalledTicks + writer.ReconnectingTicks) % 2 == 0)
+        else if ((writer.StalledTicks + writer.ReconnectingTicks) % 2 == 0) // retry on every second tick
             RequestResend(writer);
     }
 
@@ -269,8 +296,11 @@ internal sealed partial class CacheCore
 
     private void RequestResend(RemoteWriter writer)
     {
-        if (!writer.WasResendRequestedThisTick)
-            writer.WasResendRequestedThisTick = writer.NeedsResendRequest = _isHeartbeatDue = true;
+        if (writer.WasResendRequestedThisTick)
+            return;
+        writer.WasResendRequestedThisTick = true;
+        writer.NeedsResendRequest = true;
+        _isHeartbeatDue = true; // the heartbeat carries the request
     }
 
     private void AdvancePendingWork()
