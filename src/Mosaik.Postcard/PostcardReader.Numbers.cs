@@ -5,6 +5,8 @@ using System.Runtime.Intrinsics.X86;
 
 namespace Mosaik.Postcard;
 
+// Reads numbers. An integer is a varint: 7 bits per byte, low bits first, with the high (continuation) bit set on all bytes but the last.
+// A varint of maxBytes bytes overflows its type if the last byte exceeds lastByteMax. A canonical reader also rejects overlong varints.
 public ref partial struct PostcardReader
 {
     private const ulong ContinuationBits = 0x8080_8080_8080_8080;
@@ -20,7 +22,7 @@ public ref partial struct PostcardReader
             return true;
         }
 
-        var success = TryReadVarint(3, 0x03, out var value64);
+        var success = TryReadVarint(maxBytes: 3, lastByteMax: 0x03, out var value64);
         value = (ushort)value64;
         return success;
     }
@@ -33,7 +35,7 @@ public ref partial struct PostcardReader
     {
         if (TryReadOneByteVarint(out value))
             return true;
-        var success = TryReadVarint(5, 0x0F, out var value64);
+        var success = TryReadVarint(maxBytes: 5, lastByteMax: 0x0F, out var value64);
         value = (uint)value64;
         return success;
     }
@@ -50,13 +52,13 @@ public ref partial struct PostcardReader
             return true;
         }
 
-        return TryReadVarint(10, 0x01, out value);
+        return TryReadVarint(maxBytes: 10, lastByteMax: 0x01, out value);
     }
 
     /// <summary>Reads an unsigned 128-bit integer, encoded as a varint of at most 19 bytes.</summary>
     /// <param name="value">The value.</param>
     /// <returns>False if the value is truncated or out of range.</returns>
-    public bool TryReadUInt128(out UInt128 value) => TryReadVarintByBytes(Unread, 19, 0x03, out value);
+    public bool TryReadUInt128(out UInt128 value) => TryReadVarintByBytes(Unread, maxBytes: 19, lastByteMax: 0x03, out value);
 
     /// <summary>Reads a signed 16-bit integer, encoded as a zigzag varint of at most 3 bytes.</summary>
     /// <param name="value">The value.</param>
@@ -152,8 +154,7 @@ public ref partial struct PostcardReader
     }
 
     // With at least 8 bytes left, decode the varint from one 64-bit word: find the first byte without a continuation bit, and pack the
-    // 7-bit groups. Longer varints, and those near the end of the input, are decoded byte by byte. A varint of maxBytes bytes overflows its
-    // integer type if its last byte exceeds lastByteMax.
+    // 7-bit groups. Longer varints, and those near the end of the input, are decoded byte by byte.
     private bool TryReadVarint(int maxBytes, byte lastByteMax, out ulong value)
     {
         var remaining = _input[_position..];
@@ -169,8 +170,9 @@ public ref partial struct PostcardReader
                 {
                     value = PackGroups(word & (ulong.MaxValue >> (63 - stopBit)));
                     _position += length;
-                    return !(_isCanonical && lastByte == 0 && length > 1)
-                        || Fail(PostcardError.NotCanonical, _position - length);
+                    if (_isCanonical && lastByte == 0 && length > 1)
+                        return Fail(PostcardError.NotCanonical, _position - length);
+                    return true;
                 }
 
                 value = 0;

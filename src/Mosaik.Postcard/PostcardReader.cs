@@ -38,7 +38,7 @@ public ref partial struct PostcardReader
         _isCanonical = form == PostcardForm.Canonical;
     }
 
-    /// <summary>Whether only canonical bytes are accepted.</summary>
+    /// <summary>Whether only the canonical encoding is accepted, for example no overlong varints and no unsorted sets.</summary>
     public readonly bool IsCanonical => _isCanonical;
 
     /// <summary>The number of bytes read so far.</summary>

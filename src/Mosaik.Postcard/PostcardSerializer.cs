@@ -113,8 +113,9 @@ public sealed class PostcardSerializer
 
     private PostcardConverter<T> FindConverter<T>()
     {
-        var converter = (_customConverters.GetValueOrDefault(typeof(T)) ?? BuiltInConverters.Find(typeof(T))) as PostcardConverter<T>
-            ?? TryCreateEnumConverter<T>() ?? (BoxedTupleConverter<T>.IsNeeded && _customConverters.Count == 0 ? new BoxedTupleConverter<T>() : GetConverter(ShapeOf<T>()));
+        var converter = (_customConverters.GetValueOrDefault(typeof(T)) ?? BuiltInConverters.Find(typeof(T))) as PostcardConverter<T>;
+        converter ??= TryCreateEnumConverter<T>();
+        converter ??= BoxedTupleConverter<T>.IsNeeded && _customConverters.Count == 0 ? new BoxedTupleConverter<T>() : GetConverter(ShapeOf<T>());
         LastConverterCache<T>.Entry = new CacheEntry<T>(this, converter);
         return converter;
     }

@@ -180,8 +180,9 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TEnumerable value)
     {
         value = default;
-        return reader.TryEnter()
-            && (_append is not null ? TryReadByAppending(ref reader, out value) : TryReadViaArray(ref reader, out value));
+        if (!reader.TryEnter())
+            return false;
+        return _append is not null ? TryReadByAppending(ref reader, out value) : TryReadViaArray(ref reader, out value);
     }
 
     private bool TryReadViaArray(ref PostcardReader reader, [MaybeNullWhen(false)] out TEnumerable value)
@@ -223,9 +224,13 @@ internal sealed class EnumerableConverter<TEnumerable, T> : ContainerConverter<T
         return true;
     }
 
-    private bool TryCheckOrder(ref PostcardReader reader, T previous, T current, int offset) =>
-        !_isSortedSet || !reader.IsCanonical || WireOrder<T>.Comparer.Compare(previous, current) < 0
-        || reader.Fail(PostcardError.NotCanonical, offset);
+    // A canonical (strict) reader requires the elements of a sorted set to be strictly ascending.
+    private bool TryCheckOrder(ref PostcardReader reader, T previous, T current, int offset)
+    {
+        if (!_isSortedSet || !reader.IsCanonical)
+            return true;
+        return WireOrder<T>.Comparer.Compare(previous, current) < 0 || reader.Fail(PostcardError.NotCanonical, offset);
+    }
 }
 
 /// <summary>Encodes a Queue as a count followed by the elements, front first.</summary>

@@ -93,7 +93,8 @@ internal readonly struct DateTimeCodec : IValueCodec<DateTime>
             return false;
         var text = reader.Slice(start, reader.Position);
         var isText = text[0] == text.Length - 1; // a string starts with its one-byte length; a SystemTime does not
-        value = new DateTime(ticks, ticks == 0 || (isText && text.EndsWith(UnspecifiedSuffix)) ? DateTimeKind.Unspecified : DateTimeKind.Utc);
+        var isUnspecified = ticks == 0 || (isText && text.EndsWith(UnspecifiedSuffix)); // zero ticks is default(DateTime)
+        value = new DateTime(ticks, isUnspecified ? DateTimeKind.Unspecified : DateTimeKind.Utc);
         if (isText && text.EndsWith(LocalSuffix))
             value = value.ToLocalTime();
         return true;

@@ -29,7 +29,8 @@ internal sealed class UnionCase<TCase, TUnion>(
     public override bool TryRead(ref PostcardReader reader, bool isOutermost, [MaybeNullWhen(false)] out TUnion value)
     {
         value = default;
-        if (!(isOutermost ? converter.TryReadOutermost(ref reader, out var caseValue) : converter.TryRead(ref reader, out caseValue)))
+        var isRead = isOutermost ? converter.TryReadOutermost(ref reader, out var caseValue) : converter.TryRead(ref reader, out caseValue);
+        if (!isRead)
             return false;
         value = marshaler.Marshal(caseValue)!; // not null, because the decoded case is not null
         return true;

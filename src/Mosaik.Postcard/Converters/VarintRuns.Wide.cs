@@ -5,7 +5,10 @@ using System.Runtime.Intrinsics.X86;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <content>The AVX-512 path, with 32 lanes per step. One compress instruction replaces the table-driven shuffles.</content>
+/// <content>
+/// Encodes and decodes runs of one- and two-byte varints with AVX-512, in 32 lanes of 16 bits. A varint stores 7 bits per byte, low bits
+/// first, and sets the high (continuation) bit of every byte but the last. For example, 300 is <c>AC 02</c>.
+/// </content>
 internal static partial class VarintRuns
 {
     /// <summary>The number of integers written, or bytes read, per iteration of the AVX-512 loop.</summary>
@@ -43,11 +46,10 @@ internal static partial class VarintRuns
         var previousBytes = Vector256.LoadUnsafe(ref Unsafe.Subtract(ref source, 1));
         var continuationBits = bytes.ExtractMostSignificantBits();
         var previousContinuationBits = previousBytes.ExtractMostSignificantBits();
-        if ((continuationBits & previousContinuationBits) != 0
-            || (requireCanonical && (Vector256.Equals(bytes, Vector256<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0))
-        {
-            return 0;
-        }
+        if ((continuationBits & previousContinuationBits) != 0)
+            return 0; // a varint has three or more bytes
+        if (requireCanonical && (Vector256.Equals(bytes, Vector256<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0)
+            return 0; // a varint is overlong: its second byte is zero
 
         var finalBytes = Avx512BW.ConvertToVector512UInt16(bytes);
         var lowBytes = Avx512BW.ConvertToVector512UInt16(previousBytes);

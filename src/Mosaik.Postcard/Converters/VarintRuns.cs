@@ -47,23 +47,28 @@ internal static partial class VarintRuns
         ref var bytes = ref MemoryMarshal.GetReference(destination);
         var count = 0;
         byteCount = 0;
-        for (int length; IsAvx512Supported && numbers.Length - count >= WideBlockSize; count += WideBlockSize, byteCount += length)
+        while (IsAvx512Supported && numbers.Length - count >= WideBlockSize)
         {
-            length = TryWriteWide(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, byteCount));
+            var length = TryWriteWide(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, byteCount));
             if (length == 0)
                 break;
+            count += WideBlockSize;
+            byteCount += length;
         }
 
-        for (int length; numbers.Length - count >= BlockSize; count += BlockSize, byteCount += length)
+        while (numbers.Length - count >= BlockSize)
         {
-            length = TryWrite(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, byteCount));
+            var length = TryWrite(ref Unsafe.Add(ref source, count), ref Unsafe.Add(ref bytes, byteCount));
             if (length == 0)
                 break;
+            count += BlockSize;
+            byteCount += length;
         }
 
         return count;
     }
 
+    // Writes one block. Returns the number of bytes written, or 0 if an integer needs more than two bytes.
     private static int TryWrite<T>(ref T source, ref byte destination)
         where T : unmanaged
     {
@@ -120,12 +125,13 @@ internal static partial class VarintRuns
                 : Vector128.LoadUnsafe(ref source, offset - 1);
             var continuationBits = bytes.ExtractMostSignificantBits();
             var previousContinuationBits = previousBytes.ExtractMostSignificantBits();
-            if ((continuationBits & previousContinuationBits) != 0
-                || (requireCanonical && (Vector128.Equals(bytes, Vector128<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0))
-                break;
+            if ((continuationBits & previousContinuationBits) != 0)
+                break; // a varint has three or more bytes
+            if (requireCanonical && (Vector128.Equals(bytes, Vector128<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0)
+                break; // a varint is overlong: its second byte is zero
 
             var finalBytes = Widen(bytes);
-            if ((continuationBits | previousContinuationBits) == 0)
+            if ((continuationBits | previousContinuationBits) == 0) // all 16 varints have one byte
             {
                 finalBytes = ZigzagDecode<T>(finalBytes);
                 Store(finalBytes.GetLower(), ref Unsafe.Add(ref destination, count));

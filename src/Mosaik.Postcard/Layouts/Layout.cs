@@ -33,10 +33,13 @@ internal sealed class Layout : IEquatable<Layout>
     /// this method if the group, collection or stream id is derived from the type names. The omitted types cannot change without changing
     /// their names, and therefore the id.
     /// </summary>
-    public static Layout? CreateForCompositeTypes(IEnumerable<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
-        roles.Where(static role => Create(role).Nodes.Any(static node => node.IsTagged || node.Kind == NodeKind.Record)).ToArray() is [_, ..] compositeRoles
-            ? Create(compositeRoles)
-            : null;
+    public static Layout? CreateForCompositeTypes(IEnumerable<(string Role, LayoutUse Use, PostcardConverter Converter)> roles)
+    {
+        var compositeRoles = roles.Where(static role => Create(role).Nodes.Any(IsComposite)).ToArray();
+        return compositeRoles.Length > 0 ? Create(compositeRoles) : null;
+
+        static bool IsComposite(LayoutNode node) => node.IsTagged || node.Kind == NodeKind.Record;
+    }
 
     /// <summary>Decodes untrusted bytes. Returns null if they are malformed or too large.</summary>
     public static Layout? Decode(ReadOnlySpan<byte> bytes) => LayoutCodec.Decode(bytes);

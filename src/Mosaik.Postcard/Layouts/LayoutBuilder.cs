@@ -25,17 +25,19 @@ internal sealed class LayoutBuilder
             members.Add(CreateMember(role, converter, (ulong)use));
             // Keys are compared by their bytes, so they cannot gain fields and need no defaults. A member's Type is a node index.
             if (use != LayoutUse.Key)
-                AddDefaults(members[^1].Type, []);
+                AddDefaults(members[^1].Type, visitedNodes: []);
         }
 
         _nodes[0] = new LayoutNode(NodeKind.Roles, "", members.ToImmutable());
         return new Layout([.. _nodes.OfType<LayoutNode>()]);
     }
 
-    public LayoutMember CreateMember(string name, PostcardConverter converter, ulong tag = 0) => new(LayoutCodec.TruncateName(name), GetOrAddNode(converter), tag);
+    public LayoutMember CreateMember(string name, PostcardConverter converter, ulong tag = 0) =>
+        new(LayoutCodec.TruncateName(name), GetOrAddNode(converter), tag);
 
     /// <summary>Creates the node for a collection or option type. The node's members describe the element types.</summary>
-    public LayoutNode CreateContainer(NodeKind kind, params PostcardConverter[] elements) => new(kind, "", [.. elements.Select(e => CreateMember("", e))]);
+    public LayoutNode CreateContainer(NodeKind kind, params PostcardConverter[] elements) =>
+        new(kind, Name: "", [.. elements.Select(element => CreateMember(name: "", element))]);
 
     /// <summary>Describes a record's member. With <paramref name="isOption"/>, wraps its type in an Option node.</summary>
     public LayoutMember CreateMember(string name, PostcardConverter converter, bool isOption)

@@ -3,8 +3,9 @@ using System.Collections.Immutable;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Encodes and decodes type schemas, called layouts (docs/protocol/layouts.md#encoding). A member's type index is stored plus one, so that
-/// 0 means no type. Decoding rejects out-of-range type indexes and malformed nodes.
+/// Encodes and decodes type schemas, called layouts (docs/protocol/layouts.md#encoding). A layout is a list of nodes, one per type. A node
+/// has members (fields, cases or element types), and each member refers to its type by node index. That index is stored plus one, so that 0
+/// means no type. Node 0 is the root. Its members are the roles: the named top-level types, such as a map's "key" and "value".
 /// </summary>
 internal static class LayoutCodec
 {
@@ -13,11 +14,17 @@ internal static class LayoutCodec
 
     private const int MaxNameLength = 200;
     private const byte Version = 1;
+    private const int MaxRoles = 16;
+    private const int MinNodeBytes = 4, MinMemberBytes = 4;
     private const byte HasDefaultFlag = 1, MayBeAbsentFlag = 2, IsRemovedFlag = 4;
 
-    /// <summary>Truncates a name to the length that readers accept.</summary>
-    public static string TruncateName(string name) =>
-        name.Length <= MaxNameLength ? name : name[..(char.IsHighSurrogate(name[MaxNameLength - 1]) ? MaxNameLength - 1 : MaxNameLength)];
+    /// <summary>Truncates a name to the length that readers accept, without splitting a surrogate pair.</summary>
+    public static string TruncateName(string name)
+    {
+        if (name.Length <= MaxNameLength)
+            return name;
+        return char.IsHighSurrogate(name[MaxNameLength - 1]) ? name[..(MaxNameLength - 1)] : name[..MaxNameLength];
+    }
 
     public static byte[] Encode(Layout layout)
     {
@@ -35,8 +42,10 @@ internal static class LayoutCodec
                 writer.WriteString(member.Name);
                 writer.WriteCount(member.Type + 1);
                 writer.WriteUInt64(member.Tag);
-                writer.WriteByte(
-                    (byte)((member.Default is null ? 0 : HasDefaultFlag) | (member.MayBeAbsent ? MayBeAbsentFlag : 0) | (member.IsRemoved ? IsRemovedFlag : 0)));
+                var flags = (member.Default is null ? 0 : HasDefaultFlag)
+                    | (member.MayBeAbsent ? MayBeAbsentFlag : 0)
+                    | (member.IsRemoved ? IsRemovedFlag : 0);
+                writer.WriteByte((byte)flags);
                 if (member.Default is { } bytes)
                     writer.WriteBytes(bytes);
             }
@@ -48,16 +57,15 @@ internal static class LayoutCodec
     public static Layout? Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes, PostcardForm.Canonical);
-
-        // Every node and every member takes at least 4 bytes, which bounds the counts.
-        if (bytes.Length > MaxBytes || !reader.TryReadByte(out var version) || version != Version
-            || !reader.TryReadCount(4, out var count) || count == 0)
+        if (bytes.Length > MaxBytes || !reader.TryReadByte(out var version) || version != Version)
+            return null;
+        if (!reader.TryReadCount(MinNodeBytes, out var count) || count == 0)
             return null;
         var nodes = ImmutableArray.CreateBuilder<LayoutNode>(count);
         while (nodes.Count < count)
         {
-            // Node 0 is the root, which lists the top-level types (roles). No other node may be a root or refer to the root.
-            if (ReadNode(ref reader, count) is not { } node || (node.Kind == NodeKind.Roles) != (nodes.Count == 0))
+            var mustBeRoot = nodes.Count == 0;
+            if (ReadNode(ref reader, count) is not { } node || (node.Kind == NodeKind.Roles) != mustBeRoot)
                 return null;
             nodes.Add(node);
         }
@@ -67,37 +75,52 @@ internal static class LayoutCodec
 
     private static LayoutNode? ReadNode(ref PostcardReader reader, int nodeCount)
     {
-        if (!reader.TryReadByte(out var kind) || ReadName(ref reader) is not { } name
-            || !reader.TryReadUInt32(out var size) || size > int.MaxValue || !reader.TryReadCount(4, out var count))
+        if (!reader.TryReadByte(out var kind) || ReadName(ref reader) is not { } name)
+            return null;
+        if (!reader.TryReadUInt32(out var size) || size > int.MaxValue || !reader.TryReadCount(MinMemberBytes, out var count))
             return null;
         var members = ImmutableArray.CreateBuilder<LayoutMember>(count);
         while (members.Count < count)
         {
-            var value = ReadOnlySpan<byte>.Empty;
-            if (ReadName(ref reader) is not { } member || !reader.TryReadUInt32(out var type) || type > nodeCount
-                || !reader.TryReadUInt64(out var tag) || !reader.TryReadByte(out var flags) || flags > (HasDefaultFlag | MayBeAbsentFlag | IsRemovedFlag)
-                || ((flags & HasDefaultFlag) != 0 && !reader.TryReadBytes(out value)))
+            if (ReadMember(ref reader, nodeCount) is not { } member)
                 return null;
-            members.Add(new LayoutMember(member, (int)type - 1, tag)
-            {
-                Default = (flags & HasDefaultFlag) != 0 ? value.ToArray() : null,
-                MayBeAbsent = (flags & MayBeAbsentFlag) != 0,
-                IsRemoved = (flags & IsRemovedFlag) != 0,
-            });
+            members.Add(member);
         }
 
         var node = new LayoutNode((NodeKind)kind, name, members.MoveToImmutable(), (int)size);
-        return IsWellFormed(node) ? node : null;
+        return HasValidMemberTypes(node) && IsValidForItsKind(node) ? node : null;
+    }
+
+    private static LayoutMember? ReadMember(ref PostcardReader reader, int nodeCount)
+    {
+        if (ReadName(ref reader) is not { } name || !reader.TryReadUInt32(out var typePlusOne) || typePlusOne > nodeCount)
+            return null;
+        if (!reader.TryReadUInt64(out var tag) || !reader.TryReadByte(out var flags) || flags > (HasDefaultFlag | MayBeAbsentFlag | IsRemovedFlag))
+            return null;
+        var hasDefault = (flags & HasDefaultFlag) != 0;
+        var defaultValue = ReadOnlySpan<byte>.Empty;
+        if (hasDefault && !reader.TryReadBytes(out defaultValue))
+            return null;
+        return new LayoutMember(name, (int)typePlusOne - 1, tag)
+        {
+            Default = hasDefault ? defaultValue.ToArray() : null,
+            MayBeAbsent = (flags & MayBeAbsentFlag) != 0,
+            IsRemoved = (flags & IsRemovedFlag) != 0,
+        };
     }
 
     // Names are printed to logs and terminals, so control characters are rejected.
     private static string? ReadName(ref PostcardReader reader) =>
         reader.TryReadString(out var name) && name.Length <= MaxNameLength && !name.Any(char.IsControl) ? name : null;
 
-    private static bool IsWellFormed(LayoutNode node) =>
-        node.Members.All(member => node.IsEnum ? member.Type == LayoutMember.NoType : member.Type > 0) && node.Kind switch
+    // An enum member has no type. Every other member needs a type, which must not be the root.
+    private static bool HasValidMemberTypes(LayoutNode node) =>
+        node.Members.All(member => node.IsEnum ? member.Type == LayoutMember.NoType : member.Type > 0);
+
+    private static bool IsValidForItsKind(LayoutNode node) =>
+        node.Kind switch
         {
-            NodeKind.Roles => node.Members.Length <= 16 && node.Members.All(static role => role.Tag <= (ulong)LayoutUse.Message),
+            NodeKind.Roles => node.Members.Length <= MaxRoles && node.Members.All(static role => role.Tag <= (ulong)LayoutUse.Message),
             NodeKind.Opaque or NodeKind.Scalar => node.Members.IsEmpty,
             NodeKind.Signed or NodeKind.Unsigned => node.Members.IsEmpty && node.Size is 16 or 32 or 64 or 128,
             NodeKind.Option or NodeKind.Sequence or NodeKind.Set or NodeKind.Array => node.Members.Length == 1,

@@ -1,11 +1,15 @@
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Checks whether the schemas (layouts) of two application releases are compatible, and describes the first conflict. The check starts at
-/// the roles, which are the named top-level types such as "key" and "value". A role's tag holds its <see cref="LayoutUse"/>. The rules are
-/// in docs/guides/serialization.md#changing-a-postcard-type.
+/// Checks whether the schemas (layouts) of two application releases are compatible, and describes the first conflict. The rules are in
+/// docs/guides/serialization.md#changing-a-postcard-type.
 /// </summary>
-/// <remarks>The other layout is untrusted, so the traversal is iterative and its work is bounded.</remarks>
+/// <remarks>
+/// <para>A layout has one node per type. The check pairs the roles, which are the named top-level types such as "key" and "value", and then
+/// the types nested in them. The other layout is untrusted, so the traversal is iterative and its work is bounded.</para>
+/// <para>A role's tag holds its <see cref="LayoutUse"/>, which selects the rules. In a Key, only names may change. A Value is stored, so
+/// each release must be able to read the other's data. A Message is sent by the other release, so only this release must read it.</para>
+/// </remarks>
 /// <param name="localLayout">This release's layout.</param>
 /// <param name="otherLayout">The layout that was stored with the data or received from a peer.</param>
 internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout otherLayout)
@@ -14,6 +18,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
     private const int MaxComparisons = 1 << 18;
 
     private const string MigrationAdvice = "or move the data to a new name.";
+    private const string KeyAdvice = $"A key is compared by its bytes, so only its names may change. Restore the type, {MigrationAdvice}";
 
     private readonly Queue<TypePair> _pendingPairs = new();
     private readonly HashSet<(int, int, LayoutUse, bool)> _visitedPairs = [];
@@ -56,7 +61,11 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
             return CompareRecords(pair, localNode, otherNode);
 
         // Size is an inline array's length, which must match, or an integer's width, which may change except in a key.
-        if (localNode.Kind == NodeKind.Scalar ? localNode.Name != otherNode.Name : localNode.Size != otherNode.Size && (!localNode.IsInteger || pair.Use == LayoutUse.Key))
+        var maySizeChange = localNode.IsInteger && pair.Use != LayoutUse.Key;
+        var isCompatible = localNode.Kind == NodeKind.Scalar
+            ? localNode.Name == otherNode.Name
+            : localNode.Size == otherNode.Size || maySizeChange;
+        if (!isCompatible)
             return DescribeTypeChange(pair);
         EnqueueElements(pair, localNode, otherNode);
         return null;
@@ -69,7 +78,8 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
     }
 
     // Applies the more lenient rules for stream messages. The producer and the consumer may be different programs, so they may use
-    // different types as long as the encoding is the same.
+    // different types as long as the encoding is the same. A record with one field is encoded like that field, and a set like a sequence.
+    // An opaque type has a custom converter, so its encoding cannot be checked.
     private bool TryMatchDifferentKinds(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
     {
         if (localNode.Kind == NodeKind.Opaque || otherNode.Kind == NodeKind.Opaque)
@@ -86,12 +96,14 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
     }
 
     private string DescribeTypeChange(TypePair pair) =>
-        $"The type of {pair.Path} is {LayoutText.FormatTypeName(localLayout, pair.LocalType)} in this release and {LayoutText.FormatTypeName(otherLayout, pair.OtherType)} in the other. "
+        $"The type of {pair.Path} is {LayoutText.FormatTypeName(localLayout, pair.LocalType)} in this release "
+        + $"and {LayoutText.FormatTypeName(otherLayout, pair.OtherType)} in the other. "
         + (pair.Use == LayoutUse.Key ? KeyAdvice : $"Restore the type and append a new nullable member for the new one, {MigrationAdvice}");
 
-    private static string KeyAdvice => $"A key is compared by its bytes, so only its names may change. Restore the type, {MigrationAdvice}";
+    private string? CompareRecords(TypePair pair, LayoutNode localNode, LayoutNode otherNode) =>
+        FindMovedField(localNode, otherNode) ?? CompareCommonFields(pair, localNode, otherNode) ?? CheckExtraFields(pair, localNode, otherNode);
 
-    private string? CompareRecords(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
+    private static string? FindMovedField(LayoutNode localNode, LayoutNode otherNode)
     {
         var otherPositions = new Dictionary<string, int>(StringComparer.Ordinal);
         for (var i = otherNode.Members.Length - 1; i >= 0; i--)
@@ -103,14 +115,20 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
                 return DescribeMove(localNode, otherNode, i, position);
         }
 
+        return null;
+    }
+
+    private string? CompareCommonFields(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
+    {
         var commonCount = Math.Min(localNode.Members.Length, otherNode.Members.Length);
         for (var i = 0; i < commonCount; i++)
         {
             var (member, otherMember) = (localNode.Members[i], otherNode.Members[i]);
+            // A different name is a harmless rename, unless a new field has taken the position of a removed field.
             if (member.Name != otherMember.Name && member.IsRemoved != otherMember.IsRemoved)
                 return DescribeReuse(localNode, member, otherMember);
-            if ((member.MayBeAbsent || otherMember.MayBeAbsent) && pair is { Use: LayoutUse.Value, IsOutermost: true }
-                && (member.Default is null || otherMember.Default is null || !member.Default.AsSpan().SequenceEqual(otherMember.Default)))
+            var mayReadDefault = (member.MayBeAbsent || otherMember.MayBeAbsent) && pair is { Use: LayoutUse.Value, IsOutermost: true };
+            if (mayReadDefault && !HaveSameDefault(member, otherMember))
             {
                 return $"The default of {localNode.Name}.{member.Name} differs between the releases, or a required member follows it. Values that "
                     + $"were written without this member would change their meaning. Restore the default, {MigrationAdvice}";
@@ -119,8 +137,18 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
             EnqueueOnce(new TypePair(member.Type, otherMember.Type, pair.Use, IsOutermost: false, $"{localNode.Name}.{member.Name}"));
         }
 
+        return null;
+    }
+
+    private static bool HaveSameDefault(LayoutMember member, LayoutMember otherMember) =>
+        member.Default is not null && otherMember.Default is not null && member.Default.AsSpan().SequenceEqual(otherMember.Default);
+
+    // Checks the trailing fields that only one release has.
+    private static string? CheckExtraFields(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
+    {
         if (localNode.Members.Length == otherNode.Members.Length)
             return null;
+        var commonCount = Math.Min(localNode.Members.Length, otherNode.Members.Length);
         var isExtraLocal = localNode.Members.Length > commonCount;
         var extraMembers = (isExtraLocal ? localNode : otherNode).Members[commonCount..];
         if (pair.Use == LayoutUse.Key)
@@ -131,11 +159,14 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
                 + $"Restore {localNode.Name} and append the member to the outermost record, {MigrationAdvice}";
         }
 
-        // Report the last extra member that has no default. Earlier members may be valid themselves: a default is recorded only if no
-        // required member follows it.
-        if ((pair.Use == LayoutUse.Message && !isExtraLocal) || extraMembers.LastOrDefault(static member => member.Default is null) is not { } requiredMember)
+        if (pair.Use == LayoutUse.Message && !isExtraLocal)
+            return null; // the receiver ignores the sender's trailing fields
+
+        // Every extra field needs a default. A layout omits the defaults before a required field, so the last field without one is at fault.
+        if (extraMembers.LastOrDefault(static member => member.Default is null) is not { } requiredMember)
             return null;
-        return $"{DescribeExtra(requiredMember)} It is neither nullable nor has a constant default, so the release that has it could not read the other's values. "
+        return $"{DescribeExtra(requiredMember)} It is neither nullable nor has a constant default, "
+            + "so the release that has it could not read the other's values. "
             + (isExtraLocal ? $"Make it nullable or give it a constant default, {MigrationAdvice}" : $"Keep the member, {MigrationAdvice}");
 
         string DescribeExtra(LayoutMember member) => $"{localNode.Name}.{member.Name} exists only in {(isExtraLocal ? "this" : "the other")} release.";
@@ -143,14 +174,13 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
 
     private static string DescribeMove(LayoutNode localNode, LayoutNode otherNode, int localIndex, int otherIndex)
     {
-        var first = Math.Min(localIndex, otherIndex);
-        var cause = localIndex < otherIndex && !localNode.Members.Any(member => member.Name == otherNode.Members[first].Name)
-            ? $", which has {otherNode.Members[first].Name} before it"
-            : localIndex > otherIndex && !otherNode.Members.Any(member => member.Name == localNode.Members[first].Name)
-            ? $", which lacks {localNode.Members[first].Name}"
-            : "";
-        return FormattableString.Invariant(
-            $"{localNode.Name}.{localNode.Members[localIndex].Name} is member {localIndex + 1} in this release and member {otherIndex + 1} in the other{cause}. ")
+        var cause = "";
+        if (localIndex < otherIndex && !localNode.Members.Any(member => member.Name == otherNode.Members[localIndex].Name))
+            cause = $", which has {otherNode.Members[localIndex].Name} before it";
+        else if (localIndex > otherIndex && !otherNode.Members.Any(member => member.Name == localNode.Members[otherIndex].Name))
+            cause = $", which lacks {localNode.Members[otherIndex].Name}";
+        var path = $"{localNode.Name}.{localNode.Members[localIndex].Name}";
+        return FormattableString.Invariant($"{path} is member {localIndex + 1} in this release and member {otherIndex + 1} in the other{cause}. ")
             + $"Members are encoded by position, so values would be misread. Restore the order and add members only at the end, {MigrationAdvice}";
     }
 
@@ -161,6 +191,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
             + $"Declare {removedMember.Name} again and add {addedMember.Name} after it, {MigrationAdvice}";
     }
 
+    // Compares enums or unions, whose members are encoded by number (tag). A name must keep its tag, and a removed tag must not be reused.
     private string? CompareTagged(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
     {
         var otherByTag = otherNode.Members.ToLookup(static member => member.Tag);
@@ -168,7 +199,8 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         var otherTagsByName = otherNode.Members.DistinctBy(static member => member.Name, StringComparer.Ordinal)
             .ToDictionary(static m => m.Name, static m => m.Tag, StringComparer.Ordinal);
         var unchangedMembers = localNode.Members.Where(member => otherNamesAndTags.Contains((member.Name, member.Tag))).ToList();
-        var (unchangedNames, unchangedTags) = (unchangedMembers.Select(static m => m.Name).ToHashSet(StringComparer.Ordinal), unchangedMembers.Select(static m => m.Tag).ToHashSet());
+        var unchangedNames = unchangedMembers.Select(static m => m.Name).ToHashSet(StringComparer.Ordinal);
+        var unchangedTags = unchangedMembers.Select(static m => m.Tag).ToHashSet();
         foreach (var member in localNode.Members)
         {
             if (!unchangedNames.Contains(member.Name) && otherTagsByName.TryGetValue(member.Name, out var tag))
@@ -188,11 +220,11 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         if (pair.Use != LayoutUse.Key)
             return null;
         var localTags = localNode.Members.Select(static member => member.Tag).ToHashSet();
-        return localNode.Members.FirstOrDefault(member => !otherByTag.Contains(member.Tag)) is { } addedMember
-            ? $"{localNode.Name}.{addedMember.Name} exists only in this release. {KeyAdvice}"
-            : otherNode.Members.FirstOrDefault(member => !localTags.Contains(member.Tag)) is { } removedMember
-            ? $"{localNode.Name}.{removedMember.Name} exists only in the other release. {KeyAdvice}"
-            : null;
+        if (localNode.Members.FirstOrDefault(member => !otherByTag.Contains(member.Tag)) is { } addedMember)
+            return $"{localNode.Name}.{addedMember.Name} exists only in this release. {KeyAdvice}";
+        if (otherNode.Members.FirstOrDefault(member => !localTags.Contains(member.Tag)) is { } removedMember)
+            return $"{localNode.Name}.{removedMember.Name} exists only in the other release. {KeyAdvice}";
+        return null;
     }
 
     /// <summary>Two corresponding types to compare, as a node index in each layout. Path names their location, such as "Order.Lines".</summary>

@@ -4,27 +4,33 @@ namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
 /// The differences between this application release's schema (layout) and another release's schema. Detects whether an encoded value uses
-/// an addition that the other release does not know: an appended field, a new enum member or union case, or a widened integer. Instances
-/// are immutable.
+/// an addition that the other release does not know: an appended field, a new enum member or union case, or a widened integer.
 /// </summary>
+/// <remarks>
+/// A layout has one node per type, and a pair holds the indexes of one type's nodes in both layouts. The constructor finds the pairs that
+/// differ. <see cref="FindUnknownPart"/> then parses a value and inspects only the parts of those types. Instances are immutable.
+/// </remarks>
 internal sealed class LayoutDifference
 {
-    private const int NoType = LayoutMember.NoType;
-
     private readonly Layout _localLayout;
     private readonly Layout _otherLayout;
     private readonly IReadOnlyList<PostcardConverter?> _converters;
     private readonly (int Local, int Other) _root;
 
-    // The (local, other) node indexes of the types that differ between the layouts, directly or in a nested type. Values of all other types
-    // are skipped without inspection.
+    // The types that differ between the layouts, directly or in a nested type.
     private readonly HashSet<(int, int)> _differingPairs = [];
 
     private LayoutDifference(Layout localLayout, IReadOnlyList<PostcardConverter?> converters, Layout otherLayout, (int, int) root)
     {
-        (_localLayout, _converters, _otherLayout, _root) = (localLayout, converters, otherLayout, root);
+        _localLayout = localLayout;
+        _converters = converters;
+        _otherLayout = otherLayout;
+        _root = root;
+
+        // Visit every reachable pair, and collect the pairs that differ directly.
         var parents = new Dictionary<(int, int), List<(int, int)>> { [root] = [] };
-        Queue<(int, int)> pending = new([root]), pairsToPropagate = [];
+        var pending = new Queue<(int, int)>([root]);
+        var pairsToPropagate = new Queue<(int, int)>();
         while (pending.TryDequeue(out var pair))
         {
             if (Differs(pair))
@@ -37,6 +43,7 @@ internal sealed class LayoutDifference
             }
         }
 
+        // A type that contains a differing type also differs.
         while (pairsToPropagate.TryDequeue(out var pair))
         {
             if (_differingPairs.Add(pair))
@@ -55,9 +62,13 @@ internal sealed class LayoutDifference
     /// this method.
     /// </param>
     /// <param name="role">The name of the top-level type in the layouts, such as "key" or "value".</param>
-    public static LayoutDifference? Compute(Layout localLayout, IReadOnlyList<PostcardConverter?> converters, Layout otherLayout, string role) =>
-        localLayout.FindRole(role) is { } localRole && otherLayout.FindRole(role) is { IsRemoved: false } otherRole
-        && new LayoutDifference(localLayout, converters, otherLayout, (localRole.Type, otherRole.Type)) is { _differingPairs.Count: > 0 } difference ? difference : null;
+    public static LayoutDifference? Compute(Layout localLayout, IReadOnlyList<PostcardConverter?> converters, Layout otherLayout, string role)
+    {
+        if (localLayout.FindRole(role) is not { } localRole || otherLayout.FindRole(role) is not { IsRemoved: false } otherRole)
+            return null;
+        var difference = new LayoutDifference(localLayout, converters, otherLayout, (localRole.Type, otherRole.Type));
+        return difference._differingPairs.Count > 0 ? difference : null;
+    }
 
     /// <summary>
     /// Returns the first part of a value that the other release does not know, such as "Order.Remark", or null if there is none.
@@ -69,16 +80,22 @@ internal sealed class LayoutDifference
         return Walk(ref reader, _root, _localLayout.Nodes[_root.Local].Name);
     }
 
-    private static LayoutMember? FindCounterpart(LayoutNode localNode, LayoutNode otherNode, int position) => localNode.IsTagged
-        ? otherNode.Members.FirstOrDefault(member => !member.IsRemoved && member.Tag == localNode.Members[position].Tag)
-        : position < otherNode.Members.Length && !otherNode.Members[position].IsRemoved ? otherNode.Members[position] : null;
+    // Finds a local member in the other release: an enum member or union case by its tag, and any other member by its position.
+    private static LayoutMember? FindCounterpart(LayoutNode localNode, LayoutNode otherNode, int position)
+    {
+        if (localNode.IsTagged)
+            return otherNode.Members.FirstOrDefault(member => !member.IsRemoved && member.Tag == localNode.Members[position].Tag);
+        return position < otherNode.Members.Length && !otherNode.Members[position].IsRemoved ? otherNode.Members[position] : null;
+    }
 
     private bool Differs((int Local, int Other) pair)
     {
         var (localNode, otherNode) = (_localLayout.Nodes[pair.Local], _otherLayout.Nodes[pair.Other]);
-        return localNode.IsInteger ? localNode.Size > otherNode.Size
-            : (localNode.Kind == NodeKind.Flags && otherNode.Kind == NodeKind.Enum)
-                || Enumerable.Range(0, localNode.Members.Length).Any(i => FindCounterpart(localNode, otherNode, i) is null);
+        if (localNode.IsInteger)
+            return localNode.Size > otherNode.Size; // Size is the width in bits
+        if (localNode.Kind == NodeKind.Flags && otherNode.Kind == NodeKind.Enum)
+            return true; // the other release does not know combinations of flags
+        return Enumerable.Range(0, localNode.Members.Length).Any(i => FindCounterpart(localNode, otherNode, i) is null);
     }
 
     private IEnumerable<(int, int)> GetChildren((int Local, int Other) pair)
@@ -102,9 +119,9 @@ internal sealed class LayoutDifference
         switch (localNode.Kind)
         {
             case NodeKind.Signed or NodeKind.Unsigned:
-                // The same check works for signed integers: a value fits in n signed bits if and only if its zigzag encoding fits in n
-                // bits.
-                return reader.TryReadUInt128(out var number) && number >> otherNode.Size == 0 ? null : $"values of {path} that do not fit {otherNode.Name}";
+                // A signed value fits in n bits if and only if its zigzag encoding does, so one check serves both kinds.
+                var fits = reader.TryReadUInt128(out var number) && number >> otherNode.Size == 0;
+                return fits ? null : $"values of {path} that do not fit {otherNode.Name}";
             case NodeKind.Enum or NodeKind.Flags:
                 return reader.TryReadUInt64(out var value) ? FindUnknownEnumMember(localNode, otherNode, value) : path;
             case NodeKind.Union:
@@ -119,7 +136,11 @@ internal sealed class LayoutDifference
     private static string? FindUnknownEnumMember(LayoutNode localNode, LayoutNode otherNode, ulong value)
     {
         var knownTags = otherNode.Members.Where(static member => !member.IsRemoved).Select(static member => member.Tag);
-        var unknownPart = otherNode.Kind == NodeKind.Flags ? value & ~knownTags.Aggregate(0UL, static (mask, bit) => mask | bit) : knownTags.Contains(value) ? 0 : value;
+        var unknownPart = value;
+        if (otherNode.Kind == NodeKind.Flags)
+            unknownPart &= ~knownTags.Aggregate(0UL, static (mask, bit) => mask | bit);
+        else if (knownTags.Contains(value))
+            return null;
         if (unknownPart == 0)
             return null;
         var firstUnknownTag = localNode.Kind == NodeKind.Flags ? 1UL << BitOperations.TrailingZeroCount(unknownPart) : value;
@@ -132,21 +153,25 @@ internal sealed class LayoutDifference
             return localNode.Name;
         var position = localNode.Members.TakeWhile(member => member.Tag != tag).Count();
         var member = localNode.Members[position];
-        return FindCounterpart(localNode, otherNode, position) is { } counterpart ? Walk(ref reader, (member.Type, counterpart.Type), member.Name) : $"{localNode.Name}.{member.Name}";
+        if (FindCounterpart(localNode, otherNode, position) is not { } counterpart)
+            return $"{localNode.Name}.{member.Name}";
+        return Walk(ref reader, (member.Type, counterpart.Type), member.Name);
     }
 
     private string? WalkRecord(ref PostcardReader reader, LayoutNode localNode, LayoutNode otherNode)
     {
         for (var i = 0; i < localNode.Members.Length; i++)
         {
-            var (member, counterpart) = (localNode.Members[i], FindCounterpart(localNode, otherNode, i));
-            var (path, remainingBefore) = ($"{localNode.Name}.{member.Name}", reader.Unread.Length);
-            var bytes = reader.Unread;
-            if (Walk(ref reader, (member.Type, counterpart?.Type ?? NoType), path) is { } unknownPart)
+            var member = localNode.Members[i];
+            var counterpart = FindCounterpart(localNode, otherNode, i);
+            var path = $"{localNode.Name}.{member.Name}";
+            var start = reader.Position;
+            // A pair with NoType is never in _differingPairs, so Walk skips a field that has no counterpart.
+            if (Walk(ref reader, (member.Type, counterpart?.Type ?? LayoutMember.NoType), path) is { } unknownPart)
                 return unknownPart;
 
             // A field that the other release lacks is harmless only if it has its default value.
-            if (counterpart is null && !bytes[..(remainingBefore - reader.Unread.Length)].SequenceEqual(member.Default))
+            if (counterpart is null && !reader.Slice(start, reader.Position).SequenceEqual(member.Default))
                 return path;
         }
 
@@ -155,7 +180,7 @@ internal sealed class LayoutDifference
 
     private string? WalkElements(ref PostcardReader reader, LayoutNode localNode, LayoutNode otherNode, string path)
     {
-        // An option's tag (0 or 1) is read as an element count.
+        // An inline array has a fixed count. Other containers start with their count, which for an option is its tag (0 or 1).
         var count = (uint)localNode.Size;
         if (localNode.Kind != NodeKind.Array && !reader.TryReadUInt32(out count))
             return path;

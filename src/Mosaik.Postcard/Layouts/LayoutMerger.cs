@@ -5,7 +5,7 @@ namespace Mosaik.Postcard.Layouts;
 /// <summary>
 /// Merges the compatible schemas (layouts) of two application releases, so that the result describes the stored values of both. A member
 /// that exists only in the other layout is added and marked IsRemoved. A record field that is missing from either layout is marked
-/// MayBeAbsent.
+/// MayBeAbsent. A layout has one node per type, and a member's Type is the index of a node.
 /// </summary>
 /// <param name="localLayout">This release's layout, which supplies the names and integer widths.</param>
 /// <param name="otherLayout">
@@ -15,19 +15,24 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
 {
     private const int None = LayoutMember.NoType;
 
+    // Entry i holds the indexes of the two nodes that merged node i is built from, or None for a layout that lacks the type. Entry 0
+    // pairs the two root nodes.
     private readonly List<(int Local, int Other)> _sourcePairs = [(0, 0)];
     private readonly Dictionary<(int, int), int> _mergedIndexByPair = [];
 
     public Layout Run()
     {
         var nodes = ImmutableArray.CreateBuilder<LayoutNode>();
-        // Merged node i is built from pair i of source node indexes. Building a node appends the pairs of its members' types.
+        // _sourcePairs grows during the loop, because building a node appends the pairs of its members' types.
         while (nodes.Count < _sourcePairs.Count)
         {
             var (localType, otherType) = _sourcePairs[nodes.Count];
-            nodes.Add(otherType == None ? Copy(localLayout.Nodes[localType], isLocal: true)
-                : localType == None ? Copy(otherLayout.Nodes[otherType], isLocal: false)
-                : Merge(localLayout.Nodes[localType], otherLayout.Nodes[otherType]));
+            if (otherType == None)
+                nodes.Add(Copy(localLayout.Nodes[localType], isLocal: true));
+            else if (localType == None)
+                nodes.Add(Copy(otherLayout.Nodes[otherType], isLocal: false));
+            else
+                nodes.Add(Merge(localLayout.Nodes[localType], otherLayout.Nodes[otherType]));
         }
 
         return new Layout(nodes.ToImmutable());
@@ -36,7 +41,8 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
     private int GetOrAddNodeIndex(int localType, int otherType)
     {
         // A type without members needs no merging, so all its uses share one node.
-        if (localType != None && otherType != None && localLayout.Nodes[localType].Members.IsEmpty && otherLayout.Nodes[otherType].Members.IsEmpty)
+        var isInBothLayouts = localType != None && otherType != None;
+        if (isInBothLayouts && localLayout.Nodes[localType].Members.IsEmpty && otherLayout.Nodes[otherType].Members.IsEmpty)
             otherType = None;
         if (localType == None && otherType == None)
             return None;
@@ -45,29 +51,39 @@ internal sealed class LayoutMerger(Layout localLayout, Layout otherLayout)
         return _mergedIndexByPair[(localType, otherType)];
     }
 
-    private LayoutMember Copy(LayoutMember member, bool isLocal) => member with { Type = isLocal ? GetOrAddNodeIndex(member.Type, None) : GetOrAddNodeIndex(None, member.Type) };
+    private LayoutMember Copy(LayoutMember member, bool isLocal) =>
+        member with { Type = isLocal ? GetOrAddNodeIndex(member.Type, None) : GetOrAddNodeIndex(None, member.Type) };
 
     private LayoutNode Copy(LayoutNode node, bool isLocal) => node with { Members = [.. node.Members.Select(member => Copy(member, isLocal))] };
 
-    private LayoutNode Merge(LayoutNode localType, LayoutNode otherType)
+    private LayoutNode Merge(LayoutNode localNode, LayoutNode otherNode)
     {
-        if (localType.Kind != otherType.Kind && !(localType.IsEnum && otherType.IsEnum))
-            return Copy(localType, isLocal: true); // only message types can differ in kind; messages are never stored, so no merge is needed
-        var otherMembersByKey = otherType.Members.Select((member, i) => (Key: GetMemberKey(otherType, member, i), member)).ToLookup(static x => x.Key, static x => x.member);
-        var keys = localType.Members.Select((member, i) => GetMemberKey(localType, member, i)).ToList();
-        var members = localType.Members.Select((member, i) => otherMembersByKey[keys[i]].FirstOrDefault() is { } counterpart
-            ? member with { Type = GetOrAddNodeIndex(member.Type, counterpart.Type), MayBeAbsent = member.MayBeAbsent || counterpart.MayBeAbsent }
-            : Copy(member, isLocal: true) with { MayBeAbsent = localType.Kind == NodeKind.Record });
-        var localKeys = keys.ToHashSet();
-        var removedMembers = otherMembersByKey.Where(group => !localKeys.Contains(group.Key)).SelectMany(static group => group)
-            .Select(member => Copy(member, isLocal: false) with { MayBeAbsent = localType.Kind == NodeKind.Record, IsRemoved = true });
-        return localType with { Members = [.. members, .. removedMembers] };
+        if (localNode.Kind != otherNode.Kind && !(localNode.IsEnum && otherNode.IsEnum))
+            return Copy(localNode, isLocal: true); // only message types can differ in kind; messages are never stored, so no merge is needed
+        var isRecord = localNode.Kind == NodeKind.Record;
+        var otherMembersByKey = Enumerable.Range(0, otherNode.Members.Length).ToLookup(i => GetMemberKey(otherNode, i), i => otherNode.Members[i]);
+        var localKeys = Enumerable.Range(0, localNode.Members.Length).Select(i => GetMemberKey(localNode, i)).ToHashSet();
+
+        var members = new List<LayoutMember>();
+        foreach (var (position, member) in localNode.Members.Index())
+        {
+            if (otherMembersByKey[GetMemberKey(localNode, position)].FirstOrDefault() is { } other)
+                members.Add(member with { Type = GetOrAddNodeIndex(member.Type, other.Type), MayBeAbsent = member.MayBeAbsent || other.MayBeAbsent });
+            else
+                members.Add(Copy(member, isLocal: true) with { MayBeAbsent = isRecord });
+        }
+
+        var removedMembers = otherMembersByKey.Where(group => !localKeys.Contains(group.Key)).SelectMany(static group => group);
+        foreach (var member in removedMembers)
+            members.Add(Copy(member, isLocal: false) with { MayBeAbsent = isRecord, IsRemoved = true });
+        return localNode with { Members = [.. members] };
     }
 
-    /// <summary>
-    /// Returns the key that identifies a member across releases: the name of a role (a top-level type), the tag of an enum member or union
-    /// case, and otherwise the position.
-    /// </summary>
-    private static (ulong Number, string Role) GetMemberKey(LayoutNode node, LayoutMember member, int position) =>
-        node.Kind == NodeKind.Roles ? (0, member.Name) : (node.IsTagged ? member.Tag : (ulong)position, "");
+    /// <summary>Returns the key that identifies a member across releases.</summary>
+    private static (ulong Number, string Name) GetMemberKey(LayoutNode node, int position) => node switch
+    {
+        { Kind: NodeKind.Roles } => (0UL, node.Members[position].Name), // a named top-level type, such as "key"
+        { IsTagged: true } => (node.Members[position].Tag, ""), // an enum member or union case
+        _ => ((ulong)position, ""),
+    };
 }

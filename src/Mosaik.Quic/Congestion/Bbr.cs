@@ -32,7 +32,8 @@ internal sealed class Bbr : CongestionController
     private const double WindowGain = 2;
     private const double ProbeGain = 1.25;
     private const double PacingMargin = 0.99;           // slightly below the estimate, so that a standing queue drains
-    private const int CyclePhaseCount = 8;
+    private const int CycleStepCount = 8;               // ProbeBandwidth cycles through these steps, one per round trip
+    private const int ProbeStep = 0, DrainStep = 1, FirstCruiseStep = 2; // at 125%, 75% and 100% of the bandwidth
     private const int FilterRounds = 10;
     private const int MaxRoundsWithoutGrowth = 3;
     private const int MinWindowDatagrams = 4;
@@ -50,8 +51,8 @@ internal sealed class Bbr : CongestionController
     private (long Number, long Delivered, long Lost) _round; // in bytes: the total delivered before this round trip, and lost during it
     private (TimeSpan Start, long Bytes) _ackBurst;
     private (double Bandwidth, int Rounds) _plateau; // the bandwidth when it last grew by 25%, and the rounds since
-    private (int Phase, TimeSpan Start) _gainCycle; // the step within ProbeBandwidth: 0 at 125%, 1 at 75%, 2 to 7 at 100%
-    private (TimeSpan? End, long Round, long WindowBefore) _rttProbe;
+    private (int Step, TimeSpan Start) _gainCycle;
+    private (TimeSpan? End, long Round, long WindowBefore) _rttProbe; // End and Round are set once the bytes in flight have dropped
     private bool _hasFilledPipe; // whether startup has reached the bandwidth of the path
     private long _windowLimit = long.MaxValue;
 
@@ -74,15 +75,15 @@ internal sealed class Bbr : CongestionController
     {
         BbrPhase.Startup => StartupGain,
         BbrPhase.Drain => 1 / StartupGain,
-        BbrPhase.ProbeBandwidth when _gainCycle.Phase == 0 => ProbeGain,
-        BbrPhase.ProbeBandwidth when _gainCycle.Phase == 1 => 2 - ProbeGain,
+        BbrPhase.ProbeBandwidth when _gainCycle.Step == ProbeStep => ProbeGain,
+        BbrPhase.ProbeBandwidth when _gainCycle.Step == DrainStep => 2 - ProbeGain,
         _ => 1,
     };
 
     public override void OnAcknowledged(TimeSpan now, TimeSpan newestTimeSent, long bytes, TimeSpan smoothedRtt, TimeSpan? sample = null)
     {
-        var isMinRttExpired = now - _minRtt?.SeenAt > MinRttLifetime;
-        if (sample is { } rtt && (isMinRttExpired || !(rtt > _minRtt?.Shortest)))
+        var isMinRttExpired = _minRtt is not null && now - _minRtt.Value.SeenAt > MinRttLifetime;
+        if (sample is { } rtt && (_minRtt is null || isMinRttExpired || rtt <= _minRtt.Value.Shortest))
             _minRtt = (rtt, now);
         if (_rateEstimator.TrySample(now, newestTimeSent, bytes, out var delivery))
             OnDelivery(delivery);
@@ -90,12 +91,17 @@ internal sealed class Bbr : CongestionController
             return;
         MeasureAckBurst(now, bytes);
         if (isMinRttExpired && sample is not null && Phase != BbrPhase.ProbeRtt)
-            (Phase, _rttProbe) = (BbrPhase.ProbeRtt, (null, 0, Window));
+        {
+            Phase = BbrPhase.ProbeRtt;
+            _rttProbe = (End: null, Round: 0, WindowBefore: Window);
+        }
         UpdatePhase(now);
         UpdateWindow(bytes);
         var rate = Math.Max(PacingGain * PacingMargin * _bandwidth.Value, (double)MinPipeWindow / MinRtt.Ticks);
-        // Until the path has been saturated once, a low rate only means that the sender was application-limited.
-        PacingRate = _hasFilledPipe ? rate : Math.Max(rate, PacingRate > 0 ? PacingRate : StartupGain * Window / MinRtt.Ticks);
+        // Never lower the rate during startup: a low estimate then only means that the sender was application-limited.
+        if (!_hasFilledPipe)
+            rate = Math.Max(rate, PacingRate > 0 ? PacingRate : StartupGain * Window / MinRtt.Ticks);
+        PacingRate = rate;
     }
 
     public override bool OnLost(TimeSpan now, TimeSpan newestTimeSent, long bytes)
@@ -145,14 +151,17 @@ internal sealed class Bbr : CongestionController
     {
         var expectedBytes = _bandwidth.Value * (now - _ackBurst.Start).Ticks;
         if (_ackBurst.Bytes <= expectedBytes)
-            (_ackBurst, expectedBytes) = ((now, 0), 0);
+        {
+            _ackBurst = (Start: now, Bytes: 0); // the previous burst is over
+            expectedBytes = 0;
+        }
         _ackBurst.Bytes += bytes;
         _extraAckedBytes.Add(_round.Number, Math.Min(_ackBurst.Bytes - expectedBytes, Window));
     }
 
     private void UpdatePhase(TimeSpan now)
     {
-        var isPhaseOver = now - _gainCycle.Start > MinRtt;
+        var isStepOver = now - _gainCycle.Start > MinRtt;
         var isQueueEmpty = BytesInFlight <= Math.Max(BandwidthDelayProduct, MinPipeWindow);
         switch (Phase)
         {
@@ -162,9 +171,9 @@ internal sealed class Bbr : CongestionController
             case BbrPhase.Drain when isQueueEmpty:
                 BeginCycle(now);
                 break;
-            case BbrPhase.ProbeBandwidth when isPhaseOver || (_gainCycle.Phase == 1 && isQueueEmpty):
-                _gainCycle = ((_gainCycle.Phase + 1) % CyclePhaseCount, now);
-                if (_gainCycle.Phase == 0 && Window >= _windowLimit)
+            case BbrPhase.ProbeBandwidth when isStepOver || (_gainCycle.Step == DrainStep && isQueueEmpty):
+                _gainCycle = ((_gainCycle.Step + 1) % CycleStepCount, now);
+                if (_gainCycle.Step == ProbeStep && Window >= _windowLimit)
                     _windowLimit = (long)(_windowLimit * ProbeGain);
                 break;
             case BbrPhase.ProbeRtt:
@@ -173,19 +182,20 @@ internal sealed class Bbr : CongestionController
         }
     }
 
-    /// <summary>
-    /// Starts at a pseudo-random phase from 2 to 7, the phases at 100% of the bandwidth, so that flows that start together do not probe
-    /// together.
-    /// </summary>
-    private void BeginCycle(TimeSpan now) =>
-        (Phase, _gainCycle) = (BbrPhase.ProbeBandwidth, (2 + (int)((ulong)now.Ticks % (CyclePhaseCount - 2)), now));
+    /// <summary>Starts at a pseudo-random cruise step, so that flows that start together do not probe together.</summary>
+    private void BeginCycle(TimeSpan now)
+    {
+        Phase = BbrPhase.ProbeBandwidth;
+        _gainCycle = (FirstCruiseStep + (int)((ulong)now.Ticks % (CycleStepCount - FirstCruiseStep)), now);
+    }
 
+    /// <summary>Waits until only half the BDP is in flight, and then for <see cref="ProbeRttDuration"/> and the end of a round trip.</summary>
     private void ProbeRtt(TimeSpan now)
     {
         _rateEstimator.OnAppLimited(BytesInFlight);
         if (_rttProbe.End is null && BytesInFlight <= Math.Max(BandwidthDelayProduct / 2, MinPipeWindow))
             (_rttProbe.End, _rttProbe.Round) = (now + ProbeRttDuration, _round.Number);
-        if (!(now >= _rttProbe.End) || _round.Number == _rttProbe.Round)
+        if (_rttProbe.End is not { } end || now < end || _round.Number == _rttProbe.Round)
             return;
         _minRtt = (_minRtt.GetValueOrDefault().Shortest, now);
         Window = Math.Max(Window, _rttProbe.WindowBefore);

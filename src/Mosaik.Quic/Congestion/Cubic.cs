@@ -30,7 +30,7 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
     private double _secondsToMaxWindow;      // K
     private TimeSpan? _epochStart;      // t = 0: when this congestion avoidance phase (epoch) began, or null outside one
     private TimeSpan _lastAckAt;
-    private (double MaxWindow, double PriorWindow, double RenoWindow, double OriginSeconds, TimeSpan? EpochStart) _beforeReduction;
+    private (double MaxWindow, double PriorWindow, double RenoWindow, double SecondsToMaxWindow, TimeSpan? EpochStart) _beforeReduction;
 
     /// <summary>W_max in bytes, 0 while unknown.</summary>
     public long MaxWindow => (long)_maxWindow;

@@ -51,8 +51,10 @@ internal sealed class DeliveryRateEstimator
         if (match is not { } snapshot)
             return false;
         _deliveredSentAt = snapshot.SentAt;
-        var (sendInterval, ackInterval) = (snapshot.SentAt - snapshot.DeliveredSentAt, now - snapshot.DeliveredAt);
-        sample = new RateSample(Delivered - snapshot.Delivered, sendInterval > ackInterval ? sendInterval : ackInterval, snapshot.Delivered, snapshot.IsAppLimited);
+        var sendInterval = snapshot.SentAt - snapshot.DeliveredSentAt;
+        var ackInterval = now - snapshot.DeliveredAt;
+        var interval = sendInterval > ackInterval ? sendInterval : ackInterval;
+        sample = new RateSample(Delivered - snapshot.Delivered, interval, snapshot.Delivered, snapshot.IsAppLimited);
         return true;
     }
 

@@ -72,8 +72,8 @@ internal sealed class EcnMarking
             _consecutiveLosses = 0;
         var countsDecreased = counts.Ect0 < previousCounts.Ect0 || counts.Experienced < previousCounts.Experienced;
         var receivedCount = counts.Ect0 + counts.Experienced;
-        if (countsDecreased || counts.Ect1 > 0 || receivedCount > sentCount
-            || receivedCount - previousCounts.Ect0 - previousCounts.Experienced < ackedCount)
+        var reportsUnsentMarks = counts.Ect1 > 0 || receivedCount > sentCount;
+        if (countsDecreased || reportsUnsentMarks || receivedCount - previousCounts.Ect0 - previousCounts.Experienced < ackedCount)
         {
             _hasInvalidCounts = true;
             return false;

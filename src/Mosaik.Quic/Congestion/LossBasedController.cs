@@ -94,9 +94,7 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
     /// </summary>
     protected abstract void Reduce(TimeSpan now);
 
-    /// <summary>Restores the subclass's state from before the last reduction.</summary>
     protected abstract void RestoreStateBeforeReduction();
 
-    /// <summary>Resets the subclass's state after persistent congestion.</summary>
     protected abstract void ResetAfterPersistentCongestion();
 }

@@ -183,7 +183,10 @@ internal sealed class ConnectionHandshake(
         if (IsAddressDiscovery && parameters?.AddressDiscovery is { } role && role != LocalAddressDiscoveryRole)
             Extensions |= FrameExtensions.ObservedAddress;
         reason = error ?? "transport parameters";
-        return error is null ? PeerParameters = parameters : null;
+        if (error is not null)
+            return null;
+        PeerParameters = parameters;
+        return parameters;
     }
 
     public void OnComplete() => IsComplete = true;

@@ -12,13 +12,13 @@ namespace Mosaik.Quic.Connection;
 /// <see cref="DiscardPacket"/>. Packets stay unencrypted until <see cref="Seal"/>, so that the last one can still be padded.
 /// </remarks>
 internal sealed class DatagramBuilder(
-    uint pathId, EncryptionLevelState applicationLevel, EncryptionLevels levels, LossDetector lossDetector, ConnectionIds ids, ConnectionHandshake handshake,
-    IdleTimer idleTimer, uint version, ConnectionStatistics statistics, ConnectionTrace? trace)
+    uint pathId, EncryptionLevelState applicationLevel, EncryptionLevels levels, LossDetector lossDetector, ConnectionIds ids,
+    ConnectionHandshake handshake, IdleTimer idleTimer, uint version, ConnectionStatistics statistics, ConnectionTrace? trace)
 {
     /// <summary>ACK Delay is sent in units of 2^3 µs, the default exponent.</summary>
     private const int AckDelayExponent = 3;
 
-    private readonly PendingPacket[] _packets = new PendingPacket[3];
+    private readonly PendingPacket[] _packets = new PendingPacket[3]; // at most one per encryption level
     private int _packetCount;
 
     /// <summary>The size that the packets added so far will have after encryption.</summary>
@@ -138,10 +138,11 @@ internal sealed class DatagramBuilder(
             PacketProtection.Seal(keys, packet, pending.Layout.PacketNumberOffset, pending.Layout.PacketNumberLength, pending.Number, pathId);
             if (pending.IsAckEliciting)
                 idleTimer.OnAckElicitingSent(now);
+            var countsAsInFlight = pending.IsAckEliciting || pending.IsPadded;
             if (isOffPath)
                 lossDetector.OnOffPathPacketSent(now, size, ref pending.Frames);
             else
-                lossDetector.OnPacketSent(now, state.Space.Id, size, pending.IsAckEliciting, pending.IsAckEliciting || pending.IsPadded, ref pending.Frames);
+                lossDetector.OnPacketSent(now, state.Space.Id, size, pending.IsAckEliciting, countsAsInFlight, ref pending.Frames);
             statistics.PacketsSent++;
             trace?.OnPacketSent(now, state.Level, pathId, pending.Number, size, pending.IsAckEliciting);
         }

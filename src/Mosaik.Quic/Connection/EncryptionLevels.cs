@@ -95,7 +95,7 @@ internal sealed class EncryptionLevels
             this[level].WriteKeys = keys;
         if (level == EncryptionLevel.Handshake)
             _lossDetector.HasHandshakeKeys = true;
-        _trace?.OnKeyUpdated(now, level, write: true, 0);
+        _trace?.OnKeyUpdated(now, level, write: true, generation: 0);
     }
 
     /// <summary>Takes ownership of a level's decryption keys.</summary>
@@ -105,7 +105,7 @@ internal sealed class EncryptionLevels
             OneRtt.InstallReadKeys(keys);
         else
             this[level].ReadKeys = keys;
-        _trace?.OnKeyUpdated(now, level, write: false, 0);
+        _trace?.OnKeyUpdated(now, level, write: false, generation: 0);
     }
 
     /// <summary>Decrypts a packet in place and sets its number and payload.</summary>
@@ -115,9 +115,9 @@ internal sealed class EncryptionLevels
     {
         var state = this[packet.Level];
         var isApplication = packet.Level == EncryptionLevel.OneRtt;
-        var protection = isApplication
-            ? isHandshakeComplete && OneRtt.CanRead ? OneRtt.ReadHeaderProtection : null
-            : state.ReadKeys?.HeaderProtection;
+        if (isApplication && (!isHandshakeComplete || !OneRtt.CanRead))
+            return DecryptionResult.NoKeys;
+        var protection = isApplication ? OneRtt.ReadHeaderProtection : state.ReadKeys?.HeaderProtection;
         if (protection is null)
             return DecryptionResult.NoKeys;
         var bytes = packet.Bytes;
@@ -129,17 +129,28 @@ internal sealed class EncryptionLevels
         var header = bytes[..(numberOffset + numberLength)];
         var payload = bytes[(numberOffset + numberLength)..];
         var phase = PacketHeader.GetKeyPhase(bytes[0]);
-        var result = !isApplication
-            ? state.ReadKeys!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed   // null-checked above
-            : HasMultiplePaths
-                ? OneRtt.TryOpenMultipath(packet.Now + _lossDetector.ThreeProbeTimeouts, phase, packet.ArrivalPath.Id, packet.Number, header, payload)
-                : OneRtt.TryOpen(
-                    packet.Now, _lossDetector.ThreeProbeTimeouts, phase, packet.Number, state.Space.NextPacketNumber,
-                    header, payload, out packet.KeyGeneration);
+        OpenResult result;
+        if (!isApplication)
+        {
+            result = state.ReadKeys!.TryOpen(packet.Number, header, payload) ? OpenResult.Opened : OpenResult.Failed;   // null-checked above
+        }
+        else if (HasMultiplePaths)
+        {
+            var previousKeysExpireAt = packet.Now + _lossDetector.ThreeProbeTimeouts;
+            result = OneRtt.TryOpenMultipath(previousKeysExpireAt, phase, packet.ArrivalPath.Id, packet.Number, header, payload);
+        }
+        else
+        {
+            result = OneRtt.TryOpen(
+                packet.Now, _lossDetector.ThreeProbeTimeouts, phase, packet.Number, state.Space.NextPacketNumber,
+                header, payload, out packet.KeyGeneration);
+        }
         switch (result)
         {
             case OpenResult.Failed:
-                return ++_decryptionFailures >= OneRtt.IntegrityLimit && isApplication ? DecryptionResult.IntegrityLimitReached : DecryptionResult.Failed;
+                _decryptionFailures++;
+                var isLimitReached = isApplication && _decryptionFailures >= OneRtt.IntegrityLimit;
+                return isLimitReached ? DecryptionResult.IntegrityLimitReached : DecryptionResult.Failed;
             case OpenResult.UpdateViolation:
                 return DecryptionResult.UpdateViolation;
             case OpenResult.OpenedWithUpdate:

@@ -79,14 +79,17 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector lossDe
         Restart(now);
     }
 
-    /// <summary>Returns the timeout that has expired, or null.</summary>
-    public QuicCloseKind? GetExpiredTimeout(TimeSpan now) =>
-        now >= _handshakeDeadline ? QuicCloseKind.HandshakeTimeout : now >= IdleDeadline ? QuicCloseKind.IdleTimeout : null;
+    public QuicCloseKind? GetExpiredTimeout(TimeSpan now)
+    {
+        if (now >= _handshakeDeadline)
+            return QuicCloseKind.HandshakeTimeout;
+        return now >= IdleDeadline ? QuicCloseKind.IdleTimeout : null;
+    }
 
     /// <summary>Requests a PING if the keep-alive interval has elapsed.</summary>
     public bool TryScheduleKeepAlive(TimeSpan now)
     {
-        if (!(now >= _keepAliveDeadline))
+        if (_keepAliveDeadline is not { } deadline || now < deadline)
             return false;
         RequestPing();
         _keepAliveDeadline = now + _keepAliveInterval;

@@ -56,7 +56,6 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     private bool _readPhaseAcknowledged;            // we have sent an ACK for a packet of the current read phase
     private ulong _firstWritePacketNumber;                      // first number that may be sealed with the current write keys
     private bool _writePhaseAcknowledged;           // the peer has acknowledged a packet of the current write phase
-    private readonly ulong _updateAfterPackets = updateAfterPackets;
 
     public bool CanRead => _readKeys is not null;
 
@@ -89,7 +88,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
 
     /// <summary>Whether the write keys have encrypted enough packets to require an update.</summary>
     public bool NeedsUpdate => _writeKeys is not null
-        && PacketsSealed >= (_updateAfterPackets != 0 ? _updateAfterPackets : _writeKeys.ConfidentialityLimit - UpdateMargin);
+        && PacketsSealed >= (updateAfterPackets != 0 ? updateAfterPackets : _writeKeys.ConfidentialityLimit - UpdateMargin);
 
     /// <summary>Whether the write keys have reached the confidentiality limit and must not be used again.</summary>
     public bool IsExhausted => _writeKeys is not null && PacketsSealed >= _writeKeys.ConfidentialityLimit;
@@ -105,9 +104,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
 
     public void OnSealed() => PacketsSealed++;
 
-    /// <summary>
-    /// Opens a payload in place. <paramref name="generation"/> is the read generation the packet was protected with.
-    /// </summary>
+    /// <summary>Opens a payload in place. <paramref name="generation"/> is the read generation the packet was protected with.</summary>
     public OpenResult TryOpen(
         TimeSpan now, TimeSpan threeProbeTimeouts, bool phase, ulong packetNumber, ulong nextWritePacketNumber,
         ReadOnlySpan<byte> header, Span<byte> payload, out ulong generation)
@@ -225,9 +222,10 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
         generation = ReadGeneration + 1;
         var aboveCurrent = _highestReadNumber is not { } highest || packetNumber > highest;
         // Failed decryption overwrites the payload, so keep a copy for the second attempt with the previous keys.
-        if (aboveCurrent && (_previousReadKeys is null
+        var isOpenedWithNextKeys = aboveCurrent && (_previousReadKeys is null
             ? NextReadKeys.TryOpen(packetNumber, header, payload)
-            : TryOpenOrRestore(NextReadKeys, pathId: 0, packetNumber, header, payload)))
+            : TryOpenOrRestore(NextReadKeys, pathId: 0, packetNumber, header, payload));
+        if (isOpenedWithNextKeys)
         {
             // The rule against consecutive updates applies only if the peer started this update.
             var peerStarted = WriteGeneration == ReadGeneration;
@@ -277,7 +275,7 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
     private void RecordOpened(ulong packetNumber)
     {
         if (_packetsOpenedInPhase < PacketsBeforeDerivation && ++_packetsOpenedInPhase == PacketsBeforeDerivation)
-            _ = NextReadKeys;
+            _ = NextReadKeys; // the getter derives the keys
         if (packetNumber < _lowestReadNumber)
             _lowestReadNumber = packetNumber;
         if (_highestReadNumber is not { } highest || packetNumber > highest)

@@ -9,10 +9,12 @@ namespace Mosaik.Quic.Connection;
 /// candidate address that a client is validating, and the source of the last PATH_CHALLENGE. Only this class changes a path's address.
 /// </summary>
 /// <remarks>
-/// <see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A server migrates
-/// whenever the client's address changes. A client migrates on request (<see cref="TryBeginMigration"/>), or when the server's packets
-/// arrive only from a new address (<see cref="ShouldProcess"/>). A spare connection id is reserved for each address that is probed. On a
-/// <see cref="PathAddress"/>, == compares only the remote address, while IsSamePath also compares the local address and socket.
+/// <para>A server switches at once when the client's address changes, and falls back to the previous address if validation fails. A client
+/// first validates the new address, the <em>candidate</em>, and then switches. A candidate is either <em>requested</em> by the application
+/// (<see cref="TryBeginMigration"/>) or learned from the source of the server's packets (<see cref="ShouldProcess"/>).</para>
+/// <para><see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A spare connection
+/// id is reserved for each address that is probed. An <em>off-path</em> packet goes to an address other than the current address.</para>
+/// <para>On a <see cref="PathAddress"/>, == compares only the remote address. IsSamePath also compares the local address and socket.</para>
 /// </remarks>
 internal sealed class PathAddressManager(
     PathMigration migration, bool isClient, LossDetector loss, ConnectionIds ids, ConnectionEventQueue events, RandomSource random,
@@ -69,7 +71,8 @@ internal sealed class PathAddressManager(
     /// </summary>
     public bool TryAcceptDatagram(ref IncomingPacket packet)
     {
-        var (now, path) = (packet.Now, Current);
+        var now = packet.Now;
+        var path = Current;
         if (packet.Address == path.Address)
         {
             path.OnDatagramReceived(packet.DatagramLength);
@@ -91,7 +94,7 @@ internal sealed class PathAddressManager(
             return true;
         // An iroh (Rust) client sends its first packets to every known server address, so copies may arrive from any of the client's
         // addresses. The server processes the copies, but does not count them toward the allowance or reply to their source.
-        packet.IsFromUnknownAddress = isClient;
+        packet.IsFromUnknownAddress = isClient; // only a client discards such packets, in ShouldProcess
         return (!isClient || _isMigrationAllowed) && _strayPacketLimiter.TryAcquire(now);
     }
 
@@ -129,7 +132,7 @@ internal sealed class PathAddressManager(
         if (packet.Address != Current.Address || Current.IsValidated)
             return;
         Current.OnPeerAddressValidated();
-        loss.SetAmplificationLimited(packet.Now, false);
+        loss.SetAmplificationLimited(packet.Now, isLimited: false);
     }
 
     /// <summary>Migrates to the source address of the client's newest non-probing 1-RTT packet (RFC 9000 §9.3).</summary>
@@ -170,8 +173,8 @@ internal sealed class PathAddressManager(
         if (TryFinishMigration(now, data) || !migration.OnPathResponse(data))
             return;
         if (!Current.IsValidating)
-            ids.Remote.RetireReservedExcept(null);
-        loss.SetAmplificationLimited(now, false);
+            ids.Remote.RetireReservedExcept(excludedAddress: null);
+        loss.SetAmplificationLimited(now, isLimited: false);
         loss.OnPathValidated(now);
         trace?.OnPathChanged(now, Current.Address, validated: true);
     }
@@ -202,6 +205,7 @@ internal sealed class PathAddressManager(
         var attemptedAddress = Current.Address;
         if (now >= Current.NextTimeout && migration.OnTimeout(now))
         {
+            // Validation failed, so OnTimeout has restored the previous address.
             ids.TryMigrate(attemptedAddress.Remote, Current.Address.Remote);
             OnPathChanged(now);
         }
@@ -217,7 +221,7 @@ internal sealed class PathAddressManager(
         {
             _pendingResponseData = null;
             _needsPadding = true;
-            frames.Add(new SentFrame(SentFrameKind.PathResponse, 0, data));
+            frames.Add(new SentFrame(SentFrameKind.PathResponse, offset: data)); // Offset stores the data of a path frame
             // The PING makes this a non-probing packet. If an attacker tricked the peer into migrating by forwarding our packets, a
             // non-probing packet makes the peer migrate back (RFC 9000 §9.3.3).
             if (writer.TryWritePing())
@@ -227,7 +231,7 @@ internal sealed class PathAddressManager(
         {
             writer.TryWritePathChallenge(challenge);
             _needsPadding = true;
-            frames.Add(new SentFrame(SentFrameKind.PathChallenge, 0, challenge));
+            frames.Add(new SentFrame(SentFrameKind.PathChallenge, offset: challenge));
         }
     }
 
@@ -242,10 +246,7 @@ internal sealed class PathAddressManager(
         return needsPadding;
     }
 
-    /// <summary>
-    /// Dequeues a packet for an address other than the current address: a PATH_RESPONSE, or a PATH_CHALLENGE to the previous or candidate
-    /// address.
-    /// </summary>
+    /// <summary>Dequeues a PATH_RESPONSE, or a PATH_CHALLENGE to the previous or candidate address.</summary>
     public bool TryTakeOffPathPacket(TimeSpan now, out OffPathPacket packet)
     {
         if (_offPathResponse is { } response)
@@ -256,7 +257,7 @@ internal sealed class PathAddressManager(
                 ? reservedId : ids.Remote.GetIdForAddress(response.To.Remote);
             // If only our local address differs, the challenge was also credited to the current path. Do not spend that credit twice.
             var maxSize = response.To == Current.Address ? (int)Math.Min(response.MaxSize, Current.SendAllowance) : response.MaxSize;
-            packet = new OffPathPacket(response.To, id, new SentFrame(SentFrameKind.PathResponse, 0, response.Data), maxSize);
+            packet = new OffPathPacket(response.To, id, new SentFrame(SentFrameKind.PathResponse, offset: response.Data), maxSize);
             return maxSize >= MinUsefulDatagramSize;
         }
         if (migration.TryTakeFallbackChallenge(out var previous, out var data))
@@ -264,16 +265,15 @@ internal sealed class PathAddressManager(
             packet = CreateChallenge(previous, ids.Remote.GetIdForAddress(previous.Remote), data);
             return true;
         }
-        // Prefer a connection id that was not used with any other address. If the server's address has changed, we cannot receive new ids
-        // from the server, so fall back to the current id (§9.5).
-        if (_candidate is { } candidate && candidate.TryTakeChallenge(now, random, out data, out var size) && size >= MinUsefulDatagramSize
-            && (ids.Remote.TryReserve(candidate.Address.Remote, out var unusedId) || !candidate.IsRequested))
-        {
-            packet = CreateChallenge(candidate.Address, unusedId.IsEmpty ? ids.Remote.Current : unusedId, data) with { Size = size };
-            return true;
-        }
         packet = default;
-        return false;
+        if (_candidate is not { } candidate || !candidate.TryTakeChallenge(now, random, out data, out var size) || size < MinUsefulDatagramSize)
+            return false;
+        // A requested migration needs a connection id that was not used with any other address. If the server's address has changed, we
+        // cannot receive new ids from the server, so fall back to the current id (§9.5).
+        if (!ids.Remote.TryReserve(candidate.Address.Remote, out var unusedId) && candidate.IsRequested)
+            return false;
+        packet = CreateChallenge(candidate.Address, unusedId.IsEmpty ? ids.Remote.Current : unusedId, data) with { Size = size };
+        return true;
     }
 
     /// <summary>Accounts for a sent datagram from <see cref="TryTakeOffPathPacket"/>.</summary>
@@ -284,7 +284,7 @@ internal sealed class PathAddressManager(
     }
 
     private static OffPathPacket CreateChallenge(in PathAddress to, in ConnectionId id, ulong data) =>
-        new(to, id, new SentFrame(SentFrameKind.PathChallenge, 0, data), PathState.MinDatagramSize);
+        new(to, id, new SentFrame(SentFrameKind.PathChallenge, offset: data), PathState.MinDatagramSize);
 
     /// <summary>Completes the migration and returns true if <paramref name="data"/> answers its challenge.</summary>
     private bool TryFinishMigration(TimeSpan now, ulong data)
@@ -310,7 +310,7 @@ internal sealed class PathAddressManager(
     {
         // Retire the ids only if the peer is reachable and can replace them.
         if (candidate.ExpectsResponse && loss.ProbeTimeoutCount == 0)
-            ids.Remote.RetireReservedExcept(null);
+            ids.Remote.RetireReservedExcept(excludedAddress: null);
         ClearCandidate();
     }
 

@@ -20,8 +20,9 @@ internal sealed class PathMtuController(
     private readonly IReadOnlyList<int> _forcedProbeSizes = settings.TestOptions.MtuProbeSizes;
     private int _remainingForcedProbes;
     private MtuDiscovery? _discovery;
-    private CongestionController? _measuredPathCongestion;     // identifies the measured path; a port change keeps the controller
+    private CongestionController? _measuredPathCongestion;
 
+    // The search restarts on a new route, which is recognized by its new congestion controller. A port change keeps the controller.
     private MtuDiscovery Discovery
     {
         get
@@ -48,17 +49,18 @@ internal sealed class PathMtuController(
     {
         if (_remainingForcedProbes > 0)
         {
-            (size, frame) = (_forcedProbeSizes[^_remainingForcedProbes--], new SentFrame(SentFrameKind.Ping));
+            size = _forcedProbeSizes[^_remainingForcedProbes];
+            frame = new SentFrame(SentFrameKind.Ping);
+            _remainingForcedProbes--;
             return true;
         }
         (size, frame) = (0, default);
         var congestion = lossDetector.Congestion;
-        if (!shouldProbe || settings.MaxDatagramSize <= congestion.MaxDatagramSize || !lossDetector.IsHandshakeConfirmed
-            || congestion.AvailableBytes < settings.MaxDatagramSize || !Discovery.TryTakeProbe(now, out size))
-        {
+        if (!shouldProbe || settings.MaxDatagramSize <= congestion.MaxDatagramSize || !lossDetector.IsHandshakeConfirmed)
             return false;
-        }
-        frame = new SentFrame(SentFrameKind.MtuProbe, pathId, 0, size, Fin: false);
+        if (congestion.AvailableBytes < settings.MaxDatagramSize || !Discovery.TryTakeProbe(now, out size))
+            return false;
+        frame = new SentFrame(SentFrameKind.MtuProbe, pathId, Offset: 0, size, Fin: false);
         return true;
     }
 

@@ -4,7 +4,8 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// Connection termination (RFC 9000 §10).
+// Connection termination (RFC 9000 §10). A local close enters Closing, which sends CONNECTION_CLOSE. A close by the peer enters Draining,
+// which sends nothing. After three probe timeouts the connection is Drained, and the endpoint removes it.
 internal sealed partial class QuicConnectionCore
 {
     private CloseFrameSender? _closeSender;      // while closing
@@ -22,7 +23,7 @@ internal sealed partial class QuicConnectionCore
     {
         ArgumentNullException.ThrowIfNull(reason);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(code, VarInt.MaxValue);
-        EnterClosing(now, new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, code, reason), 0);
+        EnterClosing(now, new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, code, reason), frameType: 0);
         CheckInvariants();
     }
 
@@ -31,7 +32,7 @@ internal sealed partial class QuicConnectionCore
     {
         if (State == ConnectionState.Drained)
             return;
-        MarkClosed(new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, 0, ""));
+        MarkClosed(new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, Code: 0, Reason: ""));
         EnterDrained(now);
         CheckInvariants();
     }

@@ -5,8 +5,9 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// Dispatches received frames (RFC 9000 §19) and handles the acknowledgement or loss of sent frames (§13.3). The Id and Offset of a
-// SentFrame hold a path id, sequence number or packet number, depending on its SentFrameKind.
+// Dispatches received frames (RFC 9000 §19) and handles the acknowledgement or loss of sent frames (§13.3). The fields of a SentFrame
+// depend on its kind. For Ack and MtuProbe, Id is the path id, and an Ack's Offset is its largest packet number. For NewConnectionId and
+// RetireConnectionId, Id is the sequence number and Offset is the path id.
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>The application error code for a peer that resets streams too fast.</summary>
@@ -63,7 +64,7 @@ internal sealed partial class QuicConnectionCore
                 return FindConnectionIds(frame.PathId) is { } pathIds ? pathIds.OnNewConnectionId(frame) : OnFrameForClosedPath(frame.PathId);
             case FrameType.RetireConnectionId:
                 reasonIfError = "retired connection id";
-                return FindConnectionIds(frame.PathId) is { } retiringIds ? retiringIds.OnRetireConnectionId(packet, frame) : OnFrameForClosedPath(frame.PathId);
+                return FindConnectionIds(frame.PathId) is { } ids ? ids.OnRetireConnectionId(packet, frame) : OnFrameForClosedPath(frame.PathId);
             case FrameType.Datagram when _datagrams is not null:
                 _datagrams.OnReceived(frame.Data);
                 _events.Raise(ConnectionEventKind.Datagram);
@@ -187,7 +188,7 @@ internal sealed partial class QuicConnectionCore
                 case SentFrameKind.HandshakeDone or SentFrameKind.Ping or SentFrameKind.NewConnectionId
                     or SentFrameKind.PathChallenge or SentFrameKind.PathResponse or SentFrameKind.Datagram or SentFrameKind.ObservedAddress:
                     break;
-                case >= SentFrameKind.PathAbandon:
+                case >= SentFrameKind.PathAbandon: // the multipath and NAT traversal frames
                     _multipath!.OnAcknowledged(frame);  // only _multipath sends these frames
                     break;
                 default:

@@ -65,7 +65,7 @@ internal sealed partial class QuicConnectionCore
     {
         if (_handshake.TryAcceptParameters(encoded, out var reason) is not { } parameters)
         {
-            CloseWithError(now, QuicError.TransportParameterError, 0, reason);
+            CloseWithError(now, QuicError.TransportParameterError, frameType: 0, reason);
             return;
         }
         _loss.SetPeerAckDelay((int)parameters.AckDelayExponent, TimeSpan.FromMilliseconds(parameters.MaxAckDelayMilliseconds));

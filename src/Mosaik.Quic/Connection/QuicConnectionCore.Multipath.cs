@@ -7,7 +7,9 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// Multipath support: the packets and timers of standby paths, which are open but carry no data. PathManager decides which paths to use.
+// Multipath support. One active path carries all data, and _ids, _addresses and _builder belong to that path. The other open paths are on
+// standby: they carry only ACKs, path validation and keep-alives. This file builds their packets, runs their timers and sends
+// hole-punching probes. PathManager decides which paths to use. It has one slot per path id, which holds a path while that path is open.
 internal sealed partial class QuicConnectionCore
 {
     private PathManager? _multipath;    // set when the handshake completes, if multipath was negotiated
@@ -27,7 +29,6 @@ internal sealed partial class QuicConnectionCore
         SignalWork();
     }
 
-    /// <summary>Returns the path with the given path id, or null if that path is not open.</summary>
     public ConnectionPath? FindPathById(ulong id) => _activePath.Id == id ? _activePath : _multipath?.Table.Find(id)?.Path;
 
     /// <summary>Removes all local connection ids from the endpoint's routing table.</summary>
@@ -40,7 +41,8 @@ internal sealed partial class QuicConnectionCore
 
     private void BeginMultipath(TimeSpan now, TransportParameters peerParameters)
     {
-        var scheduler = new PathProbeScheduler(new AddressExchange(IsClient, peerParameters.MaxPeerAddresses), new PathProber(_settings.Random), _settings.PathSelector);
+        var addressExchange = new AddressExchange(IsClient, peerParameters.MaxPeerAddresses);
+        var scheduler = new PathProbeScheduler(addressExchange, new PathProber(_settings.Random), _settings.PathSelector);
         var table = new PathTable(_activePath, peerParameters.InitialMaxPathId.GetValueOrDefault());
         _multipath = new PathManager(IsClient, table, scheduler, _settings.IsRelayed!, CreatePath, _events);  // multipath requires IsRelayed
         _multipath.SetLocalAddresses(now, _owner.LocalAddresses);
@@ -75,11 +77,16 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>Returns the connection ids of the path with the given path id, or null if that path is abandoned or unknown.</summary>
-    private ConnectionIds? FindConnectionIds(ulong path) =>
-        _activePath.Id == path ? _ids : _multipath?.Table.Find(path) is { IsAbandoned: false } slot ? slot.Ids : null;
+    private ConnectionIds? FindConnectionIds(ulong pathId)
+    {
+        if (_activePath.Id == pathId)
+            return _ids;
+        return _multipath?.Table.Find(pathId) is { IsAbandoned: false } slot ? slot.Ids : null;
+    }
 
     /// <summary>Ignores a late frame for an abandoned path, and rejects a frame for a path id that was never allowed.</summary>
-    private QuicError? OnFrameForClosedPath(uint path) => _multipath!.Table.IsAllowed(path) ? null : QuicError.ProtocolViolation;   // only reached with multipath
+    private QuicError? OnFrameForClosedPath(uint pathId) =>
+        _multipath!.Table.IsAllowed(pathId) ? null : QuicError.ProtocolViolation;   // only reached with multipath
 
     /// <summary>Whether a packet contains only probing frames. A client accepts such a packet from any address.</summary>
     private bool IsProbingPacket(in IncomingPacket packet)
@@ -100,7 +107,8 @@ internal sealed partial class QuicConnectionCore
         if (!IsHandshakeConfirmed || buffer.Length < PathState.MinDatagramSize || OneRttKeys.IsExhausted)
             return false;
         var wasMigrating = multipath.IsMigrating;
-        if (multipath.Update(now, _activePath) is var selectedPath && selectedPath != _activePath)
+        var selectedPath = multipath.Update(now, _activePath);
+        if (selectedPath != _activePath)
         {
             SetActivePath(selectedPath);
             Statistics.Migrations++;
@@ -109,14 +117,13 @@ internal sealed partial class QuicConnectionCore
             SignalWork();
         }
         if (wasMigrating && !multipath.IsMigrating)
-            SignalWork();
+            SignalWork(); // Update has raised a MigrationEnded event
         foreach (var slot in multipath.Table.Slots)
         {
-            if (slot.Path is { CanSend: true } path && path != _activePath
-                && (PollOffPath(now, path, buffer, out transmit) || PollStandby(now, path, buffer, out transmit)))
-            {
+            if (slot.Path is not { CanSend: true } path || path == _activePath)
+                continue;
+            if (PollOffPath(now, path, buffer, out transmit) || PollStandby(now, path, buffer, out transmit))
                 return true;
-            }
         }
         if (!multipath.TryTakeProbe(now, out var to, out var data))
             return false;
@@ -130,15 +137,18 @@ internal sealed partial class QuicConnectionCore
     private static bool PollStandby(TimeSpan now, ConnectionPath standby, Span<byte> buffer, out Transmit transmit)
     {
         transmit = default;
-        var (space, path, builder) = (standby.ApplicationLevel.Space, standby.Addresses.Current, standby.Builder);
+        var space = standby.ApplicationLevel.Space;
+        var path = standby.Addresses.Current;
+        var builder = standby.Builder;
         var needsPing = space.PendingProbeCount > 0 || standby.IsPingDue;
         var datagram = buffer[..(int)Math.Min(PathState.MinDatagramSize, path.SendAllowance)];
         standby.Loss.SetAmplificationLimited(now, standby.Addresses.IsAmplificationLimited);
-        if (standby.Addresses.IsAmplificationLimited || !(needsPing || standby.Addresses.HasPendingFrames || space.Acks.IsDue(now))
-            || !builder.TryBeginPacket(datagram, standby.ApplicationLevel, standby.Ids.Remote.Current, out var payload))
-        {
+        if (standby.Addresses.IsAmplificationLimited)
             return false;
-        }
+        var hasFrames = needsPing || standby.Addresses.HasPendingFrames || space.Acks.IsDue(now);
+        if (!hasFrames || !builder.TryBeginPacket(datagram, standby.ApplicationLevel, standby.Ids.Remote.Current, out var payload))
+            return false;
+
         var writer = new FrameWriter(payload);
         if (space.Acks.IsPending)
             builder.WriteAck(now, ref writer, reservedBytes: standby.Addresses.HasPendingFrames ? PathAddressManager.MaxFrameBytes : 0);
@@ -151,8 +161,10 @@ internal sealed partial class QuicConnectionCore
             builder.DiscardPacket();
             return false;
         }
-        standby.IsPingDue &= writer.BytesWritten == ackBytes;
-        builder.CompletePacket(ref writer, ackEliciting: writer.BytesWritten > ackBytes);
+        var isAckEliciting = writer.BytesWritten > ackBytes;
+        if (isAckEliciting)
+            standby.IsPingDue = false;
+        builder.CompletePacket(ref writer, isAckEliciting);
         if (standby.Addresses.TryClearPaddingFlag())
             builder.PadTo(datagram, datagram.Length);
         var length = builder.Seal(now, datagram);
@@ -192,7 +204,7 @@ internal sealed partial class QuicConnectionCore
                 continue;
             if (path != _activePath)
                 HandlePathTimers(now, path);
-            if (!(now >= GetKeepAliveDeadline(multipath, path)))
+            if (GetKeepAliveDeadline(multipath, path) is not { } deadline || now < deadline)
                 continue;
             path.IdleSince = now;
             if (path == _activePath)

@@ -85,8 +85,8 @@ internal sealed partial class QuicConnectionCore
             case PacketType.OneRtt:
                 return HandleProtectedPacket(ref packet, EncryptionLevel.OneRtt);
             // Only clients may send tokens (RFC 9000 §17.2.2), and clients must pad Initial datagrams (§14.1).
-            case PacketType.Initial when IsClient
-                ? packet.Header.TokenRange.Length != 0 : packet.DatagramLength < PacketHeader.MinInitialDatagramSize:
+            case PacketType.Initial when IsClient && packet.Header.TokenRange.Length != 0:
+            case PacketType.Initial when !IsClient && packet.DatagramLength < PacketHeader.MinInitialDatagramSize:
                 Drop(packet, PacketDropReason.HeaderInvalid);
                 return false;
             case PacketType.Initial:
@@ -119,13 +119,13 @@ internal sealed partial class QuicConnectionCore
         switch (result)
         {
             case DecryptionResult.Decrypted when packet.Number > PacketNumber.MaxValue || PacketHeader.HasReservedBits(packet.Bytes[0]):
-                CloseWithError(packet.Now, QuicError.ProtocolViolation, 0, "reserved bits are set");
+                CloseWithError(packet.Now, QuicError.ProtocolViolation, frameType: 0, "reserved bits are set");
                 return true;
             case DecryptionResult.Decrypted:
                 OnPacketDecrypted(ref packet);
                 return true;
             case DecryptionResult.UpdateViolation:
-                CloseWithError(packet.Now, QuicError.KeyUpdateError, 0, OneRttKeys.ViolationReason);
+                CloseWithError(packet.Now, QuicError.KeyUpdateError, frameType: 0, OneRttKeys.ViolationReason);
                 return true;
             case DecryptionResult.NoKeys:
                 BufferEarlyPacket(packet);
@@ -137,7 +137,7 @@ internal sealed partial class QuicConnectionCore
                 Statistics.DecryptionFailures++;
                 Drop(packet, PacketDropReason.AuthenticationFailed);
                 if (result == DecryptionResult.IntegrityLimitReached)
-                    CloseWithError(packet.Now, QuicError.AeadLimitReached, 0, "integrity limit of the packet keys");
+                    CloseWithError(packet.Now, QuicError.AeadLimitReached, frameType: 0, "integrity limit of the packet keys");
                 return false;
         }
     }
@@ -146,7 +146,9 @@ internal sealed partial class QuicConnectionCore
     {
         var space = packet.Space;
         var isNewest = space.Received.Largest is not { } largest || packet.Number > largest;
-        if (!(packet.IsFromUnknownAddress && _multipath is not null && IsProbingPacket(packet)) && !packet.ArrivalPath.Addresses.ShouldProcess(packet, isNewest))
+        // A client drops packets from unknown addresses, except for the server's NAT traversal probes.
+        var isNatProbe = packet.IsFromUnknownAddress && _multipath is not null && IsProbingPacket(packet);
+        if (!isNatProbe && !packet.ArrivalPath.Addresses.ShouldProcess(packet, isNewest))
         {
             Drop(packet, PacketDropReason.UnexpectedPath);
             return;
@@ -167,7 +169,7 @@ internal sealed partial class QuicConnectionCore
         space.OnPacketReceived(packet.Now, packet.Number, packet.Size, packet.IsAckEliciting, packet.Ecn);
         if (space.Sent.AckOnlyCount > MaxUnconfirmedAcks)
         {
-            CloseWithError(packet.Now, QuicError.ProtocolViolation, 0, "nothing is acknowledged");
+            CloseWithError(packet.Now, QuicError.ProtocolViolation, frameType: 0, "nothing is acknowledged");
             return;
         }
         if (packet.Level == EncryptionLevel.OneRtt && isNewest && !packet.IsProbing)

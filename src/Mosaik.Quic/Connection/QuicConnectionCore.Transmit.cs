@@ -8,6 +8,7 @@ namespace Mosaik.Quic.Connection;
 
 // The send path: packs pending frames into encrypted datagrams (RFC 9000 §12–14). One ACK covers everything received since the last poll. A
 // batch is a run of datagrams (segments) that are passed to the socket together. All but the last have the same size.
+// Each poll returns the first of these that is due: a datagram for another path or address, an MTU probe, or a batch for the active path.
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>The maximum padding that is added to give a datagram the same size as the other datagrams in its batch.</summary>
@@ -38,7 +39,7 @@ internal sealed partial class QuicConnectionCore
             return true;
         if (_levels.TryRefreshKeys(now))
             return PollBatch(now, buffer, out transmit);
-        CloseWithError(now, QuicError.AeadLimitReached, 0, "confidentiality limit of the packet keys");
+        CloseWithError(now, QuicError.AeadLimitReached, frameType: 0, "confidentiality limit of the packet keys");
         return TryBuildCloseDatagram(now, buffer, out transmit);
     }
 
@@ -63,13 +64,12 @@ internal sealed partial class QuicConnectionCore
         transmit = default;
         var path = _addresses.Current;
         // DATAGRAM frames cannot be split, so always probe when they are enabled.
-        var shouldProbe = path.IsValidated
-            && ((Statistics.BytesSent >= PathMtuController.MinBytesBeforeProbing && _streams.HasPendingFrames) || _datagrams is { MaxLength: > 0 });
-        if (!_mtu.TryTakeProbe(now, shouldProbe, out var size, out var frame) || buffer.Length < size
-            || !_builder.TryBuildProbe(now, buffer[..size], RemoteIds.Current, frame, isOffPath: false))
-        {
+        bool IsBulkTransfer() => Statistics.BytesSent >= PathMtuController.MinBytesBeforeProbing && _streams.HasPendingFrames;
+        var shouldProbe = path.IsValidated && (IsBulkTransfer() || _datagrams is { MaxLength: > 0 });
+        if (!_mtu.TryTakeProbe(now, shouldProbe, out var size, out var frame) || buffer.Length < size)
             return false;
-        }
+        if (!_builder.TryBuildProbe(now, buffer[..size], RemoteIds.Current, frame, isOffPath: false))
+            return false;
         path.OnDatagramSent(size);
         transmit = new Transmit(path.Address, size, size, Ecn.NotEct);
         return true;
@@ -86,20 +86,18 @@ internal sealed partial class QuicConnectionCore
         _blockedByAmplification = false;
         _loss.IsEcnMarking = pacingBudget >= segmentSize && ShouldMarkEcn(segmentSize);
         var ecn = _loss.IsEcnMarking ? Ecn.Ect0 : Ecn.NotEct;
-        // ACK-only packets are not paced and do not consume the pacing budget (RFC 9002 §7.7).
+        // Congestion.BytesSent excludes ACK-only packets, so they do not consume the pacing budget (RFC 9002 §7.7).
         var bytesSentBefore = _loss.Congestion.BytesSent;
         var length = 0;
         var count = 0;
         while (count < Transmit.MaxSegments && limit - length >= segmentSize)
         {
-            var maxSize = segmentSize;
             if (_addresses.IsAmplificationLimited)
             {
                 _blockedByAmplification = true;
                 break;
             }
-            if (path.SendAllowance < segmentSize)
-                maxSize = (int)path.SendAllowance;
+            var maxSize = (int)Math.Min(segmentSize, path.SendAllowance);
             var isPacingLimited = pacingBudget - (_loss.Congestion.BytesSent - bytesSentBefore) < segmentSize;
             var canSendData = !isPacingLimited && _loss.Congestion.AvailableBytes >= segmentSize;
             var written = BuildDatagram(now, buffer.Slice(length, maxSize), canSendData);
@@ -114,7 +112,7 @@ internal sealed partial class QuicConnectionCore
             count++;
             path.OnDatagramSent(written);
             if (written < segmentSize)
-                break;
+                break; // only the last datagram of a batch may be shorter
         }
         _loss.IsEcnMarking = false;
         // This also rearms the probe timer if the path has been validated in the meantime.
@@ -159,15 +157,15 @@ internal sealed partial class QuicConnectionCore
         ackEliciting = false;
         var space = state.Space;
         var isApplication = state.Level == EncryptionLevel.OneRtt;
+        // After a probe timeout (PTO), an ack-eliciting packet must be sent regardless of the congestion window and the pacer.
         var isProbe = space.PendingProbeCount > 0;
         var shouldSendData = isProbe || (canSendData && (isApplication ? HasApplicationFrames : state.Crypto.HasPendingFrames));
         // Path validation frames bypass the congestion window, which may be full of packets sent to the old address.
         var hasPathFrames = isApplication && _addresses.HasPendingFrames;
-        if ((!shouldSendData && !hasPathFrames && !space.Acks.IsDue(now))
-            || !_builder.TryBeginPacket(datagram, state, RemoteIds.Current, out var payload))
-        {
+        if (!shouldSendData && !hasPathFrames && !space.Acks.IsDue(now))
             return false;
-        }
+        if (!_builder.TryBeginPacket(datagram, state, RemoteIds.Current, out var payload))
+            return false;
         if (state.Level == EncryptionLevel.Initial && _settings.TestOptions.MaxInitialFrameBytes is > 0 and int maxBytes)
             payload = payload[..Math.Min(payload.Length, maxBytes)];
         var writer = new FrameWriter(payload);

@@ -61,7 +61,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
         _idleTimer = new IdleTimer(settings, loss, now);
         var ids = new ConnectionIds(owner, this, IsClient ? handshake.OriginalDestination : ConnectionId.Empty);
         InitialLocalId = ids.InitialLocalId;
-        SetActivePath(AssemblePath(0, initialPath, loss, ids, _levels.ApplicationLevel));
+        SetActivePath(AssemblePath(id: 0, initialPath, loss, ids, _levels.ApplicationLevel));
         if (settings.DatagramQueueLength > 0)
             _datagrams = new DatagramExchange(settings.DatagramQueueLength, handshake, _activePath);
         _trace?.OnStarted(now, IsClient, path);
@@ -120,6 +120,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
 
     private bool IsAlive => State is ConnectionState.Handshaking or ConnectionState.Open;
 
+    /// <summary>The endpoint's own state for this connection.</summary>
     internal EndpointBookkeeping Bookkeeping;
 
     /// <summary>Connects to the peer that owns <paramref name="peerKey"/>, or to an address discovery server if the key is empty.</summary>
@@ -148,18 +149,11 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     }
 
     /// <summary>Creates a server connection for a client's first Initial, which the caller then passes to HandleDatagram.</summary>
-    /// <param name="settings">The endpoint's connection settings.</param>
-    /// <param name="owner">The endpoint.</param>
-    /// <param name="id">A number that is unique within the endpoint.</param>
-    /// <param name="now">The current time.</param>
-    /// <param name="path">Where the Initial came from.</param>
-    /// <param name="alpn">The accepted protocols, in order of preference.</param>
-    /// <param name="originalDestination">The destination id of the client's first Initial, before any Retry.</param>
-    /// <param name="initialKeys">The keys derived from the packet's destination id. The connection takes ownership.</param>
-    /// <param name="retrySource">
-    /// The source id of our Retry packet, if the Initial contains a Retry token. A non-null value means that the address is validated.
-    /// </param>
-    /// <param name="isAddressValidated">Whether a token from an earlier connection has validated the address.</param>
+    /// <remarks>
+    /// <paramref name="originalDestination"/> is the destination id of the client's first Initial, before any Retry. The connection takes
+    /// ownership of <paramref name="initialKeys"/>. The client's address is already validated if the Initial has a token from our Retry
+    /// packet, whose source id is <paramref name="retrySource"/>, or from an earlier connection (<paramref name="isAddressValidated"/>).
+    /// </remarks>
     public static QuicConnectionCore Accept(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
         IReadOnlyList<string> alpn, in ConnectionId originalDestination,

@@ -191,7 +191,7 @@ internal sealed class AesGcmIntrinsics : Aead
         ref var power = ref Unsafe.Add(ref MemoryMarshal.GetArrayDataReference(_powers), GroupBlocks + 1 - count);
         var sum = new ProductSum();
         var i = 0;
-        // The running hash is XORed into the first block.
+        // The running hash is XORed into the first block only, so both loops clear it after an iteration.
         if (Pclmulqdq.V256.IsSupported)
         {
             var pairs = new PairedProductSum();

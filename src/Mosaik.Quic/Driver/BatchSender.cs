@@ -43,7 +43,7 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
         {
             if (!core.PollTransmit(now, _buffer, out var transmit))
                 return BatchSendResult.Completed;
-            if (!TrySend(now, transmit, 0))
+            if (!TrySend(now, transmit, offset: 0))
                 return BatchSendResult.WouldBlock;
         }
 
@@ -67,11 +67,15 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
             switch (socket.Send(datagrams))
             {
                 case DatagramSendResult.WouldBlock:
-                    (_blockedBatch, _blockedOffset, _isBlocked) = (transmit, offset, true);
+                    _blockedBatch = transmit;
+                    _blockedOffset = offset;
+                    _isBlocked = true;
                     _retryAt = now + SendSchedulingPolicy.SendRetryDelay;
                     return false;
-                case DatagramSendResult.TooLarge
-                    when !core.OnDatagramsTooLarge(now, transmit.SegmentSize) && now >= _nextMtuWarningAt:
+                case DatagramSendResult.TooLarge:
+                    var canReduceSize = core.OnDatagramsTooLarge(now, transmit.SegmentSize);
+                    if (canReduceSize || now < _nextMtuWarningAt)
+                        break;
                     // The datagrams already have the minimum size (RFC 9000 §14), so there is no fallback.
                     Log.DatagramTooLarge(logger, transmit.Path.Remote, transmit.SegmentSize);
                     _nextMtuWarningAt = now + MtuWarningInterval;

@@ -3,7 +3,8 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Driver;
 
-// Path operations: migration, detection of an unresponsive path, and address discovery.
+// Path operations: migration, detection of an unresponsive path, and discovery of our public address. Each call posts an operation to the
+// endpoint's event loop (a turn is one run of that loop). The operation completes at once, or waits for an event of Core, the state machine.
 internal sealed partial class ConnectionDriver
 {
     private readonly List<WaitUnresponsiveOperation> _unresponsiveWaiters = [];
@@ -17,17 +18,15 @@ internal sealed partial class ConnectionDriver
     {
         if (!IsClient)
             throw new InvalidOperationException("Only the client side of a connection can migrate it to another path.");
-        return cancellationToken.IsCancellationRequested
-            ? ValueTask.FromCanceled<bool>(cancellationToken)
-            : Driver.Start(new MigrateOperation(this, remote), cancellationToken);
+        if (cancellationToken.IsCancellationRequested)
+            return ValueTask.FromCanceled<bool>(cancellationToken);
+        return Driver.Start(new MigrateOperation(this, remote), cancellationToken);
     }
 
     public ValueTask WaitUnresponsiveAsync(int minProbeTimeouts, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(minProbeTimeouts);
-        return cancellationToken.IsCancellationRequested
-            ? ValueTask.FromCanceled(cancellationToken)
-            : Driver.StartUntyped(new WaitUnresponsiveOperation(this, minProbeTimeouts), cancellationToken);
+        return Driver.StartUntyped(new WaitUnresponsiveOperation(this, minProbeTimeouts), cancellationToken);
     }
 
     /// <summary>Waits for the first report from an address discovery server. Supports only one caller.</summary>
@@ -80,7 +79,7 @@ internal sealed partial class ConnectionDriver
     {
         // A connection has a dedicated socket when TLS key logging is enabled. Keep using that socket after the migration.
         private readonly PathAddress _target = connection.Core.Path.DedicatedSocketId is var socketId and not 0
-            ? new PathAddress(remote, null, socketId)
+            ? new PathAddress(remote, local: null, socketId)
             : connection.Driver.SelectPath(remote);
 
         /// <summary>Completes the operation when the migration has ended or is superseded.</summary>

@@ -70,19 +70,11 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public ValueTask<QuicCloseInfo> WaitClosedAsync(CancellationToken cancellationToken) =>
         _closeCompletion.WaitAsync(cancellationToken);
 
-    public ValueTask<QuicStream> OpenStreamAsync(QuicStreamDirection direction, CancellationToken cancellationToken)
-    {
-        if (cancellationToken.IsCancellationRequested)
-            return ValueTask.FromCanceled<QuicStream>(cancellationToken);
-        return Driver.Start(new OpenOperation(this, direction), cancellationToken);
-    }
+    public ValueTask<QuicStream> OpenStreamAsync(QuicStreamDirection direction, CancellationToken cancellationToken) =>
+        Driver.Start(new OpenOperation(this, direction), cancellationToken);
 
-    public ValueTask<QuicStream> AcceptStreamAsync(QuicStreamDirection direction, CancellationToken cancellationToken)
-    {
-        if (cancellationToken.IsCancellationRequested)
-            return ValueTask.FromCanceled<QuicStream>(cancellationToken);
-        return Driver.Start(new AcceptOperation(this, direction), cancellationToken);
-    }
+    public ValueTask<QuicStream> AcceptStreamAsync(QuicStreamDirection direction, CancellationToken cancellationToken) =>
+        Driver.Start(new AcceptOperation(this, direction), cancellationToken);
 
     public void RaiseStreamLimit(QuicStreamDirection direction, int count) => Driver.EventLoop.Run(
         static state => state.Core.RaiseStreamLimit(state.IsBidirectional, (ulong)state.Count),
@@ -179,7 +171,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public void OnEndpointStopped(QuicException error)
     {
         if (ClosedError is null)
-            FailOperations(Core.CloseInfo ?? new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, 0, ""), error);
+            FailOperations(Core.CloseInfo ?? new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, Code: 0, Reason: ""), error);
         OnCloseSent();
     }
 

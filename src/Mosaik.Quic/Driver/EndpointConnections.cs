@@ -132,8 +132,10 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         Interlocked.Decrement(ref _queuedIcmpReportCount);
         foreach (var connection in _connections)
         {
-            if (connection is { Connection.PortUnreachableCallback: { } onPortUnreachable, Core.RemoteIds.Current: { IsEmpty: false } currentId }
-                && ConnectionId.TryRead(destination, currentId.Length, out var id) && id == currentId)
+            if (connection.Connection.PortUnreachableCallback is not { } onPortUnreachable)
+                continue;
+            var currentId = connection.Core.RemoteIds.Current;
+            if (!currentId.IsEmpty && ConnectionId.TryRead(destination, currentId.Length, out var id) && id == currentId)
                 onPortUnreachable();
         }
     }

@@ -16,6 +16,8 @@ namespace Mosaik.Quic.Driver;
 /// timer. <see cref="SendSchedulingPolicy"/> decides when and on which thread a turn runs.</para> <para>A <em>reader</em> is application code that
 /// awaits received data. No application code runs under the lock, because continuations are always deferred. The clock is read once per
 /// iteration.</para>
+/// <para>A <em>chain</em> (<see cref="ContinuationChain"/>) is a list of continuations that one thread runs in sequence instead of queuing
+/// them. <em>Node work</em> (<see cref="NodeWorkSlot"/>) is the library's own work, such as a turn, as opposed to application code.</para>
 /// </remarks>
 internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
 {
@@ -24,7 +26,7 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     private readonly EventLoopTimer _timer;
     private readonly SendSchedulingPolicy _policy = new();
     private readonly NodeWorkSlot _turnWorkItem = new();
-    private IDriverWorkItem? _remainingWork;
+    private IDriverWorkItem? _remainingWork; // posted work that was dequeued but did not fit into the time budget
     private int _isScheduled;
     private int _pendingReaderCount;
 
@@ -58,7 +60,7 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     private int ExpectedWriterCount =>
         Math.Max(Volatile.Read(ref _pendingReaderCount), ReferenceEquals(Scheduler, TaskScheduler.Default) ? NodeWorkSlot.WaitingCount : 0);
 
-    bool IChainableContinuation.IsNodeWork => true; // a turn is library code, not application code
+    bool IChainableContinuation.IsNodeWork => true;
 
     public bool TryEnter()
     {
@@ -73,7 +75,8 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     /// </summary>
     public bool TryEnterToWrite(int length)
     {
-        if (!(SendSchedulingPolicy.ShouldSpinToWrite(length) ? _lock.TryEnterWithSpin() : _lock.TryEnter()))
+        var hasEntered = SendSchedulingPolicy.ShouldSpinToWrite(length) ? _lock.TryEnterWithSpin() : _lock.TryEnter();
+        if (!hasEntered)
             return false;
         UpdateNow();
         return true;
@@ -97,7 +100,8 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
     public void LeaveAfterWrite(int length)
     {
         // If this thread is running a batch of Raft groups, append one turn to the batch, which sends all their messages together.
-        Leave(ContinuationChain.TryAppendToBatch(this) ? SendAction.None : _policy.DecideAfterWrite(Now, length, ExpectedWriterCount, _steps.HasWork));
+        var isTurnAppended = ContinuationChain.TryAppendToBatch(this);
+        Leave(isTurnAppended ? SendAction.None : _policy.DecideAfterWrite(Now, length, ExpectedWriterCount, _steps.HasWork));
         _policy.OnWriteFinished(_timer.Elapsed);
     }
 
@@ -111,8 +115,10 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
             return false;
         try
         {
-            var hasRunWork = _remainingWork is not null && RunQueue(TimeSpan.MaxValue);
-            if (RunQueue(TimeSpan.MaxValue) || hasRunWork)
+            // One RunQueue call runs either the remaining work or the newly posted work, so two calls may be needed.
+            var hasRunWork = _remainingWork is not null && RunQueue(deadline: TimeSpan.MaxValue);
+            hasRunWork |= RunQueue(deadline: TimeSpan.MaxValue);
+            if (hasRunWork)
                 UpdateNow();
         }
         catch (Exception e)
@@ -191,7 +197,6 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
         _lock.RequestTurn();
     }
 
-    /// <summary>Runs a turn as part of a chain: continuations that one thread runs in sequence instead of queuing them.</summary>
     void IChainableContinuation.Run()
     {
         ContinuationChain.HasRunBuiltInStep = true; // a receive thread allows library code more time than application code
@@ -281,6 +286,7 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
             _timer.Arm(Now, _steps.NextDeadline);
     }
 
+    /// <summary>Runs posted work until the deadline. Returns false if there was none.</summary>
     private bool RunQueue(TimeSpan deadline)
     {
         var work = _remainingWork ?? _lock.TakePostedWork();

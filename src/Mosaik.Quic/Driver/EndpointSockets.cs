@@ -38,9 +38,7 @@ internal sealed class EndpointSockets
     private readonly Dictionary<int, EndpointSocket> _dedicatedSockets = [];
     private int _lastDedicatedId;
     private bool _hasLoggedLimit;
-    private TimeSpan? _reopenAt;
 
-    /// <summary>Opens the sockets of the endpoint.</summary>
     /// <exception cref="SocketException">A socket cannot be bound.</exception>
     public EndpointSockets(QuicEndpointDriver driver, QuicOptions options, bool isKeyLogging, ILogger logger)
     {
@@ -67,7 +65,7 @@ internal sealed class EndpointSockets
     public SideSockets SideSockets { get; } = new();
 
     /// <summary>When <see cref="Reopen"/> must be called; null if no socket needs to be replaced.</summary>
-    public TimeSpan? ReopenAt => _reopenAt;
+    public TimeSpan? ReopenAt { get; private set; }
 
     public void Start()
     {
@@ -81,10 +79,11 @@ internal sealed class EndpointSockets
     /// </summary>
     public IDatagramSocket? FindSocket(in PathAddress path)
     {
-        if (path.DedicatedSocketId == 0 && SideSockets.Find(path.Remote) is { } sideSocket)
+        var isShared = path.DedicatedSocketId == 0;
+        if (isShared && SideSockets.Find(path.Remote) is { } sideSocket)
             return sideSocket;
-        var entry = path.DedicatedSocketId == 0 ? _sharedSockets[path.SharedSocketId - 1] : _dedicatedSockets.GetValueOrDefault(path.DedicatedSocketId);
-        return entry?.Failure is null ? entry?.Socket : null;
+        var entry = isShared ? _sharedSockets[path.SharedSocketId - 1] : _dedicatedSockets.GetValueOrDefault(path.DedicatedSocketId);
+        return entry is { Failure: null } ? entry.Socket : null;
     }
 
     /// <summary>
@@ -114,7 +113,7 @@ internal sealed class EndpointSockets
         var entry = new EndpointSocket(_driver, OpenDedicated(path, remote), dedicatedSocketId: ++_lastDedicatedId);
         _dedicatedSockets.Add(_lastDedicatedId, entry);
         entry.Socket.Start(entry);
-        return new PathAddress(remote, null, _lastDedicatedId);
+        return new PathAddress(remote, local: null, _lastDedicatedId);
     }
 
     /// <summary>Opens a side socket for <paramref name="remote"/>. Failures are only logged.</summary>
@@ -161,17 +160,13 @@ internal sealed class EndpointSockets
         if (entry.ReopenDeadline is null || now - entry.OpenedAt >= ReopenTimeout)
         {
             entry.ReopenDeadline = now + ReopenTimeout;
-            _reopenAt = now;
-        }
-        else if (now < entry.ReopenDeadline)
-        {
-            _reopenAt = now + ReopenInterval;
-        }
-        else
-        {
-            return false;
+            ReopenAt = now;
+            return true;
         }
 
+        if (now >= entry.ReopenDeadline)
+            return false;
+        ReopenAt = now + ReopenInterval;
         return true;
     }
 
@@ -181,7 +176,8 @@ internal sealed class EndpointSockets
     /// <returns>Whether any socket was replaced.</returns>
     public bool Reopen(TimeSpan now, out (EndpointSocket Socket, string Why)? lostSocket)
     {
-        (_reopenAt, lostSocket) = (null, null);
+        ReopenAt = null;
+        lostSocket = null;
         var anyReplaced = false;
         for (var i = 0; i < _sharedSockets.Length; i++)
         {
@@ -191,13 +187,14 @@ internal sealed class EndpointSockets
             EndpointSocket entry;
             try
             {
-                entry = new EndpointSocket(_driver, Open(oldEntry.LocalEndPoint, _logger), oldEntry.SharedSocketId) { OpenedAt = now, ReopenDeadline = oldEntry.ReopenDeadline };
+                var socket = Open(oldEntry.LocalEndPoint, _logger);
+                entry = new EndpointSocket(_driver, socket, oldEntry.SharedSocketId) { OpenedAt = now, ReopenDeadline = oldEntry.ReopenDeadline };
             }
             catch (Exception e) // a factory may throw anything
             {
                 if (now < oldEntry.ReopenDeadline)
                 {
-                    _reopenAt = now + ReopenInterval;
+                    ReopenAt = now + ReopenInterval;
                     continue;
                 }
 

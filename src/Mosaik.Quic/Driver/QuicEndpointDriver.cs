@@ -212,7 +212,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         socket.LastReceivedAt = Now;
         var path = new PathAddress(datagrams.Remote, datagrams.LocalAddress, socket.DedicatedSocketId) { SharedSocketId = socket.SharedSocketId };
         QuicConnectionCore? connection = null;
-        var segmentSize = datagrams.SegmentSize is > 0 and var size && size < datagrams.Length ? size : datagrams.Length;
+        var segmentSize = datagrams.SegmentSize > 0 ? Math.Min(datagrams.SegmentSize, datagrams.Length) : datagrams.Length;
         try
         {
             for (var offset = 0; offset < datagrams.Length; offset += segmentSize)
@@ -252,8 +252,9 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         var result = _sender.Send(Now, maxBatches);
         if (result != BatchSendResult.WouldBlock)
             Connections.CompletePendingCloses();
-        if (!_pendingCloses.IsEmpty
-            && (result == BatchSendResult.Completed || (result == BatchSendResult.WouldBlock && Now >= _closeDeadline)))
+        // A closing endpoint stops when its close packets are sent, or when a blocked socket has delayed them for too long.
+        var isDoneSending = result == BatchSendResult.Completed || (result == BatchSendResult.WouldBlock && Now >= _closeDeadline);
+        if (!_pendingCloses.IsEmpty && isDoneSending)
             Stop();
         return result == BatchSendResult.LimitReached;
     }
@@ -336,7 +337,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         _core.AcceptedAlpn = [];
         Connections.FailPendingAccepts(ClosedError);
         foreach (var core in _core.Connections)
-            core.Close(Now, 0, "");
+            core.Close(Now, code: 0, reason: "");
         EventLoop.RequestTurn();
     }
 

@@ -53,7 +53,8 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     /// Whether <paramref name="address"/> has our public IP address but a different port. The public address is the first entry in the
     /// local address list.
     /// </summary>
-    public bool IsBehindSameNat(IPEndPoint address) => _localAddresses is [var publicAddress, _, ..] && publicAddress.Address.Equals(address.Address) && publicAddress.Port != address.Port;
+    public bool IsBehindSameNat(IPEndPoint address) =>
+        _localAddresses is [var publicAddress, _, ..] && publicAddress.Address.Equals(address.Address) && publicAddress.Port != address.Port;
 
     /// <summary>Starts a client's next REACH_OUT round and discards the previous round.</summary>
     public void BeginRound()
@@ -151,11 +152,10 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     {
         const byte FirstMulticastOctet = 224;
         var bytes = target.Address.GetAddressBytes();
-        if (target.Port == 0 || target.Address.Equals(IPAddress.IPv6Any) || target.Address.IsIPv6Multicast || target.Address.IsIPv6LinkLocal
-            || bytes is [0 or >= FirstMulticastOctet, _, _, _])
-        {
+        var isUnusableIPv4 = bytes is [0 or >= FirstMulticastOctet, _, _, _];
+        var isUnusableIPv6 = target.Address.Equals(IPAddress.IPv6Any) || target.Address.IsIPv6Multicast || target.Address.IsIPv6LinkLocal;
+        if (target.Port == 0 || isUnusableIPv4 || isUnusableIPv6)
             return false;
-        }
         return !IPAddress.IsLoopback(target.Address) || _localAddresses.Any(static local => IPAddress.IsLoopback(local.Address));
     }
 

@@ -6,10 +6,12 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection.Multipath;
 
 /// <summary>
-/// The multipath policy: opens and abandons paths and selects the active path (docs/protocol/paths.md). Created only if both sides
-/// negotiated multipath.
+/// The multipath policy: opens and abandons paths and selects the active path (docs/protocol/paths.md). A multipath connection starts on a
+/// relayed path, and this class moves it to a direct path when hole punching finds one.
 /// </summary>
 /// <remarks>
+/// <para>A path is <em>validated</em> once its address has answered a challenge. It is <em>suspect</em> from a sign of failure until the
+/// peer acknowledges a newer packet. A <em>healthy</em> path is validated and not suspect.</para>
 /// <para>The active path carries all data. The other paths are on standby and carry only responses and keep-alives. Each side selects its
 /// own active path. To prevent a feedback loop, PATH_STATUS frames report only local observations and never echo the peer's status.</para>
 /// <para>Only the client opens paths, and only to addresses that answered a probe. The client also decides which paths to keep, because two
@@ -28,10 +30,7 @@ internal sealed class PathManager(
     bool isClient, PathTable table, PathProbeScheduler scheduler, Func<IPEndPoint, bool> isRelayed,
     Func<PathSlot, PathAddress, ConnectionPath> createPath, ConnectionEventQueue events)
 {
-    /// <summary>
-    /// The number of consecutive loss recovery timeouts (PTO, RFC 9002 §6.2) after which a path is marked as suspect (possibly failed). A
-    /// single timeout usually indicates only packet loss.
-    /// </summary>
+    /// <summary>This many consecutive PTOs (RFC 9002 §6.2) make a path suspect. A single PTO usually indicates only packet loss.</summary>
     public const int SuspectProbeTimeouts = 2;
 
     /// <summary>A client abandons a path that has been suspect for this long, if another path is healthy.</summary>
@@ -77,8 +76,12 @@ internal sealed class PathManager(
     /// Returns the path for a destination id, or null if the packet must be dropped. For an unused path id, a server gets a provisional
     /// path, which <see cref="OnPacket"/> opens once the packet is authenticated.
     /// </summary>
-    public ConnectionPath? FindPath(in ConnectionId destination, in PathAddress from) =>
-        table.Find(destination) is not { } slot ? null : slot.IsUnused && !isClient ? createPath(slot, from) : slot.Path;
+    public ConnectionPath? FindPath(in ConnectionId destination, in PathAddress from)
+    {
+        if (table.Find(destination) is not { } slot)
+            return null;
+        return slot.IsUnused && !isClient ? createPath(slot, from) : slot.Path;
+    }
 
     /// <summary>Records that an authenticated packet arrived on <paramref name="path"/>.</summary>
     public void OnPacket(TimeSpan now, ConnectionPath path)
@@ -182,7 +185,7 @@ internal sealed class PathManager(
         }
         if (isClient)
             scheduler.StartRoundIfDue(now, lacksDirectPath: !hasDirect);
-        if (scheduler.MigrationTarget is { } to && (selectedPath.Addresses.Current.Address == to || !(scheduler.Prober.IsProbing(to) || FindSlot(to) is { Path.IsValidated: false })))
+        if (scheduler.MigrationTarget is { } to && (selectedPath.Addresses.Current.Address == to || !IsProbingOrValidating(to)))
         {
             scheduler.EndMigration();
             events.Raise(ConnectionEventKind.MigrationEnded);
@@ -238,7 +241,7 @@ internal sealed class PathManager(
             if (isRequested && existingPath.IsValidated)
                 AbandonAllExcept(existingSlot);
         }
-        else if ((isRequested || !(HasHealthyPath(directOnly: true) || HasUnvalidatedPath())) && table.NextUnusedSlot is { } slot)
+        else if ((isRequested || NeedsDirectPath()) && table.NextUnusedSlot is { } slot)
         {
             var path = createPath(slot, address);
             path.IdleSince = now;
@@ -262,14 +265,22 @@ internal sealed class PathManager(
         if (path.Loss.ProbeTimeoutCount >= SuspectProbeTimeouts && path.SuspectSince is null)
             path.MarkSuspect(now);
         var address = path.Addresses.Current;
-        // A path becomes validated, permanently, when its address first passes validation.
-        if (!path.IsValidated && address.IsValidated && !(isClient && (address.IsValidating || address.ValidationFailed)))
+        // A client's new address counts as validated from the start, so the client must also wait for the answer to its challenge.
+        var isChallengeUnanswered = isClient && (address.IsValidating || address.ValidationFailed);
+        if (!path.IsValidated && address.IsValidated && !isChallengeUnanswered)
             OnValidated(slot, path);
-        else if (isClient && (path.IsValidated ? now - path.SuspectSince >= SuspectTimeout && HasHealthyPath() : address.ValidationFailed && HasOtherPath(slot)))
+        else if (isClient && ShouldClientAbandon(now, slot, path))
             slot.Abandon(PathSlot.UnstableCode);
-        else if (!isClient && path is { IsValidated: true, IsHealthy: false } && now - path.LastReceivedAt >= SilenceTimeout && !IsRelayed(path) && HasOtherPath(slot))
+        else if (!isClient && IsSilentDirectPath(now, path) && HasOtherPath(slot))
             AbandonSilentPath(now, slot);
     }
+
+    private bool ShouldClientAbandon(TimeSpan now, PathSlot slot, ConnectionPath path) => path.IsValidated
+        ? path.SuspectSince is { } suspectSince && now - suspectSince >= SuspectTimeout && HasHealthyPath()
+        : path.Addresses.Current.ValidationFailed && HasOtherPath(slot);
+
+    private bool IsSilentDirectPath(TimeSpan now, ConnectionPath path) =>
+        path is { IsValidated: true, IsHealthy: false } && now - path.LastReceivedAt >= SilenceTimeout && !IsRelayed(path);
 
     /// <summary>
     /// Abandons a path that receives nothing, and probes the other paths immediately. They may be suspect only because their ACKs were sent
@@ -303,14 +314,16 @@ internal sealed class PathManager(
         var isDirect = !IsRelayed(retainedSlot.Path!);  // the slot is open
         foreach (var slot in table.Slots)
         {
-            if (slot != retainedSlot && slot.Path is { } path && !(isDirect && IsRelayed(path)) && path.Addresses.Current.Address != scheduler.MigrationTarget)
+            if (slot != retainedSlot && slot.Path is { } path
+                && !(isDirect && IsRelayed(path))
+                && path.Addresses.Current.Address != scheduler.MigrationTarget)
                 slot.Abandon(PathSlot.NotNeededCode);
         }
     }
 
     /// <summary>
     /// Returns the best path. The criteria, by descending weight: not abandoned by the peer, healthy, validated, not marked as a backup by
-    /// the peer, direct, and already active.
+    /// the peer, direct, and already active. Each criterion is one bit of the rank, so it outweighs all later criteria together.
     /// </summary>
     private ConnectionPath SelectActivePath(ConnectionPath activePath)
     {
@@ -327,11 +340,18 @@ internal sealed class PathManager(
                 (best, bestRank) = (slot, rank);
         }
         var selectedPath = best!.Path!;   // the last path that can send is never abandoned
-        // Retransmit the old path's in-flight data only if that path is failing; otherwise the data will still arrive.
-        if (selectedPath != activePath && table.Find(activePath.Id) is { Path: not null } previous && (!activePath.IsHealthy || (previous.IsPeerBackup && !IsRelayed(activePath))))
+        if (selectedPath == activePath || table.Find(activePath.Id) is not { Path: not null } previous)
+            return selectedPath;
+        // Retransmit the old path's in-flight data only if that path is failing; otherwise the data will still arrive. The peer reports a
+        // failing direct path by marking it as a backup.
+        if (!activePath.IsHealthy || (previous.IsPeerBackup && !IsRelayed(activePath)))
             activePath.Loss.RetransmitAll();
         return selectedPath;
     }
+
+    private bool NeedsDirectPath() => !HasHealthyPath(directOnly: true) && !HasUnvalidatedPath();
+
+    private bool IsProbingOrValidating(in PathAddress to) => scheduler.Prober.IsProbing(to) || FindSlot(to) is { Path.IsValidated: false };
 
     private bool IsRelayed(ConnectionPath path) => isRelayed(path.Addresses.Current.Address.Remote);
 

@@ -52,7 +52,8 @@ internal sealed class PathSlot(uint pathId, ConnectionIds connectionIds)
     {
         if (isBackup == _isBackup)
             return;
-        (_isBackup, _mustSendStatus) = (isBackup, true);
+        _isBackup = isBackup;
+        _mustSendStatus = true;
         _statusSequenceNumber++;
     }
 
@@ -61,7 +62,8 @@ internal sealed class PathSlot(uint pathId, ConnectionIds connectionIds)
     {
         if (sequenceNumber <= _peerStatusSequenceNumber)
             return;
-        (_peerStatusSequenceNumber, IsPeerBackup) = (sequenceNumber, isBackup);
+        _peerStatusSequenceNumber = sequenceNumber;
+        IsPeerBackup = isBackup;
         // Test the path now. The peer may have detected a failure that we would otherwise notice only at the next keep-alive.
         Path?.IsPingDue |= isBackup;
     }
@@ -69,7 +71,8 @@ internal sealed class PathSlot(uint pathId, ConnectionIds connectionIds)
     /// <summary>Stops using the path and retransmits its in-flight frames on another path.</summary>
     public void Abandon(ulong code)
     {
-        (_abandonCode, _mustSendAbandon) = (code, true);
+        _abandonCode = code;
+        _mustSendAbandon = true;
         Path?.Loss.RetransmitAll();
         Release();
         Path = null;

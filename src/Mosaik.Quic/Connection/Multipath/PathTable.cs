@@ -79,14 +79,18 @@ internal sealed class PathTable
         for (var i = _slots.Count - 1; i >= 0; i--)
         {
             var slot = _slots[i];
+            if (!slot.IsClosed)
+                continue;
             // Wait first, because a late packet with a retired connection id would trigger a stateless reset.
-            if (!slot.IsClosed || now < (slot.RemoveAt ??= now + drainTime))
+            slot.RemoveAt ??= now + drainTime;
+            if (now < slot.RemoveAt)
                 continue;
             slot.Ids.RetireAll();
             _slots.RemoveAt(i);
             if (_localMaxPathId == uint.MaxValue)
                 continue;
-            _slots.Add(new PathSlot(++_localMaxPathId, _firstPathIds.CreateForPath(_localMaxPathId)));
+            _localMaxPathId++;
+            _slots.Add(new PathSlot(_localMaxPathId, _firstPathIds.CreateForPath(_localMaxPathId)));
             _mustSendMaxPathId = true;
             IssueConnectionIds();
         }
