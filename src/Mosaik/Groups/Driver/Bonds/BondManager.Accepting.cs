@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 
 // The accepting side of the handshake that creates a bond (a connection between two group members; docs/protocol/groups.md#handshake).
 // The initiator needs valid tickets (credentials) and a proof that it knows the group key. A .NET node also sends an extension block, which
-// must show that its release can read the group's log: the same serialized types, and a sufficient feature level (state machine version).
+// must show that its release can read the group's log: compatible serialized types, and a sufficient feature level (state machine version).
 internal sealed partial class BondManager
 {
     /// <summary>Validates an incoming handshake. It runs outside the group's loop.</summary>
