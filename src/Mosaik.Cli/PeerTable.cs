@@ -22,7 +22,8 @@ internal sealed class PeerTable(LocalNode localNode, NetworkOverview overview)
     public string FormatTable(IEnumerable<PeerInfo> peers)
     {
         var table = new TextTable(("ID", 0), ("NAME", 0), ("TAGS", 0), ("STREAMS", 0), ("GROUPS", 0), ("RTT", 0), ("AGE", 0), ("ADDRESS", 0), ("PATH", 0));
-        var (streams, groups) = (overview.Streams.ToDictionary(static s => s.Id, static s => s.Name), overview.Groups.ToDictionary(static g => g.Id, static g => g.Name));
+        var streamNames = overview.Streams.ToDictionary(static s => s.Id, static s => s.Name);
+        var groupNames = overview.Groups.ToDictionary(static g => g.Id, static g => g.Name);
         foreach (var peer in peers)
         {
             var node = _nodes.GetValueOrDefault(peer.Id);
@@ -30,8 +31,8 @@ internal sealed class PeerTable(LocalNode localNode, NetworkOverview overview)
                 peer.Id.ToString("S"),
                 FindName(peer.Id) ?? "-",
                 Abbreviate(node?.Tags.Select(static t => t.Name) ?? peer.Tags.Select(static t => t.ToString("S"))),
-                Abbreviate(peer.Streams.Select(s => streams.GetValueOrDefault(s) ?? s.ToString("S"))),
-                Abbreviate(peer.Groups.Select(g => groups.GetValueOrDefault(g) ?? g.ToString("S"))),
+                Abbreviate(peer.Streams.Select(s => streamNames.GetValueOrDefault(s) ?? s.ToString("S"))),
+                Abbreviate(peer.Groups.Select(g => groupNames.GetValueOrDefault(g) ?? g.ToString("S"))),
                 GetRtt(peer) is { } rtt ? DurationText.Format(rtt) : "-",
                 DurationText.Format(GetAge(peer)),
                 peer.Address.EndPoints.FirstOrDefault()?.ToString() ?? "-",
@@ -72,12 +73,13 @@ internal sealed class PeerTable(LocalNode localNode, NetworkOverview overview)
     {
         const int maxNames = 3;
         var allNames = names.ToList();
+        if (allNames.Count == 0)
+            return "-";
         var text = string.Join(",", allNames.Take(maxNames));
-        return allNames.Count == 0 ? "-"
-            : allNames.Count > maxNames ? text + string.Create(CultureInfo.InvariantCulture, $",+{allNames.Count - maxNames}")
-            : text;
+        return allNames.Count > maxNames ? text + string.Create(CultureInfo.InvariantCulture, $",+{allNames.Count - maxNames}") : text;
     }
 
+    // For a node without a name, GetNodeName returns the short id (format "S").
     private string? FindName(PeerId peer) => overview.GetNodeName(peer) is var name && name != peer.ToString("S") ? name : null;
 
     private (DateTimeOffset Since, OutageReason Why)? FindOutage(PeerId peer) => _nodes.GetValueOrDefault(peer)?.Outage;

@@ -30,7 +30,11 @@ internal static class Program
     {
         var parseResult = Root.Parse(args, ParserSettings);
         if (parseResult.UnmatchedTokens.Intersect(WindowsHelpSwitches, StringComparer.Ordinal).Any())
-            parseResult = Root.Parse(args = [.. args.Select(static argument => WindowsHelpSwitches.Contains(argument) ? "--help" : argument)], ParserSettings);
+        {
+            args = [.. args.Select(static argument => WindowsHelpSwitches.Contains(argument) ? "--help" : argument)];
+            parseResult = Root.Parse(args, ParserSettings);
+        }
+
         string[] commandPath = [.. GetCommandPath(parseResult.CommandResult.Command)];
         try
         {

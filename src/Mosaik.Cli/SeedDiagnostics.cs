@@ -24,9 +24,10 @@ internal static class SeedDiagnostics
         var reasons = await Task.WhenAll(options.Peers.Select(peer => PeerSetting.ParseDnsHost(peer) is { } host
             ? ProbeDnsNameAsync(context.Network, peer, host, cancellation)
             : ProbePeerAsync(context.Network, peer, cancellation)));
-        var details = reasons.Length > 0 ? $": {string.Join("; ", reasons)}"
-            : options.Mdns || options.DhtNodes.Count > 0 ? "; increase --wait, or give a seed node with --peer"
+        var advice = options.Mdns || options.DhtNodes.Count > 0
+            ? "; increase --wait, or give a seed node with --peer"
             : "; give a seed node with --peer, or search the local network with --mdns";
+        var details = reasons.Length > 0 ? $": {string.Join("; ", reasons)}" : advice;
         return new ToolException($"no peer was found within {DurationText.Format(waitTime)}{details}");
     }
 

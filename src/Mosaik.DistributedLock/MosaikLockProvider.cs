@@ -13,8 +13,7 @@ namespace Mosaik.DistributedLock;
 
 /// <summary>
 /// Provides distributed locks, semaphores and reader-writer locks that are replicated among the nodes of a network.
-/// With dependency injection, register it
-/// with <c>AddMosaikLocks()</c>.
+/// With dependency injection, register it with <c>AddMosaikLocks()</c>.
 /// </summary>
 /// <remarks>
 /// This class is thread-safe. Providers on the same node with the same <see cref="MosaikLockOptions.Name"/> share one replica of the lock
@@ -24,6 +23,7 @@ namespace Mosaik.DistributedLock;
 public sealed class MosaikLockProvider
     : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider, IAsyncDisposable, IDisposable
 {
+    // PartitionHazard completes the error message "both sides of a network partition could ...".
     private static readonly DataType LockDataType = new("lock-group") { PartitionHazard = "grant the same lock", UsesLeaderTimestamps = true };
 
     private readonly ServiceRegistry _services;
@@ -35,9 +35,7 @@ public sealed class MosaikLockProvider
     /// <param name="network">The node.</param>
     /// <param name="options">The options, or null for the defaults.</param>
     /// <param name="logger">The logger for events such as lost locks, or null to disable logging.</param>
-    /// <exception cref="MosaikConfigurationException">
-    /// An option is invalid, or <c>Replicas</c> is not configured.
-    /// </exception>
+    /// <exception cref="MosaikConfigurationException">An option is invalid, or <c>Replicas</c> is not configured.</exception>
     public MosaikLockProvider(Network network, MosaikLockOptions? options = null, ILogger<MosaikLockProvider>? logger = null)
     {
         ArgumentNullException.ThrowIfNull(network);
@@ -46,9 +44,11 @@ public sealed class MosaikLockProvider
             throw CreateOptionError(nameof(options.Lease), "must be between one second and one day");
         if (string.IsNullOrEmpty(options.Name))
             throw CreateOptionError(nameof(options.Name), "must not be empty");
-        var groupOptions = LockDataType.CreateGroupOptions(options.Name, options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions, network.Groups.DefaultSafety);
+        var replication = options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions;
+        var groupOptions = LockDataType.CreateGroupOptions(options.Name, replication, network.Groups.DefaultSafety);
         var definition = new ServiceDefinition(LockDataType, (StoreId)UniqueId.From("mosaik.net/locks").Derive(options.Name), [], []);
         _services = network.Services;
+        // The first provider of a name creates the shared instance. Later providers reuse it, and only check that their lease matches.
         _instance = _services.Open(definition, groupOptions, Create, existingInstance => OptionCheck.Require(
             existingInstance.Driver.LeaseDuration == options.Lease, nameof(options.Lease), "must be the same for all lock providers of one name on a node"));
         _driver = _instance.Driver;

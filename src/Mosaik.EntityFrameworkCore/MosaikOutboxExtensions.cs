@@ -53,8 +53,9 @@ public static class MosaikOutboxExtensions
     {
         ArgumentNullException.ThrowIfNull(context);
         ArgumentNullException.ThrowIfNull(queue);
-        var writer = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>()?.Interceptors?.OfType<OutboxWriter>()
-            .FirstOrDefault(candidate => candidate.ForwardsTo(queue.Driver)) ?? throw new InvalidOperationException(
+        var interceptors = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>()?.Interceptors;
+        var writer = interceptors?.OfType<OutboxWriter>().FirstOrDefault(candidate => candidate.ForwardsTo(queue.Driver))
+            ?? throw new InvalidOperationException(
                 $"Nothing would forward this job to the work queue \"{queue.Name}\". Call AddOutbox<{context.GetType().Name}>() on the queue's node, "
                 + "and create the context with the DbContextOptions from dependency injection.");
         writer.Add(context, queue.Driver, queue.EncodeJob(value, options));

@@ -10,6 +10,7 @@ using ZiggyCreatures.Caching.Fusion.Backplane;
 namespace Mosaik.FusionCache;
 
 /// <summary>The backplane of one FusionCache. It broadcasts messages in FusionCache's own format.</summary>
+/// <remarks>A gap means that messages were missed or could not be handled. Any entry may then be stale, so the whole cache is expired.</remarks>
 internal sealed partial class MosaikBackplane(Network network, TimeProvider time, ILogger logger) : IFusionCacheBackplane, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan MaxExpirationDelay = TimeSpan.FromSeconds(5);
@@ -27,10 +28,12 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         lock (_lock)
         {
             Unsubscribe();
-            var subscription = new Subscription(
-                network.Streams.Broadcast<byte[]>($"fusion-cache/1/{options.ChannelName}", new BroadcastOptions { Format = DatumFormat.Postcard }), options);
+            var broadcastOptions = new BroadcastOptions { Format = DatumFormat.Postcard };
+            var subscription = new Subscription(network.Streams.Broadcast<byte[]>($"fusion-cache/1/{options.ChannelName}", broadcastOptions), options);
             _completion = Task.WhenAll(
-                _completion, TaskScheduler.Default.StartApplicationCode(() => ListenAsync(subscription)), TaskScheduler.Default.StartApplicationCode(() => ExpireAfterGapsAsync(subscription)));
+                _completion,
+                TaskScheduler.Default.StartApplicationCode(() => ListenAsync(subscription)),
+                TaskScheduler.Default.StartApplicationCode(() => ExpireAfterGapsAsync(subscription)));
             _subscription = subscription;
         }
 
@@ -84,8 +87,10 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         {
             await foreach (var message in subscription.Channel.WithCancellation(CancellationToken.None).ConfigureAwait(false))
             {
-                if (message.IsGap || Parse(subscription, message.Datum) is not { } backplaneMessage
-                    || !await handlers.TryStartAsync(backplaneMessage.CacheKey ?? "", () => HandleAsync(subscription, message.From, backplaneMessage)).ConfigureAwait(false))
+                var parsed = message.IsGap ? null : Parse(subscription, message.Datum);
+                var isHandlerStarted = parsed is not null
+                    && await handlers.TryStartAsync(parsed.CacheKey ?? "", () => HandleAsync(subscription, message.From, parsed)).ConfigureAwait(false);
+                if (!isHandlerStarted)
                     subscription.OnMessagesMissed(message.From);
             }
         }
@@ -130,7 +135,9 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     /// </summary>
     private async Task ExpireAfterGapsAsync(Subscription subscription)
     {
-        var (delay, delayTimer, stoppingToken) = (MaxExpirationDelay * (network.Local.Id.AsSpan()[0] / 256.0), new Signal(timeProvider: time), subscription.Stopping.Token);
+        var delay = MaxExpirationDelay * (network.Local.Id.AsSpan()[0] / 256.0);
+        var delayTimer = new Signal(timeProvider: time); // never set, so each wait lasts for its whole timeout
+        var stoppingToken = subscription.Stopping.Token;
         var localOnlyOptions = new FusionCacheEntryOptions(TimeSpan.FromDays(10)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
         while (!stoppingToken.IsCancellationRequested)
         {

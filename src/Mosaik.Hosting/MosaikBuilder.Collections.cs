@@ -10,9 +10,7 @@ public sealed partial class MosaikBuilder
 {
     /// <summary>Adds a replicated map, injected as <see cref="Map{TKey, TValue}"/>.</summary>
     /// <param name="name">The collection's name, which must be the same on all nodes.</param>
-    /// <param name="configure">
-    /// Changes the options read from <c>Mosaik:Collections:NAME</c>. Null leaves them unchanged.
-    /// </param>
+    /// <param name="configure">Changes the options read from <c>Mosaik:Collections:NAME</c>. Null leaves them unchanged.</param>
     /// <typeparam name="TKey">The type of the keys.</typeparam>
     /// <typeparam name="TValue">The type of the values.</typeparam>
     /// <returns>This builder.</returns>
@@ -93,7 +91,8 @@ public sealed partial class MosaikBuilder
         options = Bind(starter, section, options, "IgnoreLateWrites");
         options = configure?.Invoke(options) ?? options;
 
-        // Live settings default to Postcard even under the strict policy of AddMosaikCluster. Their writer must use the same format.
+        // A map that holds live settings (replicated configuration) is read as Postcard, even though AddMosaikCluster (IsStrict) defaults to
+        // JSON. An application that opens the same map to write settings must use the same format.
         if (options.Format is null && starter.Options is { Policy.IsStrict: true } && LiveSettings.FindAll(starter.Services).Any(settings => settings.Name == name))
             options = options with { Format = DatumFormat.Postcard };
         if (options.Migration?.Source.Name is not { } source)

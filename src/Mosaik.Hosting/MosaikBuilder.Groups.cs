@@ -18,9 +18,7 @@ public sealed partial class MosaikBuilder
     /// The name that identifies the group in this application, in the configuration and in <c>mosaik top</c>. The name affects the group id
     /// only if no group key is specified.
     /// </param>
-    /// <param name="machine">
-    /// Creates the state machine in its initial state. It is called again whenever the state is rebuilt.
-    /// </param>
+    /// <param name="machine">Creates the state machine in its initial state. It is called again whenever the state is rebuilt.</param>
     /// <param name="configure">Changes the options read from the configuration. Null leaves them unchanged.</param>
     /// <param name="key">
     /// The group key to use if the configuration has none. Optional if the network key (<c>Mosaik:Key</c>) is set; the group key is then
@@ -37,7 +35,8 @@ public sealed partial class MosaikBuilder
         GroupKey? key = null) => Add(
             "group",
             name,
-            starter => starter.Network.Groups.Join(options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key), machineFactory: () => machine(starter.Services)),
+            starter => starter.Network.Groups.Join(
+                options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key), machineFactory: () => machine(starter.Services)),
             WithLeadership);
 
     /// <summary>
@@ -56,7 +55,8 @@ public sealed partial class MosaikBuilder
         GroupKey? key = null) => Add(
             "group",
             name,
-            starter => starter.Network.Groups.Join(options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key), machineFactory: () => machine(starter.Services)),
+            starter => starter.Network.Groups.Join(
+                options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key), machineFactory: () => machine(starter.Services)),
             WithLeadership);
 
     /// <summary>
@@ -96,7 +96,8 @@ public sealed partial class MosaikBuilder
     private static GroupOptions ReadGroupOptions(NodeStarter starter, string name, Func<GroupOptions, GroupOptions>? configure)
     {
         var section = GetGroupSection(starter, name);
-        var options = Bind(starter, section, new GroupOptions { Name = RecentNames.IsValidName(name) ? name : null, IsHosted = true, Format = ReadFormat(starter, section) }, "Key");
+        var defaults = new GroupOptions { Name = RecentNames.IsValidName(name) ? name : null, IsHosted = true, Format = ReadFormat(starter, section) };
+        var options = Bind(starter, section, defaults, additionalAllowedSetting: "Key");
         return configure?.Invoke(options) ?? options;
     }
 

@@ -102,19 +102,20 @@ public sealed partial class MosaikBuilder
         where T : class, IAsyncDisposable, IDisposable
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
-        var existingKeys = Services.Where(static s => s.IsKeyedService && s.ServiceType == typeof(T)).Select(static s => s.ServiceKey).ToArray();
+        var isFirstOfType = !Services.Any(static s => s.IsKeyedService && s.ServiceType == typeof(T));
         if (_registration.Components.Any(p => p.Name == name && p.Type == typeof(T)))
             throw new InvalidOperationException($"The {kind} \"{name}\" was added twice.");
-        var (starterKey, key) = (_registration.ServiceKey, _registration.Key is null ? name : $"{_registration.Key}:{name}");
+        var key = _registration.Key is null ? name : $"{_registration.Key}:{name}";
         Services.AddKeyedSingleton(key, (provider, _) =>
         {
             // Services are disposed in reverse order of creation, so resolving the node first makes it outlive its components.
             _ = _registration.ResolveNetwork(provider);
-            return open(provider.GetRequiredKeyedService<NodeStarter>(starterKey));
+            return open(provider.GetRequiredKeyedService<NodeStarter>(_registration.ServiceKey));
         });
         if (_registration.Key is not null)
             Services.TryAddKeyedSingleton(name, (provider, _) => Resolve(provider));
-        Services.AddSingleton(provider => existingKeys.Length == 0 ? Resolve(provider) : throw new InvalidOperationException(
+        // The last unkeyed registration wins, so a second component of this type makes every unkeyed resolution throw.
+        Services.AddSingleton(provider => isFirstOfType ? Resolve(provider) : throw new InvalidOperationException(
             $"More than one {typeof(T).GetDisplayName()} is registered. Select one with [FromKeyedServices(\"its name\")]."));
         var component = new NodeComponent(kind, name, typeof(T), Resolve);
         _registration.Components.Add(customize?.Invoke(component, Resolve) ?? component);

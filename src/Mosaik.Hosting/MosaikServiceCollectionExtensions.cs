@@ -33,9 +33,7 @@ public static class MosaikServiceCollectionExtensions
     /// </code>
     /// </example>
     /// <param name="services">The service collection.</param>
-    /// <param name="network">
-    /// The network name. The setting <c>Mosaik:Network</c> overrides it, for example in staging or tests.
-    /// </param>
+    /// <param name="network">The network name. The setting <c>Mosaik:Network</c> overrides it, for example in staging or tests.</param>
     /// <param name="configure">Changes the options read from the configuration. Null leaves them unchanged.</param>
     /// <returns>A builder for adding groups, collections and streams.</returns>
     public static MosaikBuilder AddMosaik(
@@ -66,15 +64,16 @@ public static class MosaikServiceCollectionExtensions
     private static MosaikBuilder Add(IServiceCollection services, NodeRegistration registration)
     {
         ArgumentNullException.ThrowIfNull(services);
-        var existingDescriptor = services.FirstOrDefault(s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration) && Equals(s.ServiceKey, registration.ServiceKey));
+        var nodeDescriptors = services.Where(static s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration));
+        var existingDescriptor = nodeDescriptors.FirstOrDefault(s => Equals(s.ServiceKey, registration.ServiceKey));
         if (existingDescriptor?.KeyedImplementationInstance is NodeRegistration existing)
         {
             existing.Merge(registration);
             return new MosaikBuilder(services, existing);
         }
 
-        var firstRegistration = services.FirstOrDefault(static s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration))?.KeyedImplementationInstance;
-        ((NodeRegistration?)firstRegistration ?? registration).Nodes.Add(registration);
+        var firstRegistration = (NodeRegistration?)nodeDescriptors.FirstOrDefault()?.KeyedImplementationInstance ?? registration;
+        firstRegistration.Nodes.Add(registration); // the first registration lists all nodes of the host
         services.AddKeyedSingleton(registration.ServiceKey, registration);
         services.AddKeyedSingleton(registration.ServiceKey, static (provider, key) => new NodeStarter(provider, provider.GetRequiredKeyedService<NodeRegistration>(key)));
         if (registration.Key is null)

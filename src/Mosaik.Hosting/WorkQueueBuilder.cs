@@ -38,10 +38,10 @@ public sealed class WorkQueueBuilder<T>
         options = configure?.Invoke(options) ?? options;
         options.Validate();
         _services.TryAddScoped<TWorker>();
-        return Add(new(options.ConsumerGroup, typeof(T), typeof(TWorker), static (scope, job, cancellationToken) => scope.GetRequiredService<TWorker>().RunAsync(job, cancellationToken))
-        {
-            Options = options,
-        });
+        return Add(new(options.ConsumerGroup, typeof(T), typeof(TWorker), RunAsync) { Options = options });
+
+        static Task RunAsync(IServiceProvider scope, Job<T> job, CancellationToken cancellationToken) =>
+            scope.GetRequiredService<TWorker>().RunAsync(job, cancellationToken);
     }
 
     /// <summary>Adds the handler for one type of job. The handlers of a consumer group share one worker; see <see cref="ConfigureWorker"/>.</summary>
@@ -65,10 +65,10 @@ public sealed class WorkQueueBuilder<T>
         if (typeof(TJob).IsInterface && typeof(TJob) != typeof(T))
             throw new InvalidOperationException($"The job type {typeof(TJob).GetDisplayName()} must be a class, because a payload can implement several interfaces.");
         _services.TryAddScoped<THandler>();
-        return Add(new(consumerGroup, typeof(TJob), typeof(THandler), static (scope, job, cancellationToken) => scope.GetRequiredService<THandler>().RunAsync(job.Cast<TJob>(), cancellationToken))
-        {
-            Configure = configure,
-        });
+        return Add(new(consumerGroup, typeof(TJob), typeof(THandler), RunAsync) { Configure = configure });
+
+        static Task RunAsync(IServiceProvider scope, Job<T> job, CancellationToken cancellationToken) =>
+            scope.GetRequiredService<THandler>().RunAsync(job.Cast<TJob>(), cancellationToken);
     }
 
     /// <summary>Changes the options that all handlers of a consumer group share, such as the concurrency and the default retry policy.</summary>
@@ -142,8 +142,8 @@ public sealed class WorkQueueBuilder<T>
     {
         if (_registration.Handlers.Exists(other => other.ConsumerGroup == handler.ConsumerGroup && other.JobType == handler.JobType))
             throw new InvalidOperationException(
-                $"The consumer group \"{handler.ConsumerGroup}\" already has a worker for {handler.JobType.GetDisplayName()}, so {handler.ServiceType.Name} would receive only some of the jobs. "
-                + "Give each worker its own consumerGroup.");
+                $"The consumer group \"{handler.ConsumerGroup}\" already has a worker for {handler.JobType.GetDisplayName()}, "
+                + $"so {handler.ServiceType.Name} would receive only some of the jobs. Give each worker its own consumerGroup.");
         _registration.Handlers.Add(handler);
         return this;
     }

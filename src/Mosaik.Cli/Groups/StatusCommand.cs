@@ -15,6 +15,7 @@ namespace Mosaik.Cli.Groups;
 internal static class StatusCommand
 {
     private const string Unknown = "-";
+    private const string AbsentRole = "absent"; // a voter that was not discovered
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5), PollInterval = TimeSpan.FromMilliseconds(200);
 
@@ -38,17 +39,19 @@ internal static class StatusCommand
         };
         NodeOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the members answered" }, RunAsync, cancellation));
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the members answered" },
+            RunAsync, cancellation));
         return command;
     }
 
     private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
-        var (filter, timeout) = (context.ParseResult.GetValue(Group) is { Length: > 0 } groupName ? groupName : null, context.ParseResult.GetValue(Wait) ?? DefaultWait);
-        await using var watcher = context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = PollInterval, ProbesPeers = false, Names = filter is null ? [] : [filter] });
+        var filter = context.ParseResult.GetValue(Group) is { Length: > 0 } groupName ? groupName : null;
+        var timeout = context.ParseResult.GetValue(Wait) ?? DefaultWait;
+        await using var watcher = context.Network.Monitor.CreateWatcher(
+            new WatchSettings { Interval = PollInterval, ProbesPeers = false, Names = filter is null ? [] : [filter] });
         var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, timeout, cancellation);
-        var groups = overview.Groups.Where(group => filter is null || GroupIdPrefix.Matches(group.Id, filter) || group.Name == filter || group.Type == filter
-            || group.Store == StoreId.From(filter)).ToList();
+        var groups = overview.Groups.Where(group => filter is null || MatchesFilter(group, filter)).ToList();
         if (groups.Count == 0)
         {
             throw new ToolException(filter is null
@@ -71,6 +74,9 @@ internal static class StatusCommand
             : ExitCode.Success;
     }
 
+    private static bool MatchesFilter(GroupView group, string filter) =>
+        GroupIdPrefix.Matches(group.Id, filter) || group.Name == filter || group.Type == filter || group.Store == StoreId.From(filter);
+
     /// <summary>Returns why a group cannot accept writes, or null if it can or no member has reported a commit index.</summary>
     private static string? FindWriteBlocker(GroupView group) =>
         group.MissingVotersText ?? (group is { Leader: null, CommitIndex: not null } ? "it has no leader" : null);
@@ -79,7 +85,7 @@ internal static class StatusCommand
     private static List<Member> GetMembers(GroupView group) =>
     [
         .. group.Members.Select(static m => new Member(m.Node, m.Role, m.Status)),
-        .. group.Voters.Except(group.Members.Select(static m => m.Node)).Select(static voter => new Member(voter, "absent", null)),
+        .. group.Voters.Except(group.Members.Select(static m => m.Node)).Select(static voter => new Member(voter, AbsentRole, Status: null)),
     ];
 
     private static IEnumerable<string> FormatJson(GroupView group, List<Member> members, NetworkOverview overview) => members.Select(m => JsonLine.Format(
@@ -91,7 +97,8 @@ internal static class StatusCommand
 
     private static IEnumerable<string> FormatText(GroupView group, List<Member> members, NetworkOverview overview, bool isFirst)
     {
-        var table = new TextTable(("MEMBER", 0), ("ROLE", 0), ("VOTER", 0), ("COMMITTED", 0), ("LAST", 0), ("DISK", 0), ("FLUSHES", 0), ("FLUSH", 0), ("NAME", 0));
+        string[] columns = ["MEMBER", "ROLE", "VOTER", "COMMITTED", "LAST", "DISK", "FLUSHES", "FLUSH", "NAME"];
+        var table = new TextTable([.. columns.Select(static column => (Title: column, Rank: 0))]);
         foreach (var member in members)
         {
             var disk = member.Persistence?.Disk;
@@ -102,18 +109,21 @@ internal static class StatusCommand
                 member.MeanFlushTime is { } mean ? DurationText.Format(mean) : Unknown, overview.GetNodeName(member.Node));
         }
 
-        var state = FindWriteBlocker(group) is { } blocker ? $"cannot accept writes: {blocker}"
-            : group.Leader is { } leader ? $"is led by {leader:S}"
-            : "has no member that sends status reports";
-        var title = $"group {group.Id:S} {(group.Type.Length == 0 ? "" : group.Name == group.Type ? $"({group.Type}) " : $"({group.Name}: {group.Type}) ")}{state}";
-        return [.. isFirst ? (string[])[] : [""], title, .. table.RenderLines(int.MaxValue, table.RowCount)];
+        var leaderText = group.Leader is { } leader ? $"is led by {leader:S}" : "has no member that sends status reports";
+        var state = FindWriteBlocker(group) is { } blocker ? $"cannot accept writes: {blocker}" : leaderText;
+        var label = group.Name == group.Type ? group.Type : $"{group.Name}: {group.Type}";
+        var title = group.Type.Length == 0 ? $"group {group.Id:S} {state}" : $"group {group.Id:S} ({label}) {state}";
+        string[] separator = isFirst ? [] : [""];
+        return [.. separator, title, .. table.RenderLines(width: int.MaxValue, table.RowCount)];
     }
 
     private sealed record Member(PeerId Node, string Role, GroupFigures? Status)
     {
         public PersistenceStatus? Persistence => Status?.Persistence;
 
-        public bool? IsVoter => Role == "absent" ? true : Status is null ? null : Status.Role == Mosaik.Groups.GroupRole.Voter;
+        public bool? IsVoter => Role == AbsentRole ? true : ReportsVoterRole;
+
+        private bool? ReportsVoterRole => Status is null ? null : Status.Role == Mosaik.Groups.GroupRole.Voter;
 
         public TimeSpan? MeanFlushTime => Persistence?.Disk is { FlushCount: > 0 } disk ? disk.FlushTime / disk.FlushCount : null;
     }

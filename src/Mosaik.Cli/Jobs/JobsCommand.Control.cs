@@ -8,10 +8,12 @@ using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Cli.Jobs;
 
-// The commands that find, cancel, requeue and purge jobs, and that restrict the assignment of jobs. JobState values greater than DeadLetter
-// mean that the job has finished and left the queue. Job number 0 selects all jobs in a state.
+// The commands that find, cancel, requeue and purge jobs, and that pause or limit a queue. A job is selected by its number, which the queue
+// assigns, or by its optional id, which the application chooses. Each command works on a local replica of the queue (JobDriver).
 internal static partial class JobsCommand
 {
+    private const long AllJobs = 0; // the job number that selects all jobs in a state
+
     private static readonly Argument<string> IdArgument = GroupCommands.CreateNonEmptyArgument("ID", "The id that the application has given the job.");
     private static readonly Argument<string> ConcurrencyArgument = GroupCommands.CreateNonEmptyArgument("COUNT", "A positive number, or 'none' to remove the limit.");
     private static readonly Option<string?> IdOption = new("--id") { HelpName = "ID", Description = "Selects the job with this id." };
@@ -21,6 +23,8 @@ internal static partial class JobsCommand
         .AcceptOnlyFromAmong(Array.ConvertAll(Enum.GetValues<JobState>(), JobsText.FormatState));
 
     private static JobState ParseState(string name) => Array.Find(Enum.GetValues<JobState>(), state => JobsText.FormatState(state) == name);
+
+    private static bool HasLeftQueue(JobStatus job) => job.State > JobState.DeadLetter; // the later states are those of finished jobs
 
     private static Command CreateBulkCommand(string name, string description, Verb verb, string[] states)
     {
@@ -33,33 +37,46 @@ internal static partial class JobsCommand
             if (selectors.Count(static isSpecified => isSpecified) != 1 || numbers.Any(static number => number <= 0))
                 result.AddError("give either the numbers of jobs, as 'jobs dead' and 'jobs show' print them, --id or --all");
         });
-        return WithQueueAction(command, (context, queue, cancellation) => RequeueOrRemoveAsync(context, queue, verb, ParseState(context.ParseResult.GetValue(state) ?? "dead"), cancellation));
+        return WithQueueAction(command, (context, queue, cancellation) =>
+            RequeueOrRemoveAsync(context, queue, verb, ParseState(context.ParseResult.GetValue(state) ?? "dead"), cancellation));
+    }
+
+    private static long[] GetSelectedNumbers(CommandContext context, JobDriver queue)
+    {
+        if (context.ParseResult.GetValue(IdOption) is not { } id)
+            return [.. (context.ParseResult.GetValue(JobNumbers) ?? []).Distinct().DefaultIfEmpty(AllJobs)];
+        var job = GetRequiredJob(queue, id);
+        if (HasLeftQueue(job))
+            throw new ToolException($"the job '{id}' has already left the queue");
+        return [job.Number];
     }
 
     private static async Task RequeueOrRemoveAsync(CommandContext context, JobDriver queue, Verb verb, JobState state, CancellationToken cancellation)
     {
         var consumerGroup = ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)) is { Length: > 0 } groupName ? groupName : null;
         var noun = state == JobState.DeadLetter ? "dead letter" : $"{JobsText.FormatState(state)} job";
-        long[] numbers = context.ParseResult.GetValue(IdOption) is { } id
-            ? [GetRequiredJob(queue, id) is { State: <= JobState.DeadLetter } job ? job.Number : throw new ToolException($"the job '{id}' has already left the queue")]
-            : [.. (context.ParseResult.GetValue(JobNumbers) ?? []).Distinct().DefaultIfEmpty()];
+        var numbers = GetSelectedNumbers(context, queue);
         var counts = await Task.WhenAll(numbers.Select(number => verb == Verb.Requeue
             ? queue.RequeueAsync(state, consumerGroup, number, cancellation).AsTask()
             : queue.RemoveAsync(state, consumerGroup, number, cancellation).AsTask()));
-        var (action, total) = (verb == Verb.Requeue ? "requeued" : "removed", (long)counts.Sum());
-        await WriteLinesAsync(context, [context.IsJsonOutput ? JsonLine.Format((action, total)) : $"{action} {total} {noun}{(total == 1 ? "" : "s")}"], "");
-        if (numbers.Where((number, i) => number > 0 && counts[i] == 0).ToList() is [_, ..] missingNumbers)
+        var action = verb == Verb.Requeue ? "requeued" : "removed";
+        var total = (long)counts.Sum();
+        var summary = context.IsJsonOutput ? JsonLine.Format((action, total)) : $"{action} {total} {noun}{(total == 1 ? "" : "s")}";
+        await WriteLinesAsync(context, [summary], emptyMessage: "");
+        var missingNumbers = numbers.Where((number, i) => number != AllJobs && counts[i] == 0).ToList();
+        if (missingNumbers.Count > 0)
             throw new ToolException($"no {noun} has the number {string.Join(" or ", missingNumbers)}; see 'mosaik jobs show', and select another state with --state");
     }
 
-    // The replica has just caught up with the leader, so a local read is current. Unlike a leader query, it does not raise the queue's
-    // feature level (the version of the state machine that members must support).
+    // The replica has just caught up with the leader, so a local read is current. Querying the leader instead would raise the state machine
+    // version (feature level) that all members of the queue must support.
     private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(replica => JobQueries.FindStatus(replica, id))
         ?? throw new ToolException($"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
 
     private static async Task PrintPageAsync(CommandContext context, JobDriver queue)
     {
-        var (state, consumerGroup) = (context.ParseResult.GetRequiredValue(StateArgument), ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)));
+        var state = context.ParseResult.GetRequiredValue(StateArgument);
+        var consumerGroup = ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption));
         JobPage page;
         try
         {
@@ -77,16 +94,18 @@ internal static partial class JobsCommand
 
     private static async Task PrintJobsAsync(CommandContext context, JobDriver queue, IEnumerable<JobStatus> jobs, string emptyMessage)
     {
+        // The CLI lacks the payload's .NET type, so it decodes payloads with the schema (layout) that a member provides.
         var codec = JsonTranscoder.Create(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
         await WriteLinesAsync(context, [.. jobs.SelectMany(job => JobsText.FormatJob(job, codec, context.IsJsonOutput))], emptyMessage);
     }
 
-    private static Task PrintStatusAsync(CommandContext context, JobDriver queue) => PrintJobsAsync(context, queue, [GetRequiredJob(queue, context.ParseResult.GetRequiredValue(IdArgument))], "");
+    private static Task PrintStatusAsync(CommandContext context, JobDriver queue) =>
+        PrintJobsAsync(context, queue, [GetRequiredJob(queue, context.ParseResult.GetRequiredValue(IdArgument))], emptyMessage: "");
 
     private static async Task CancelAsync(CommandContext context, JobDriver queue, CancellationToken cancellation)
     {
         var id = context.ParseResult.GetRequiredValue(IdArgument);
-        if (GetRequiredJob(queue, id).State > JobState.DeadLetter || await queue.CancelAsync(id, cancellation) == 0)
+        if (HasLeftQueue(GetRequiredJob(queue, id)) || await queue.CancelAsync(id, cancellation) == 0)
             throw new ToolException($"the job '{id}' has finished, or was already canceled");
     }
 
@@ -96,8 +115,9 @@ internal static partial class JobsCommand
     private static async Task SetLimitAsync(CommandContext context, JobDriver queue, CancellationToken cancellation)
     {
         var text = context.ParseResult.GetRequiredValue(ConcurrencyArgument);
-        int? limit = text == "none" ? null : int.TryParse(text, null, out var count) && count > 0 ? count
-            : throw new ToolException("COUNT must be a positive number or 'none'; use 'jobs pause' to run no jobs");
+        int? limit = int.TryParse(text, provider: null, out var count) && count > 0 ? count : null;
+        if (limit is null && text != "none")
+            throw new ToolException("COUNT must be a positive number or 'none'; use 'jobs pause' to run no jobs");
         await queue.SetConcurrencyLimitAsync(limit, cancellation);
     }
 }

@@ -13,6 +13,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Jobs;
 
 /// <summary><c>mosaik jobs</c>: inspects, exports and manages work queues and their schedules.</summary>
+/// <remarks>
+/// A work queue is replicated by a Raft group. Except for <c>list</c>, a command joins that group, catches up, and then uses its local
+/// replica (<see cref="JobDriver"/>). The CLI has no application types, so it learns the queue's shape (kind and job type name) and layout
+/// (the schema of the job type) from the members.
+/// </remarks>
 internal static partial class JobsCommand
 {
     private static readonly Argument<string> Queue = GroupCommands.CreateNonEmptyArgument("QUEUE", "The name of the work queue.");
@@ -33,19 +38,29 @@ internal static partial class JobsCommand
     public static Command Create() => new("jobs", "Inspects and manages work queues, their jobs and their schedules.")
     {
         CreateListCommand(),
-        WithQueueAction(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (context, queue, _) => PrintRunningOrDeadAsync(context, queue, showsDeadLetters: false)),
-        WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, ConsumerGroupOption, Limit }, static (context, queue, _) => PrintRunningOrDeadAsync(context, queue, showsDeadLetters: true)),
-        WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.") { Queue, ItemExport.DestinationArgument, StaleExport.From }, ExportAsync),
-        WithQueueAction(new("show", "Prints one page of the jobs in a state.") { Queue, StateArgument, ConsumerGroupOption, Limit, PageTokenOption }, static (context, queue, _) => PrintPageAsync(context, queue)),
-        WithQueueAction(new("status", "Prints the job with an id.") { Queue, IdArgument }, static (context, queue, _) => PrintStatusAsync(context, queue)),
+        WithQueueAction(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit },
+            static (context, queue, _) => PrintRunningOrDeadAsync(context, queue, showsDeadLetters: false)),
+        WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, ConsumerGroupOption, Limit },
+            static (context, queue, _) => PrintRunningOrDeadAsync(context, queue, showsDeadLetters: true)),
+        WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.") { Queue, ItemExport.DestinationArgument, StaleExport.From },
+            ExportAsync),
+        WithQueueAction(new("show", "Prints one page of the jobs in a state.") { Queue, StateArgument, ConsumerGroupOption, Limit, PageTokenOption },
+            static (context, queue, _) => PrintPageAsync(context, queue)),
+        WithQueueAction(new("status", "Prints the job with an id.") { Queue, IdArgument },
+            static (context, queue, _) => PrintStatusAsync(context, queue)),
         WithQueueAction(new("cancel", "Cancels the job with an id, also while it is running.") { Queue, IdArgument }, CancelAsync),
         CreateBulkCommand("requeue", "Runs dead letters again, or runs delayed jobs now.", Verb.Requeue, ["dead", "delayed"]),
-        CreateBulkCommand("remove", "Deletes dead letters, or cancels jobs in another state. Use --all to purge.", Verb.Remove, ["dead", "delayed", "waiting", "running"]),
-        WithQueueAction(new("pause", "Stops assigning jobs to workers.") { Queue, ConsumerGroupOption }, static (context, queue, cancellation) => SetPausedAsync(context, queue, isPaused: true, cancellation)),
-        WithQueueAction(new("resume", "Assigns jobs to workers again.") { Queue, ConsumerGroupOption }, static (context, queue, cancellation) => SetPausedAsync(context, queue, isPaused: false, cancellation)),
-        WithQueueAction(new("limit", "Limits how many jobs each consumer group runs at a time across all nodes.") { Queue, ConcurrencyArgument }, SetLimitAsync),
+        CreateBulkCommand("remove", "Deletes dead letters, or cancels jobs in another state. Use --all to purge.",
+            Verb.Remove, ["dead", "delayed", "waiting", "running"]),
+        WithQueueAction(new("pause", "Stops assigning jobs to workers.") { Queue, ConsumerGroupOption },
+            static (context, queue, cancellation) => SetPausedAsync(context, queue, isPaused: true, cancellation)),
+        WithQueueAction(new("resume", "Assigns jobs to workers again.") { Queue, ConsumerGroupOption },
+            static (context, queue, cancellation) => SetPausedAsync(context, queue, isPaused: false, cancellation)),
+        WithQueueAction(new("limit", "Limits how many jobs each consumer group runs at a time across all nodes.") { Queue, ConcurrencyArgument },
+            SetLimitAsync),
         CreateSchedulesCommand(),
-        WithQueueAction(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, GroupToRemove }, RemoveGroupAsync),
+        WithQueueAction(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, GroupToRemove },
+            RemoveGroupAsync),
     };
 
     private static TimeSpan GetTimeout(CommandContext context) => context.ParseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
@@ -73,22 +88,32 @@ internal static partial class JobsCommand
         command.Options.Add(Wait);
         CollectionCommands.Secret.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
-        command.SetAction((parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, (parseResult.GetValue(StaleExport.From) is null ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult)) with { ShowsAddress = false, InterruptedBeforeText = "the work queue answered" },
-            RunAsync, cancellation));
+        command.SetAction((parseResult, cancellation) =>
+        {
+            var joinsQueue = parseResult.GetValue(StaleExport.From) is null;
+            var settings = joinsQueue ? NodeSettings.FromCommandLine(parseResult) : NodeSettings.CreateForObserver(parseResult);
+            return CommandContext.RunAsync(
+                parseResult, settings with { ShowsAddress = false, InterruptedBeforeText = "the work queue answered" }, RunAsync, cancellation);
+        });
         return command;
 
         async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
         {
-            var (name, maxWait) = (context.ParseResult.GetRequiredValue(Queue), GetTimeout(context));
+            var name = context.ParseResult.GetRequiredValue(Queue);
+            var maxWait = GetTimeout(context);
+            var isExport = command.Options.Contains(StaleExport.From);
+            var hasFromOption = context.ParseResult.GetValue(StaleExport.From) is not null;
+
             // With --from, or if the queue has no leader, 'export' reads one member's possibly stale copy.
-            if (context.ParseResult.GetValue(StaleExport.From) is not null && await StaleExport.TryRunAsync(context, QueueType.Instance, name, maxWait, cancellation))
+            if (hasFromOption && await StaleExport.TryRunAsync(context, QueueType.Instance, name, maxWait, cancellation))
                 return ExitCode.Success;
             await using var queue = await OpenAsync(context, name, maxWait, cancellation);
-            if (queue is not null)
-                await run(context, queue, cancellation);
-            else if (!command.Options.Contains(StaleExport.From) || !await StaleExport.TryRunAsync(context, QueueType.Instance, name, maxWait, cancellation))
-                throw new ToolException($"the work queue '{name}' has no leader, or its jobs did not arrive within {DurationText.Format(maxWait)}; run 'mosaik status' to see why, or increase --wait");
+            if (queue is null && isExport && await StaleExport.TryRunAsync(context, QueueType.Instance, name, maxWait, cancellation))
+                return ExitCode.Success;
+            if (queue is null)
+                throw new ToolException($"the work queue '{name}' has no leader, or its jobs did not arrive within {DurationText.Format(maxWait)}; "
+                    + "run 'mosaik status' to see why, or increase --wait");
+            await run(context, queue, cancellation);
             return ExitCode.Success;
         }
     }
@@ -101,7 +126,8 @@ internal static partial class JobsCommand
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeout.CancelAfter(maxWait);
-        var (queue, secret) = (default(JobDriver), CollectionCommands.GetSecret(context.ParseResult));
+        var secret = CollectionCommands.GetSecret(context.ParseResult);
+        JobDriver? queue = null;
         try
         {
             // If the queue has a secret, its members do not announce the job type, so assume JSON.
@@ -118,21 +144,25 @@ internal static partial class JobsCommand
         {
             if (context.Network.Discovery.Catalog.PeersCount == 0)
                 throw await SeedDiagnostics.CreateNoPeersErrorAsync(context, maxWait, cancellation);
-            return queue is not null ? null : throw new ToolException(
-                $"no member of the work queue '{name}' was found within {DurationText.Format(maxWait)}; check its name with 'mosaik jobs list', and --collection-secret");
+            if (queue is not null)
+                return null; // members were found, but catching up with a leader timed out
+            throw new ToolException($"no member of the work queue '{name}' was found within {DurationText.Format(maxWait)}; "
+                + "check its name with 'mosaik jobs list', and --collection-secret");
         }
     }
 
     private static async Task ExportAsync(CommandContext context, JobDriver queue, CancellationToken cancellation)
     {
-        var (shape, state) = (new CollectionShape(QueueType.Instance, [new RawType(queue.Identity.Type)]), queue.Read(QueueType.Export));
+        var shape = new CollectionShape(QueueType.Instance, [new RawType(queue.Identity.Type)]);
+        var state = queue.Read(QueueType.Export);
         shape.ApplyLayout(await queue.Group.GetPeerLayoutAsync());
         ItemExport.Write(context.ParseResult, state.Items.Select(shape.ToRow), state.Count, cancellation);
     }
 
     private static async Task PrintRunningOrDeadAsync(CommandContext context, JobDriver queue, bool showsDeadLetters)
     {
-        var (limit, group) = (context.ParseResult.GetValue(Limit) ?? 100, showsDeadLetters ? ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)) : null);
+        var limit = context.ParseResult.GetValue(Limit) ?? 100;
+        var group = showsDeadLetters ? ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)) : null;
         var jobs = queue.Read(replica => showsDeadLetters ? JobReports.GetDeadLetters(replica, group, limit) : JobReports.GetLongestRunningJobs(replica, limit));
         await PrintJobsAsync(context, queue, jobs, showsDeadLetters ? "there are no dead letters" : "no job is running");
         if (jobs.Length == limit)

@@ -15,6 +15,7 @@ internal static class JobsText
 {
     public static List<string> FormatQueues(NetworkOverview overview, bool isJson)
     {
+        // One row per consumer group, or one empty row for a queue that has none. Raft groups that are not queues are skipped.
         var rows = (from view in overview.Groups.OrderBy(static view => view.Name, StringComparer.Ordinal)
                     from consumers in view.Queue?.ConsumerGroups.DefaultIfEmpty(new ConsumerGroupStatistics()) ?? []
                     select (view.Name, view.Queue, Group: consumers)).ToList();
@@ -39,10 +40,12 @@ internal static class JobsText
     public static IEnumerable<string> FormatJob(JobStatus job, JsonTranscoder codec, bool isJson)
     {
         // Only delayed, waiting, running and dead jobs have a payload.
-        var (hasPayload, timeText) = (job.State <= JobState.DeadLetter, OverviewJson.FormatTime(job.Time));
+        var hasPayload = job.State <= JobState.DeadLetter;
+        var timeText = OverviewJson.FormatTime(job.Time);
         var value = hasPayload ? codec.ToJson(job.Payload.ToArray()) : null;
-        var base64 = hasPayload && value is null ? Convert.ToBase64String(job.Payload) : null;
-        var headers = job.Headers.Count == 0 ? null : new JsonObject(job.Headers.Select(static header => KeyValuePair.Create(header.Key, (JsonNode?)header.Value))).ToJsonString();
+        var base64 = hasPayload && value is null ? Convert.ToBase64String(job.Payload) : null; // for a payload that cannot be decoded
+        var headerNodes = job.Headers.Select(static header => KeyValuePair.Create(header.Key, (JsonNode?)header.Value));
+        var headers = job.Headers.Count == 0 ? null : new JsonObject(headerNodes).ToJsonString();
         if (isJson)
         {
             var line = JsonLine.Format(
@@ -61,7 +64,8 @@ internal static class JobsText
             _ => $"{FormatState(job.State)} at",
         };
         var heading = string.Create(CultureInfo.InvariantCulture, $"job {job.Number}{AddPrefix("  group ", job.ConsumerGroup)}  attempt {job.Attempts}  {stateText} {timeText}");
-        string?[] details = [value, AddPrefix("base64:", base64), AddPrefix("headers ", headers), .. job.LastError?.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries) ?? []];
+        var errorLines = job.LastError?.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries) ?? [];
+        string?[] details = [value, AddPrefix("base64:", base64), AddPrefix("headers ", headers), .. errorLines];
         return details.OfType<string>().Select(static line => $"  {line}").Prepend(heading + AddPrefix("  id ", job.Id) + AddPrefix("  key ", job.Key))
             .Select(static line => UntrustedText.SanitizeLine(line));
     }

@@ -42,17 +42,20 @@ internal sealed class DashboardServer : IAsyncDisposable
 
     private async Task HandleAsync(HttpExchange exchange, CancellationToken cancellation)
     {
-        var headers = $"Content-Security-Policy: {_page.ContentSecurityPolicy}\r\nReferrer-Policy: no-referrer\r\n";
+        var pageHeaders = $"Content-Security-Policy: {_page.ContentSecurityPolicy}\r\nReferrer-Policy: no-referrer\r\n";
         if (!DashboardPage.IsLoopback(exchange.Host))
-            await exchange.RespondAsync("421 Misdirected Request", "text/plain", "Open the dashboard as localhost.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+            await RespondAsync("421 Misdirected Request", "text/plain", "Open the dashboard as localhost.\n").ConfigureAwait(false);
         else if (exchange.Path == "/")
-            await exchange.RespondAsync("200 OK", "text/html; charset=utf-8", Encoding.UTF8.GetBytes(_page.Html), headers, cancellation).ConfigureAwait(false);
+            await RespondAsync("200 OK", "text/html; charset=utf-8", _page.Html, pageHeaders).ConfigureAwait(false);
         else if (exchange.Path == "/state.json")
-            await exchange.RespondAsync("200 OK", "application/json", Encoding.UTF8.GetBytes(OverviewJson.Format(_watcher.Overview)), "", cancellation).ConfigureAwait(false);
+            await RespondAsync("200 OK", "application/json", OverviewJson.Format(_watcher.Overview)).ConfigureAwait(false);
         else if (exchange.Path == "/events")
             await SendEventsAsync(exchange, cancellation).ConfigureAwait(false);
         else
-            await exchange.RespondAsync("404 Not Found", "text/plain", "Not found. The paths are / and /state.json.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+            await RespondAsync("404 Not Found", "text/plain", "Not found. The paths are / and /state.json.\n").ConfigureAwait(false);
+
+        ValueTask RespondAsync(string status, string contentType, string body, string headers = "") =>
+            exchange.RespondAsync(status, contentType, Encoding.UTF8.GetBytes(body), headers, cancellation);
     }
 
     /// <summary>Sends one server-sent event per overview update until the browser disconnects.</summary>
@@ -62,7 +65,8 @@ internal sealed class DashboardServer : IAsyncDisposable
         {
             if (Interlocked.Increment(ref _openPageCount) > DashboardPage.MaxConnectedDashboards)
             {
-                await exchange.RespondAsync("503 Service Unavailable", "text/plain", "Too many dashboards are open. Close one and try again.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
+                var body = "Too many dashboards are open. Close one and try again.\n"u8.ToArray();
+                await exchange.RespondAsync("503 Service Unavailable", "text/plain", body, headers: "", cancellation).ConfigureAwait(false);
                 return;
             }
 

@@ -4,6 +4,7 @@ using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Watching;
 
@@ -15,12 +16,9 @@ internal static class OverviewRenderer
 {
     private const string Unknown = "-";
 
-    /// <summary>Renders the lines. Rows that do not fit are summarized as a count.</summary>
-    /// <param name="overview">The network.</param>
-    /// <param name="width">Characters per line.</param>
-    /// <param name="height">The maximum number of lines.</param>
-    /// <param name="screen">The user's display settings. Null shows all tables, with unhealthy rows first.</param>
-    public static IReadOnlyList<string> RenderLines(NetworkOverview overview, int width = int.MaxValue, int height = int.MaxValue, ScreenState? screen = null)
+    /// <summary>Renders the lines, and counts the rows that do not fit. Without a screen state, shows all tables with unhealthy rows first.</summary>
+    public static IReadOnlyList<string> RenderLines(
+        NetworkOverview overview, int width = int.MaxValue, int height = int.MaxValue, ScreenState? screen = null)
     {
         screen ??= new ScreenState();
         List<string> lines = [.. HealthText.RenderLines(overview, width, isCompact: true)];
@@ -28,7 +26,8 @@ internal static class OverviewRenderer
         if (screen.ShowsEvents)
         {
             lines.AddRange("", TextWidth.Truncate("EVENTS", width));
-            lines.AddRange(overview.MergedEvents.Select(item => HealthText.FormatEvent(item, overview.At)).Where(line => screen.Matches([line])).Select(line => TextWidth.Truncate(line, width)));
+            var eventLines = overview.MergedEvents.Select(item => HealthText.FormatEvent(item, overview.At));
+            lines.AddRange(eventLines.Where(line => screen.Matches([line])).Select(line => TextWidth.Truncate(line, width)));
             return [.. lines.Take(height)];
         }
 
@@ -67,7 +66,8 @@ internal static class OverviewRenderer
     {
         const int overheadLines = 3; // a blank line, the title and the column headers
         var rows = (int[])requestedRows.Clone();
-        for (var excess = rows.Sum(static r => (long)r + overheadLines) - height; excess > 0 && rows.Length > 0 && rows.Max() > 1; excess--)
+        var excessLines = rows.Sum(static count => (long)count + overheadLines) - height;
+        for (; excessLines > 0 && rows.Any(static count => count > 1); excessLines--)
             rows[Array.IndexOf(rows, rows.Max())]--;
         return rows;
     }
@@ -77,22 +77,32 @@ internal static class OverviewRenderer
         var hasZones = overview.Nodes.Any(static node => node.Zone is not null);
         (string, int)[] zoneColumn = hasZones ? [("ZONE", 3)] : [];
         var table = new TextTable(
-            [("NAME", 0), ("STATE", 0), ("REACHES", 3), ("LEADS", 5), ("PATH", 2), ("RTT", 1), ("CPU %", 4), .. zoneColumn, ("ID", 6), ("ADDRESS", 8), ("VERSION", 9), ("TAGS", 7)]);
+        [
+            ("NAME", 0), ("STATE", 0), ("REACHES", 3), ("LEADS", 5), ("PATH", 2), ("RTT", 1), ("CPU %", 4),
+            .. zoneColumn, ("ID", 6), ("ADDRESS", 8), ("VERSION", 9), ("TAGS", 7),
+        ]);
         var runningNodes = overview.Nodes.Where(static node => node.State != NodeState.Unresponsive).Select(static node => node.Id).ToHashSet();
-        var paths = overview.Paths.Where(path => runningNodes.Contains(path.To)).ToLookup(static path => path.From, static path => path.State != PeerProbeState.Unresponsive);
+        var probesByNode = overview.Paths.Where(path => runningNodes.Contains(path.To)).ToLookup(static path => path.From, static path => path.State);
         var groupsByLeader = overview.Groups.ToLookup(static group => group.Leader, static group => group.Name);
-        var namesByNode = overview.Groups.SelectMany(static group => group.Members.Select(member => (member.Node, group.Name)))
-            .Concat(overview.Streams.SelectMany(static stream => stream.Producers.Concat(stream.Consumers.Select(static c => c.Node)).Select(node => (Node: node, stream.Name))))
-            .ToLookup(static part => part.Node, static part => part.Name);
-        foreach (var node in screen.Sort(overview.Nodes, node => (node.Name, overview.Health.GetLevel(node.Id), node.CpuPercent, node.Rtt?.TotalSeconds)))
+
+        // A search for the name of a group or stream also finds the nodes that take part in it.
+        var groupNames = overview.Groups.SelectMany(static group => group.Members.Select(member => (member.Node, group.Name)));
+        var streamNames = overview.Streams.SelectMany(static stream => GetNodes(stream).Select(node => (Node: node, stream.Name)));
+        var namesByNode = groupNames.Concat(streamNames).ToLookup(static pair => pair.Node, static pair => pair.Name);
+        var nodes = screen.Sort(overview.Nodes, n => (n.Name, overview.Health.GetLevel(n.Id), Load: n.CpuPercent, Delay: n.Rtt?.TotalSeconds));
+        foreach (var node in nodes)
         {
-            var (reachableCount, probedCount) = (paths[node.Id].Count(static isReachable => isReachable), paths[node.Id].Count());
+            var probedCount = probesByNode[node.Id].Count();
+            var reachableCount = probesByNode[node.Id].Count(static state => state != PeerProbeState.Unresponsive);
+            var reachText = reachableCount == probedCount ? $"all {probedCount}" : $"{reachableCount} of {probedCount}";
+            string[] zoneCell = hasZones ? [node.Zone ?? Unknown] : [];
             string[] row =
             [
                 HealthText.GetSeverityMarker(overview.Health.GetLevel(node.Id)) + node.Name, FormatNodeState(node, overview.At),
-                probedCount == 0 ? Unknown : reachableCount == probedCount ? $"all {probedCount}" : $"{reachableCount} of {probedCount}", groupsByLeader[node.Id].Any() ? Phrases.FormatList(groupsByLeader[node.Id]) : Unknown,
-                OverviewJson.GetJsonValue(node.Path) ?? Unknown, FormatCell(node.Rtt), node.CpuPercent?.ToString("0", CultureInfo.InvariantCulture) ?? Unknown,
-                .. hasZones ? [node.Zone ?? Unknown] : (string[])[],
+                probedCount == 0 ? Unknown : reachText,
+                groupsByLeader[node.Id].Any() ? Phrases.FormatList(groupsByLeader[node.Id]) : Unknown,
+                OverviewJson.GetJsonValue(node.Path) ?? Unknown, FormatCell(node.Rtt),
+                node.CpuPercent?.ToString("0", CultureInfo.InvariantCulture) ?? Unknown, .. zoneCell,
                 node.Id.ToString("S"), node.Address ?? Unknown, node.Version ?? Unknown, string.Join(",", node.Tags.Select(static tag => tag.Name)),
             ];
             if (screen.Matches(row.Concat(namesByNode[node.Id])))
@@ -105,34 +115,42 @@ internal static class OverviewRenderer
     private static TextTable BuildStreamTable(NetworkOverview overview, ScreenState screen)
     {
         var table = new TextTable(
-            ("NAME", 0), ("TYPE", 6), ("PRODUCERS", 7), ("CONSUMERS", 4), ("SENT/S", 1), ("READ/S", 3), ("BYTES/S", 8), ("MISSED", 2), ("SLOWEST", 5), ("ID", 9));
-        var streams = overview.Streams.Where(s => screen.Matches([s.Name, s.Type, .. s.Producers.Concat(s.Consumers.Select(static c => c.Node)).Select(overview.GetNodeName)]));
-        foreach (var stream in screen.Sort(streams, s => (s.Name, overview.Health.GetLevel(s.Id), s.SendRate, s.Consumers.Max(static c => (double?)c.QueuedCount))))
+            ("NAME", 0), ("TYPE", 6), ("PRODUCERS", 7), ("CONSUMERS", 4),
+            ("SENT/S", 1), ("READ/S", 3), ("BYTES/S", 8), ("MISSED", 2), ("SLOWEST", 5), ("ID", 9));
+        var streams = screen.Sort(
+            overview.Streams.Where(s => screen.Matches([s.Name, s.Type, .. GetNodes(s).Select(overview.GetNodeName)])),
+            s => (s.Name, overview.Health.GetLevel(s.Id), Load: s.SendRate, Delay: s.Consumers.Max(static c => (double?)c.QueuedCount)));
+        foreach (var stream in streams)
         {
+            var slowestText = stream.Consumers.MaxBy(static c => c.QueuedCount) is { QueuedCount: > 0 } slowest
+                ? $"{overview.GetNodeName(slowest.Node)}, {slowest.QueuedCount} behind"
+                : Unknown;
             table.Add(
-                HealthText.GetSeverityMarker(overview.Health.GetLevel(stream.Id)) + stream.Name, stream.Type, FormatCell(stream.Producers.Count), FormatCell(stream.SubscriptionCount),
-                FormatCell(stream.SendRate), FormatCell(stream.ReadRate), FormatCell(stream.BytesPerSecond), FormatCell(stream.MissedCount),
-                stream.Consumers.MaxBy(static c => c.QueuedCount) is { QueuedCount: > 0 } slowestConsumer ? $"{overview.GetNodeName(slowestConsumer.Node)}, {slowestConsumer.QueuedCount} behind" : Unknown,
-                stream.Id.ToString("S"));
+                HealthText.GetSeverityMarker(overview.Health.GetLevel(stream.Id)) + stream.Name, stream.Type,
+                FormatCell(stream.Producers.Count), FormatCell(stream.SubscriptionCount), FormatCell(stream.SendRate), FormatCell(stream.ReadRate),
+                FormatCell(stream.BytesPerSecond), FormatCell(stream.MissedCount), slowestText, stream.Id.ToString("S"));
         }
 
         return table;
     }
 
+    // One row per member. A group with an item count is a collection, and is listed in the collection table instead.
     private static TextTable BuildGroupTable(NetworkOverview overview, ScreenState screen)
     {
         var table = new TextTable(
-            ("NAME", 0), ("MEMBER", 0), ("ROLE", 0), ("COMMITTED", 3), ("LAG", 2), ("VOTERS", 1), ("WRITES/S", 4), ("LATENCY", 5), ("TYPE", 6), ("ID", 7));
+            ("NAME", 0), ("MEMBER", 0), ("ROLE", 0), ("COMMITTED", 3), ("LAG", 2),
+            ("VOTERS", 1), ("WRITES/S", 4), ("LATENCY", 5), ("TYPE", 6), ("ID", 7));
         foreach (var group in GetVisibleGroups(overview, screen).Where(static g => g.ItemCount is null))
         {
-            foreach (var (index, member) in group.Members.OrderBy(member => overview.GetNodeName(member.Node), Phrases.NaturalOrder).Index())
+            var name = HealthText.GetSeverityMarker(overview.Health.GetLevel(group.Id)) + group.Name;
+            string[] groupCells = [FormatVoters(group), FormatCell(group.Rate), FormatCell(group.WriteLatency), group.Type, group.Id.ToString("S")];
+            foreach (var member in group.Members.OrderBy(member => overview.GetNodeName(member.Node), Phrases.NaturalOrder))
             {
-                string[] groupCells = index > 0 ? ["", "", "", "", ""] : [FormatVoters(group), FormatCell(group.Rate), FormatCell(group.WriteLatency), group.Type, group.Id.ToString("S")];
-                table.Add(
-                [
-                    index > 0 ? "" : HealthText.GetSeverityMarker(overview.Health.GetLevel(group.Id)) + group.Name, overview.GetNodeName(member.Node), member.Role,
-                    member.Status?.Committed.ToString() ?? Unknown, member.Lag?.ToString(CultureInfo.InvariantCulture) ?? Unknown, .. groupCells,
-                ]);
+                var committed = member.Status?.Committed.ToString() ?? Unknown;
+                var lag = member.Lag?.ToString(CultureInfo.InvariantCulture) ?? Unknown;
+                table.Add([name, overview.GetNodeName(member.Node), member.Role, committed, lag, .. groupCells]);
+                name = ""; // only the first member's row shows the values of the whole group
+                Array.Fill(groupCells, "");
             }
         }
 
@@ -142,21 +160,26 @@ internal static class OverviewRenderer
     private static TextTable BuildCollectionTable(NetworkOverview overview, ScreenState screen)
     {
         var table = new TextTable(
-            ("NAME", 0), ("ITEMS", 0), ("LEADER", 2), ("VOTERS", 1), ("MEMBERS", 6), ("LAG", 4), ("WRITES/S", 3), ("LATENCY", 5), ("TYPE", 7), ("COMMITTED", 9), ("ID", 8));
+            ("NAME", 0), ("ITEMS", 0), ("LEADER", 2), ("VOTERS", 1), ("MEMBERS", 6), ("LAG", 4),
+            ("WRITES/S", 3), ("LATENCY", 5), ("TYPE", 7), ("COMMITTED", 9), ("ID", 8));
         foreach (var group in GetVisibleGroups(overview, screen).Where(static g => g.ItemCount is not null))
         {
+            var maxLag = group.Members.Max(static m => m.Lag)?.ToString(CultureInfo.InvariantCulture) ?? Unknown;
+            var committed = group.CommitIndex?.ToString(CultureInfo.InvariantCulture) ?? Unknown;
             table.Add(
-                HealthText.GetSeverityMarker(overview.Health.GetLevel(group.Id)) + group.Name, FormatCell(group.ItemCount), group.Leader is { } leader ? overview.GetNodeName(leader) : Unknown,
-                FormatVoters(group), FormatCell(group.Members.Count), group.Members.Max(static m => m.Lag)?.ToString(CultureInfo.InvariantCulture) ?? Unknown,
-                FormatCell(group.Rate), FormatCell(group.WriteLatency), group.Type, group.CommitIndex?.ToString(CultureInfo.InvariantCulture) ?? Unknown, group.Id.ToString("S"));
+                HealthText.GetSeverityMarker(overview.Health.GetLevel(group.Id)) + group.Name, FormatCell(group.ItemCount),
+                group.Leader is { } leader ? overview.GetNodeName(leader) : Unknown, FormatVoters(group), FormatCell(group.Members.Count), maxLag,
+                FormatCell(group.Rate), FormatCell(group.WriteLatency), group.Type, committed, group.Id.ToString("S"));
         }
 
         return table;
     }
 
+    private static IEnumerable<PeerId> GetNodes(StreamView stream) => stream.Producers.Concat(stream.Consumers.Select(static c => c.Node));
+
     private static IEnumerable<GroupView> GetVisibleGroups(NetworkOverview overview, ScreenState screen) => screen.Sort(
-        overview.Groups.Where(group => screen.Matches([group.Name, group.Type, .. group.Members.Select(member => overview.GetNodeName(member.Node))])),
-        group => (group.Name, overview.Health.GetLevel(group.Id), group.Rate, group.WriteLatency?.TotalSeconds));
+        overview.Groups.Where(group => screen.Matches([group.Name, group.Type, .. group.Members.Select(m => overview.GetNodeName(m.Node))])),
+        group => (group.Name, overview.Health.GetLevel(group.Id), Load: group.Rate, Delay: group.WriteLatency?.TotalSeconds));
 
     private static string FormatVoters(GroupView group) => group.Quorum > 0 ? $"{group.PresentVoterCount} of {group.TargetVoterCount}" : Unknown;
 

@@ -9,8 +9,9 @@ using Mosaik.Waiting;
 namespace Mosaik.DistributedLock.Driver;
 
 /// <summary>
-/// Owns this process's lock session and the local replica of the lock table. Sends the session's commands to the Raft group and notifies
-/// callers of the results.
+/// Connects this process's lock session to the Raft group that replicates the lock table. The session tracks each local lock request as a
+/// claim, and holds one lease for all claims. The base class calls <see cref="SendAsync"/> to submit the session's commands in batches.
+/// Applying a command updates the session, and <see cref="Advance"/> then notifies the callers whose locks were granted or lost.
 /// </summary>
 internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDisposable
 {

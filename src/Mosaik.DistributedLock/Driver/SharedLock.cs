@@ -43,11 +43,16 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
 
     private async ValueTask<IDistributedSynchronizationHandle> AcquireOrThrowAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
         await AcquireOrNullAsync(timeout, cancellationToken).ConfigureAwait(false)
-        ?? throw new TimeoutException($"The lock \"{SettingText.Visible(name)}\" was not acquired within {timeout}: "
-            + (driver.Group.IsOnline ? "another caller holds it."
-                : driver.Group.IsAwaitingReplicas ? $"too few replicas run an application version that uses locks ({driver.Group.MissingVoters})."
-                : "this server cannot reach a quorum."));
+        ?? throw new TimeoutException($"The lock \"{SettingText.Visible(name)}\" was not acquired within {timeout}: " + ExplainTimeout());
 
+    private string ExplainTimeout() => driver.Group switch
+    {
+        { IsOnline: true } => "another caller holds it.",
+        { IsAwaitingReplicas: true } => $"too few replicas run an application version that uses locks ({driver.Group.MissingVoters}).",
+        _ => "this server cannot reach a quorum.",
+    };
+
+    /// <summary>With a finite timeout, first asks for the lock without queueing. If the lock is held, waits in its queue for the remaining time.</summary>
     private async ValueTask<IDistributedSynchronizationHandle?> AcquireOrNullAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (timeout == Timeout.InfiniteTimeSpan)
@@ -55,10 +60,13 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
 
         // A free lock must be acquired even with a very short timeout, so wait at least one lease duration for the response. The exception
         // is a lock group that too few replicas have joined: no response can arrive, so the caller's timeout applies unchanged.
-        var (startedAt, responseTimeout) = (driver.Time.GetTimestamp(), timeout > driver.LeaseDuration || driver.Group.IsAwaitingReplicas ? timeout : driver.LeaseDuration);
-        for (var elapsedBeforeAttempt = TimeSpan.Zero; ;)
+        var startedAt = driver.Time.GetTimestamp();
+        var responseTimeout = timeout > driver.LeaseDuration || driver.Group.IsAwaitingReplicas ? timeout : driver.LeaseDuration;
+        var elapsedBeforeAttempt = TimeSpan.Zero;
+        while (true)
         {
-            var (handle, hasResponse) = await RequestAsync(joinsQueue: false, responseTimeout - elapsedBeforeAttempt, cancellationToken).ConfigureAwait(false);
+            var attemptTimeout = responseTimeout - elapsedBeforeAttempt;
+            var (handle, hasResponse) = await RequestAsync(joinsQueue: false, attemptTimeout, cancellationToken).ConfigureAwait(false);
             if (!hasResponse)
                 LocksLog.NoQuorumResponse(driver.Logger, SettingText.Visible(name), responseTimeout);
             var elapsed = driver.Time.GetElapsedTime(startedAt);
@@ -67,7 +75,8 @@ internal class SharedLock(LockDriver driver, string name, AccessRequest? access 
 
             // Join the lock's queue only if the remaining time exceeds two round trips. A queued request that times out before its response
             // arrives would only block other waiters, so with less time left, retry without queueing.
-            if (timeout - elapsed > 2 * (elapsed - elapsedBeforeAttempt))
+            var roundTrip = elapsed - elapsedBeforeAttempt;
+            if (timeout - elapsed > 2 * roundTrip)
                 return (await RequestAsync(joinsQueue: true, timeout - elapsed, cancellationToken).ConfigureAwait(false)).Handle;
             elapsedBeforeAttempt = elapsed;
         }

@@ -1,8 +1,9 @@
 namespace Mosaik.DistributedLock.Protocol;
 
 /// <summary>
-/// Indexes the access requests (for semaphores and reader-writer locks) in the lock table, and decides when a local request is admitted,
-/// that is, acquires its resource. The table grants each access request immediately; the fencing token is its queue position.
+/// Builds semaphores and reader-writer locks (resources) on the replicated lock table, which knows only exclusive locks. Each request for a
+/// resource is stored under a unique lock name, so the table grants it immediately with an increasing fencing token. This class orders each
+/// resource's requests by token, and decides which are admitted (acquire the resource). Example: two permits admit the two lowest tokens.
 /// </summary>
 /// <remarks>
 /// Admission depends only on the requests ahead in the queue, and that set can only shrink. The decision is therefore safe even if the
@@ -31,7 +32,9 @@ internal sealed class AccessQueuesCore
         var queue = _queues[access.Resource];
         return access.Kind switch
         {
-            AccessKind.Permit => queue.AllTokens.Count <= access.MaxPermits || (fencingToken != queue.AllTokens.Max && fencingToken <= queue.AllTokens.ElementAt(access.MaxPermits - 1)),
+            AccessKind.Permit when queue.AllTokens.Count <= access.MaxPermits => true,
+            AccessKind.Permit when fencingToken == queue.AllTokens.Max => false, // avoids the linear search for the newest request
+            AccessKind.Permit => fencingToken <= queue.AllTokens.ElementAt(access.MaxPermits - 1),
             AccessKind.Read => queue.NonReaderTokens.Count == 0 || queue.NonReaderTokens.Min > fencingToken,
             _ => queue.AllTokens.Min == fencingToken,
         };
@@ -46,7 +49,8 @@ internal sealed class AccessQueuesCore
         if (!plannedCounts.TryGetValue(access.Resource, out var countsAhead) && _queues.TryGetValue(access.Resource, out var queue))
             countsAhead = (queue.AllTokens.Count, queue.NonReaderTokens.Count);
         var isReader = access.Kind == AccessKind.Read;
-        if (isReader ? countsAhead.NonReaders > 0 : countsAhead.Total >= Math.Max(1, access.MaxPermits))
+        var maxHolders = Math.Max(1, access.MaxPermits); // MaxPermits is 0 for a writer
+        if (isReader ? countsAhead.NonReaders > 0 : countsAhead.Total >= maxHolders)
             return false;
         plannedCounts[access.Resource] = (countsAhead.Total + 1, countsAhead.NonReaders + (isReader ? 0 : 1));
         return true;

@@ -84,5 +84,11 @@ internal sealed class Claim(ulong number, string name, bool canWait, object? cal
     public object Target => (object?)AccessRequest ?? Name;
 
     /// <summary>Takes over the request, and thus the queue position, of an abandoned claim whose release has not been sent.</summary>
-    public void TakeOverQueuePosition(Claim other) => (RequestNumber, Name, WasSent, WastedGrantCount) = (other.RequestNumber, other.Name, true, other.WastedGrantCount);
+    public void TakeOverQueuePosition(Claim other)
+    {
+        RequestNumber = other.RequestNumber;
+        Name = other.Name;
+        WasSent = true;
+        WastedGrantCount = other.WastedGrantCount;
+    }
 }

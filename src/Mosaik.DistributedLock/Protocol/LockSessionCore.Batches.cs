@@ -1,15 +1,18 @@
 namespace Mosaik.DistributedLock.Protocol;
 
-// Builds the command batches from the claims (this session's lock requests). A request whose caller has stopped waiting blocks the lock
-// until its release is committed. Under overload, a steady flow of such requests could block the lock permanently. The session prevents
-// this locally, because changing the replicated table's rules would prevent rolling back an upgrade (docs/protocol/locks.md#overload).
+// Turns this process's lock requests (claims) into command batches for the replicated lock table, and protects locks against overload.
+//
+// A claim is abandoned when its caller times out. If the table still grants it the lock, the grant is wasted: the lock is blocked until the
+// release is committed. Under overload, every waiter could time out just before its turn. A wasted grant therefore marks the lock as
+// congested. For a congested lock, the session sends only a few new waiters, and gives them the queue positions of abandoned claims.
+// This is done locally, because changing the table's rules would prevent rolling back an upgrade (docs/protocol/locks.md#overload).
 internal sealed partial class LockSessionCore
 {
     private const int MaxBatchSize = 1024;
 
     /// <summary>
-    /// A grant is wasted if the caller has already stopped waiting. After this many wasted grants, a queue position is released instead of
-    /// reused. Otherwise, callers that all time out within a round trip could occupy the position forever and starve all other waiters.
+    /// After this many wasted grants, a queue position is released instead of reused. Otherwise, callers that all time out within a round
+    /// trip could occupy the position forever and starve all other waiters.
     /// </summary>
     private const int MaxWastedGrants = 4;
 
@@ -18,13 +21,10 @@ internal sealed partial class LockSessionCore
 
     private static readonly TimeSpan CongestionDuration = TimeSpan.FromSeconds(1);
 
-    // Maps each congested lock or semaphore (Claim.Target) to the time until which it is treated as congested. A wasted grant marks the
-    // target as congested.
+    // The key is Claim.Target: the name of an exclusive lock, or the AccessRequest for a semaphore or reader-writer lock.
     private readonly Dictionary<object, TimeSpan> _congestedUntil = [];
 
-    /// <summary>
-    /// Returns the next batch of commands. This method may also reject requests, and reports each rejection in <see cref="Events"/>.
-    /// </summary>
+    /// <summary>Returns the next batch of commands. May also reject try-acquire requests, and reports them in <see cref="Events"/>.</summary>
     public List<LockCommand> TakeCommands()
     {
         var throttledClaims = _congestedUntil.Count > 0 ? RelieveCongestion() : null;
@@ -34,23 +34,25 @@ internal sealed partial class LockSessionCore
         var needsRoundTrip = Now >= RenewalAt;
         foreach (var claim in _unsentRequests.TakeWhile(_ => commands.Count < MaxBatchSize).Select(number => _claims[number]))
         {
-            if (throttledClaims?.Contains(claim) == true)
+            if (throttledClaims is not null && throttledClaims.Contains(claim))
                 continue;
-            // Only claims on a semaphore or a reader-writer lock have an AccessRequest.
+            // A try-acquire of a semaphore or reader-writer lock is sent only if the local table shows that it can succeed.
             if (claim is { CanWait: false, WasSent: false, AccessRequest: { } access } && !_accessQueues.TryReserve(access, plannedCounts))
             {
-                // The local table shows the resource as held, but may be stale. Defer the request once: after this batch is applied, the
-                // local table reflects every release that preceded the acquire call. If the resource is still held then, reject the
-                // request.
+                // The local table may be stale, so defer the request once before rejecting it. After a round trip, the table reflects every
+                // release that preceded the acquire call.
                 if (claim.IsDeferred)
                     rejectedClaims.Add(claim);
                 else
-                    claim.IsDeferred = needsRoundTrip = true;
+                    needsRoundTrip = true;
+                claim.IsDeferred = true;
                 continue;
             }
 
-            var verb = claim.Phase == ClaimPhase.Releasing ? LockVerb.Release : claim.CanWait ? LockVerb.Acquire : LockVerb.TryAcquire;
-            commands.Add(new LockCommand(verb, localSessionId, Now, _lease, claim.RequestNumber, verb == LockVerb.Release ? "" : claim.Name));
+            var acquireVerb = claim.CanWait ? LockVerb.Acquire : LockVerb.TryAcquire;
+            commands.Add(claim.Phase == ClaimPhase.Releasing
+                ? new LockCommand(LockVerb.Release, localSessionId, Now, _lease, claim.RequestNumber, Name: "")
+                : new LockCommand(acquireVerb, localSessionId, Now, _lease, claim.RequestNumber, claim.Name));
             claim.WasSent = true;
         }
 
@@ -62,56 +64,63 @@ internal sealed partial class LockSessionCore
         return commands;
     }
 
-    /// <summary>
-    /// Returns the command to send on a retry. An acquire command whose caller has stopped waiting is replaced by a lease renewal.
-    /// </summary>
+    /// <summary>Returns the command to send on a retry. An acquire whose caller has stopped waiting becomes a lease renewal.</summary>
     public LockCommand RebuildForRetry(LockCommand command) =>
-        command.Verb is LockVerb.Acquire or LockVerb.TryAcquire && _claims.GetValueOrDefault(command.Request) is null or { Phase: ClaimPhase.Releasing }
+        command.Verb is LockVerb.Acquire or LockVerb.TryAcquire
+        && _claims.GetValueOrDefault(command.Request) is null or { Phase: ClaimPhase.Releasing }
             ? new LockCommand(LockVerb.Renew, localSessionId, command.RenewedAt, _lease)
             : command;
 
     private void RecordGrantToAbandonedClaim(Claim claim)
     {
         claim.WastedGrantCount++;
-        if (_congestedUntil.Count < MaxBatchSize)
+        if (_congestedUntil.Count < MaxBatchSize) // bounds the dictionary's size
             _congestedUntil[claim.Target] = Now + CongestionDuration;
     }
 
-    /// <summary>
-    /// Gives the queue positions of timed-out callers to new callers, because in an overloaded queue a waiter reaches the front just as it
-    /// times out. The new caller resends the original request, so the table repeats the grant notification if it has already granted the
-    /// lock.
-    /// </summary>
+    /// <summary>Limits the new waiters of each congested lock, and gives them the queue positions of abandoned claims.</summary>
     /// <returns>The new waiters that this batch omits, because their commands would only delay the releases.</returns>
     private HashSet<Claim> RelieveCongestion()
     {
         HashSet<Claim> throttledClaims = [];
-        var queuedCounts = _claims.Values.Where(static claim => claim is { WasSent: true, Phase: ClaimPhase.Requested or ClaimPhase.AwaitingAdmission })
+        var queuedCounts = _claims.Values
+            .Where(static claim => claim is { WasSent: true, Phase: ClaimPhase.Requested or ClaimPhase.AwaitingAdmission })
             .CountBy(static claim => claim.Target).ToDictionary();
-        foreach (var claims in _unsentRequests.Select(number => _claims[number]).ToLookup(static claim => claim.Target).Where(claims => _congestedUntil.GetValueOrDefault(claims.Key) > Now))
+        var unsentByTarget = _unsentRequests.Select(number => _claims[number]).ToLookup(static claim => claim.Target);
+        foreach (var claims in unsentByTarget.Where(claims => _congestedUntil.GetValueOrDefault(claims.Key) > Now))
         {
-            // Send the newest waiters, which have the most time left. Also send the oldest waiter, so that a caller with a long timeout
-            // does not starve.
+            // Fill the free slots with the newest waiters, which have the most time left. Also send the oldest waiter, so that a caller with
+            // a long timeout does not starve.
             var waiters = claims.Where(static claim => claim is { CanWait: true, WasSent: false }).ToList();
-            var permits = claims.Key is AccessRequest access ? access.Kind == AccessKind.Read ? MaxBatchSize : access.MaxPermits : 1;
-            var limit = Math.Max(0, Math.Clamp(permits, 1, MaxBatchSize) + ExtraWaiterCount - queuedCounts.GetValueOrDefault(claims.Key));
-            throttledClaims.UnionWith(waiters.Skip(1).SkipLast(limit));
-            if (waiters.Count > limit + 1)
+            var freeSlots = Math.Max(0, GetPermitCount(claims.Key) + ExtraWaiterCount - queuedCounts.GetValueOrDefault(claims.Key));
+            throttledClaims.UnionWith(waiters.Skip(1).SkipLast(freeSlots));
+            if (waiters.Count > freeSlots + 1) // some waiters were throttled
                 _congestedUntil[claims.Key] = Now + CongestionDuration;
             var abandonedClaims = claims.Where(static claim => claim is { IsAbandoned: true, WastedGrantCount: < MaxWastedGrants });
-            foreach (var (abandonedClaim, successor) in abandonedClaims.Zip(waiters.TakeLast(limit)))
-            {
-                Remove(abandonedClaim, ClaimEvent.Released);
-                _claims.Remove(successor.RequestNumber);
-                _unsentRequests.Remove(successor.RequestNumber);
-                successor.TakeOverQueuePosition(abandonedClaim);
-                _claims.Add(successor.RequestNumber, successor);
-                _unsentRequests.Add(successor.RequestNumber);
-            }
+            foreach (var (abandonedClaim, successor) in abandonedClaims.Zip(waiters.TakeLast(freeSlots)))
+                TransferQueuePosition(abandonedClaim, successor);
         }
 
         foreach (var (target, _) in _congestedUntil.Where(entry => entry.Value <= Now))
             _congestedUntil.Remove(target);
         return throttledClaims;
+    }
+
+    private static int GetPermitCount(object target) => target switch
+    {
+        AccessRequest { Kind: AccessKind.Read } => MaxBatchSize, // readers do not exclude each other
+        AccessRequest access => Math.Clamp(access.MaxPermits, 1, MaxBatchSize),
+        _ => 1,
+    };
+
+    /// <summary>The successor adopts the abandoned request's number and resends it, so that the table repeats any grant it has made.</summary>
+    private void TransferQueuePosition(Claim abandonedClaim, Claim successor)
+    {
+        Remove(abandonedClaim, ClaimEvent.Released);
+        _claims.Remove(successor.RequestNumber);
+        _unsentRequests.Remove(successor.RequestNumber);
+        successor.TakeOverQueuePosition(abandonedClaim);
+        _claims.Add(successor.RequestNumber, successor);
+        _unsentRequests.Add(successor.RequestNumber);
     }
 }

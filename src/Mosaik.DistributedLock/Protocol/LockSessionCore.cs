@@ -8,8 +8,12 @@ namespace Mosaik.DistributedLock.Protocol;
 /// the replicated lock table, renews its own lease, and expires the leases of unresponsive processes.
 /// </summary>
 /// <remarks>
-/// Every command renews the session's lease (see <see cref="LeaseTracker"/>). The driver must set <see cref="Now"/> before each call. It
-/// executes one batch from <see cref="TakeCommands"/> at a time, and retries the batch until it is applied.
+/// <para>A claim normally moves from Requested to Granted (by the table), Held (the caller was notified), Releasing and Removed. The table
+/// reports its changes through the <c>On...</c> methods. It knows only exclusive locks, so a request for a semaphore or reader-writer lock
+/// (an access request) gets a unique name and is granted immediately. Its claim then awaits admission: it waits until the earlier requests
+/// for the same resource no longer block it.</para>
+/// <para>Every command renews the session's lease. The driver must set <see cref="Now"/> before each call. It executes one batch from
+/// <see cref="TakeCommands"/> at a time, and retries the batch until it is applied.</para>
 /// </remarks>
 internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lease) : ILockObserver
 {
@@ -38,10 +42,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
 
     private TimeSpan RenewalAt => _claims.Count > 0 ? _leases.RenewAt : TimeSpan.MaxValue;
 
-    /// <summary>
-    /// Requests the exclusive lock <paramref name="name"/> or, if <paramref name="access"/> is set, a semaphore or reader-writer lock. The
-    /// table grants those at once, but the claim then waits until the requests ahead of it allow it in (admission).
-    /// </summary>
+    /// <summary>Requests an exclusive lock or, if <paramref name="access"/> is set, a semaphore or reader-writer lock.</summary>
     public Claim Open(string name, bool canWait, object caller, AccessRequest? access = null)
     {
         var number = ++_lastRequestNumber;
@@ -125,7 +126,8 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         {
             // An acquire command that appeared to have failed was applied after the matching release. No caller is waiting, so release the
             // lock again.
-            _claims.Add(request, claim = new Claim(request, name, canWait: false, caller: null) { WasSent = true });
+            claim = new Claim(request, name, canWait: false, caller: null) { WasSent = true };
+            _claims.Add(request, claim);
             Close(claim);
         }
         else if (claim.IsAbandoned && (claim.AccessRequest is null || _accessQueues.IsAdmitted(claim.AccessRequest, fencingToken)))
@@ -164,9 +166,13 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
 
         if (session != localSessionId || !_claims.TryGetValue(request, out var claim))
             return;
-        if (claim.Phase is ClaimPhase.Held or ClaimPhase.Lost or ClaimPhase.Releasing)
+        if (claim.Phase == ClaimPhase.Held)
         {
-            Remove(claim, claim.Phase == ClaimPhase.Held ? ClaimEvent.Lost : claim.IsRejected ? ClaimEvent.Unavailable : ClaimEvent.Released);
+            Remove(claim, ClaimEvent.Lost);
+        }
+        else if (claim.Phase is ClaimPhase.Lost or ClaimPhase.Releasing)
+        {
+            Remove(claim, claim.IsRejected ? ClaimEvent.Unavailable : ClaimEvent.Released);
         }
         else if (reason is RequestDropReason.Unavailable or RequestDropReason.TableFull)
         {
@@ -180,6 +186,7 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         }
     }
 
+    /// <summary>Compares the claims with a table that was loaded from a snapshot, and replays the missed renewals, drops and grants.</summary>
     public void OnSnapshotLoaded(LockTableCore table)
     {
         _leases.Clear();
@@ -191,8 +198,9 @@ internal sealed partial class LockSessionCore(ulong localSessionId, TimeSpan lea
         {
             if (claim.Phase == ClaimPhase.AwaitingAdmission)
                 claim.Phase = ClaimPhase.Requested; // OnLockGranted below queues the claim again
-            var token = requests.GetValueOrDefault(claim.RequestNumber)?.Token;
-            if (token is null || (claim.Phase is ClaimPhase.Granted or ClaimPhase.Held && token != claim.FencingToken))
+            var token = requests.GetValueOrDefault(claim.RequestNumber)?.Token; // null: not in the table; 0: still waiting
+            var hasLostGrant = claim.Phase is ClaimPhase.Granted or ClaimPhase.Held && token != claim.FencingToken;
+            if (token is null || hasLostGrant)
                 OnRequestDropped(localSessionId, claim.RequestNumber, RequestDropReason.Expired);
         }
 

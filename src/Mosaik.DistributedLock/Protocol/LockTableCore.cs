@@ -6,7 +6,8 @@ namespace Mosaik.DistributedLock.Protocol;
 
 /// <summary>
 /// The replicated lock table: the holder and the waiters of each lock. Every request belongs to a session, which represents one process and
-/// has a lease. Only the fencing tokens depend on a clock.
+/// has a lease. A request's fencing token is 0 while it waits. The table has no timers: each command renews its session's lease, and a
+/// process that sees a lease lapse submits an Expire command. The observer is the local session.
 /// </summary>
 internal sealed class LockTableCore(ILockObserver observer, int capacity = LockTableCore.Capacity)
 {
@@ -47,7 +48,9 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 
         if (session is null)
             _sessions.Add(command.Session, session = new Session());
-        (session.RenewedAt, session.Lease) = (command.RenewedAt > session.RenewedAt ? command.RenewedAt : session.RenewedAt, command.Lease);
+        if (command.RenewedAt > session.RenewedAt)
+            session.RenewedAt = command.RenewedAt;
+        session.Lease = command.Lease;
         observer.OnLeaseRenewed(command.Session, session.RenewedAt, session.Lease);
         if (command.Verb is LockVerb.Acquire or LockVerb.TryAcquire)
             Acquire(session, command);
@@ -91,7 +94,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
     {
         if (session.Requests.TryGetValue(command.Request, out var existing))
         {
-            if (existing.Value.Token > 0)
+            if (existing.Value.Token > 0) // a resent request that already holds the lock
                 observer.OnLockGranted(command.Session, command.Request, existing.Value.Name, existing.Value.Token);
         }
         else if (command.Verb == LockVerb.TryAcquire && _queues.ContainsKey(command.Name))

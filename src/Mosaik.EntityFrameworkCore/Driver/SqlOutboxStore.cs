@@ -11,10 +11,15 @@ using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
 namespace Mosaik.EntityFrameworkCore.Driver;
 
 /// <summary>
-/// Reads and deletes the rows of an outbox through the application's context, with a new service scope for each call. A forwarder moves the
-/// rows to work queues. The column Queue, like a string parameter <c>queue</c>, holds the queue's address. Each queue has a cursor: a
-/// random outbox id (column Source) and the token of the last acknowledged batch.
+/// The SQL side of a transactional outbox. The application saves jobs as rows. A forwarder, which may run on every replica, reads a batch
+/// (<see cref="ReadAsync"/>), enqueues it in a work queue, and acknowledges it, which deletes the rows.
 /// </summary>
+/// <remarks>
+/// <para>An address is a string that identifies the destination queue and its cluster. The column Queue and every string parameter
+/// <c>queue</c> hold an address.</para>
+/// <para>A second table has one cursor per address: a random id of this outbox (column Source) and a token that identifies the last
+/// acknowledged batch. Acknowledging is a compare-and-swap on the cursor, so only one of several concurrent forwarders succeeds.</para>
+/// </remarks>
 internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext groupsContext) : IOutboxStore
 {
     // The last hyphen of a cluster id and the 12 random digits after that hyphen.
@@ -37,14 +42,15 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     /// Returns the address for new rows. The address includes the cluster, so that a developer's node that connects to the production
     /// database does not take the production jobs.
     /// </summary>
-    public string GetAddress(JobDriver queue) => FormatAddress(queue, groupsContext.Cluster.GetLocalIds() is [var oldest, ..] ? oldest : groupsContext.ClusterId);
+    public string GetAddress(JobDriver queue) =>
+        FormatAddress(queue, groupsContext.Cluster.GetLocalIds() is [var oldestId, ..] ? oldestId : groupsContext.ClusterId);
 
     // A cluster can have several ids, and a node that has never reached its cluster writes rows without an id.
     public bool IsAddressedTo(string address, JobDriver queue) =>
-        address == FormatAddress(queue, null) || groupsContext.Cluster.GetLocalIds().Any(cluster => address == FormatAddress(queue, cluster));
+        address == FormatAddress(queue, cluster: null) || groupsContext.Cluster.GetLocalIds().Any(id => address == FormatAddress(queue, id));
 
     public string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues) =>
-        queues.FirstOrDefault(queue => address.StartsWith(FormatAddress(queue, null), StringComparison.Ordinal)) switch
+        queues.FirstOrDefault(queue => address.StartsWith(FormatAddress(queue, cluster: null), StringComparison.Ordinal)) switch
         {
             null => "This node has not opened the queue with the network name, format and secret that the jobs were written for. "
                 + "If that queue is gone, delete its rows from MosaikOutbox.",
@@ -60,7 +66,8 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         if (location == _location)
             return true;
         using var scope = provider.CreateScope();
-        return location == (_location = GetLocation(ResolveContext(scope)));
+        _location = GetLocation(ResolveContext(scope)); // the cached location may be missing or outdated
+        return location == _location;
     }
 
     /// <summary>Throws if the context cannot be resolved, or if its model has no outbox.</summary>
@@ -77,7 +84,8 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         var sizes = await oldest.Select(row => EF.Property<byte[]>(row, Job).Length).Take(maxRows).ToListAsync(cancellationToken).ConfigureAwait(false);
         if (sizes.Count == 0)
             return null;
-        var cursor = await FindCursorAsync(db, queue, cancellationToken).ConfigureAwait(false) ?? await AddCursorAsync(db, queue, cancellationToken).ConfigureAwait(false);
+        var cursor = await FindCursorAsync(db, queue, cancellationToken).ConfigureAwait(false)
+            ?? await AddCursorAsync(db, queue, cancellationToken).ConfigureAwait(false);
 
         // Check the cursor again in the statement that reads the rows, because the database may have been restored in between. If another
         // forwarder has moved the cursor, that forwarder continues.
@@ -88,7 +96,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         return rows.Length == 0 ? null : new OutboxPage(queue, cursor, rows);
     });
 
-    // The result does not report success. True means that the outbox or the queue was restored, recreated or copied.
+    /// <summary>Deletes a forwarded batch. Returns true only if it detects that the outbox or the queue was restored, recreated or copied.</summary>
     public ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken) =>
         RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
 
@@ -128,8 +136,11 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         return string.Join(';', values.Append(GetRows(context).EntityType.GetSchemaQualifiedTableName()));
     }
 
-    private string FormatAddress(JobDriver queue, Guid? cluster) =>
-        OutboxForwarder.FormatAddress(queue, queue.Group.Definition.IdWithoutSafety.Derive((UniqueId)groupsContext.NetworkId)) + cluster?.ToString()[^ClusterSuffixLength..];
+    private string FormatAddress(JobDriver queue, Guid? cluster)
+    {
+        var queueId = queue.Group.Definition.IdWithoutSafety.Derive((UniqueId)groupsContext.NetworkId);
+        return OutboxForwarder.FormatAddress(queue, queueId) + cluster?.ToString()[^ClusterSuffixLength..];
+    }
 
     private async Task<OutboxCursor> AddCursorAsync(DbContext db, string queue, CancellationToken cancellationToken)
     {

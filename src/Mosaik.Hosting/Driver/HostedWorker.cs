@@ -14,25 +14,28 @@ internal sealed class HostedWorker<T>
     public HostedWorker(IServiceProvider provider, WorkQueueRegistration<T> registration, string group)
     {
         var handlers = registration.Handlers.FindAll(handler => handler.ConsumerGroup == group);
-        var options = registration.WorkerConfigurations.Where(item => item.Group == group).Aggregate(
-            handlers.Find(static handler => handler.Options is not null)?.Options ?? new() { ConsumerGroup = group, Types = GetHandledTypes(group, handlers) },
-            static (current, item) => item.Configure(current));
+        var options = handlers.Find(static handler => handler.Options is not null)?.Options // set by AddWorker
+            ?? new WorkerOptions { ConsumerGroup = group, Types = GetHandledTypes(group, handlers) };
+        foreach (var configuration in registration.WorkerConfigurations.Where(item => item.Group == group))
+            options = configuration.Configure(options);
         options.Validate();
         OptionCheck.Require(options.ConsumerGroup == group, nameof(options.ConsumerGroup), "must be passed to ConfigureWorker as its consumerGroup argument");
         foreach (var handler in handlers)
             _routes.Add(handler.JobType, new(CreatePolicy(options, handler), (job, cancellationToken) => RunAsync(handler, job, cancellationToken)));
 
         // Draining gets only part of the shutdown timeout. The rest is needed to cancel handlers, return jobs and leave the network.
-        var (shutdownTimeout, drainTimeout) = (provider.ShutdownTimeout, options.DrainTimeout);
+        var shutdownTimeout = provider.ShutdownTimeout;
+        var drainTimeout = options.DrainTimeout;
         var isUnlimited = shutdownTimeout == Timeout.InfiniteTimeSpan;
         OptionCheck.Require(
-            isUnlimited || drainTimeout is null || drainTimeout <= shutdownTimeout * 0.7, nameof(options.DrainTimeout), "must be at most 70% of HostOptions.ShutdownTimeout. Raise that timeout too");
+            isUnlimited || drainTimeout is null || drainTimeout <= shutdownTimeout * 0.7,
+            nameof(options.DrainTimeout), "must be at most 70% of HostOptions.ShutdownTimeout. Raise that timeout too");
         Options = options with
         {
             DrainTimeout = drainTimeout ?? (isUnlimited ? TimeSpan.FromSeconds(15) : shutdownTimeout / 2),
 
-            // Each route keeps its own retry and discard policy. This value only makes the worker request the queue's feature level (its
-            // protocol version) that supports discarding.
+            // Each route decides whether its own jobs are discarded. This flag only makes the worker request a version of the queue's
+            // protocol that supports discarding.
             DiscardsFailedJobs = _routes.Values.Any(static route => route.Policy.DiscardsFailedJobs),
         };
 
@@ -65,7 +68,8 @@ internal sealed class HostedWorker<T>
     private static string[] GetHandledTypes(string group, List<JobHandler<T>> handlers)
     {
         var names = handlers.ConvertAll(static handler => handler.JobType == typeof(T) ? [] : JobTypeNames<T>.GetDeclaredNames(handler.JobType));
-        return group == WorkerOptions.DefaultGroup || names.Exists(static list => list is []) ? [] : [.. names.SelectMany(static list => list).Distinct(StringComparer.Ordinal)];
+        var receivesAllTypes = group == WorkerOptions.DefaultGroup || names.Exists(static list => list is []);
+        return receivesAllTypes ? [] : [.. names.SelectMany(static list => list).Distinct(StringComparer.Ordinal)];
     }
 
     private static WorkerOptions CreatePolicy(WorkerOptions groupOptions, JobHandler<T> handler)

@@ -65,19 +65,17 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
         for (var timeoutSeconds = 10; ; timeoutSeconds = Math.Min(2 * timeoutSeconds, 60))
         {
             await leadership.When.IsLeader().WaitAsync(stopToken).ConfigureAwait(false);
-            var reason = await readiness.WaitAsync(TimeSpan.FromSeconds(timeoutSeconds), stopToken).ConfigureAwait(false);
+            var notReadyReason = await readiness.WaitAsync(TimeSpan.FromSeconds(timeoutSeconds), stopToken).ConfigureAwait(false);
             if (!leadership.When.IsLeader().IsMet)
                 continue;
-            if (reason is null)
+            if (notReadyReason is null)
                 return;
-            HostingLog.WorkDelayed(_logger, $"The leader-only service {name}", reason);
+            HostingLog.WorkDelayed(_logger, $"The leader-only service {name}", notReadyReason);
             await leadership.StepDownAsync(stopToken).ConfigureAwait(false);
         }
     }
 
-    /// <summary>
-    /// Runs one service instance until leadership is lost or the host stops. Returns the exception if the instance fails earlier.
-    /// </summary>
+    /// <summary>Runs one service instance until leadership is lost or the host stops. Returns the exception if it fails earlier.</summary>
     private async Task<Exception?> RunInstanceAsync(GroupWhen conditions, CancellationToken stopToken, CancellationToken abortToken)
     {
         using var lifetime = CancellationTokenSource.CreateLinkedTokenSource(stopToken);

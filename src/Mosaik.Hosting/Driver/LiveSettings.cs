@@ -26,7 +26,11 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
         var options = MosaikBuilder.ReadCollectionOptions(starter, name, configure);
         var map = starter.Network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
         lock (_lock)
-            (_map, _hasCaughtUp) = (map, !options.AffectsReadiness);
+        {
+            _map = map;
+            _hasCaughtUp = !options.AffectsReadiness; // such a map is never waited for
+        }
+
         return map;
     }
 
@@ -38,8 +42,10 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
     {
         lock (_lock)
         {
-            if (_map is null || _hasCaughtUp)
-                return !_hasCaughtUp;
+            if (_hasCaughtUp)
+                return false;
+            if (_map is null)
+                return true;
             var isOnline = _map.When.Online().IsMet;
             // A map at the default revision has no changes to apply yet.
             var isBehind = _map.Revision != default && IsBehind(_map);

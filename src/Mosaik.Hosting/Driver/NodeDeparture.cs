@@ -21,11 +21,9 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     private Task? _deadlineTask;
     private long? _stoppingAt;
 
-    /// <summary>
-    /// The time from the start of the shutdown until the node must start leaving, or null if the host has no shutdown timeout.
-    /// </summary>
+    /// <summary>The time from the start of the shutdown until the node must start leaving, or null without a shutdown timeout.</summary>
     private TimeSpan? MaxLeaveDelay => provider.ShutdownTimeout is var timeout && timeout != Timeout.InfiniteTimeSpan
-        ? timeout - (timeout / 4 < ReservedLeaveTime ? timeout / 4 : ReservedLeaveTime)
+        ? timeout - GetLeaveTime(timeout)
         : null;
 
     public Task StartingAsync(CancellationToken cancellationToken)
@@ -65,6 +63,8 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
         _stoppingRegistration.Dispose();
         _deadlineCancellation.Cancel();
     }
+
+    private static TimeSpan GetLeaveTime(TimeSpan timeout) => timeout / 4 < ReservedLeaveTime ? timeout / 4 : ReservedLeaveTime;
 
     private void StartDeadline()
     {

@@ -5,38 +5,42 @@ using Mosaik.Networking;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>
-/// The health checks of a node. They report <see cref="Network.CheckReadiness()"/>, plus the state of live settings and of the relay.
+/// The health checks of a node. They report <see cref="Network.CheckReadiness()"/>, the relay connection, and whether the live settings
+/// (configuration that is read from a replicated map) have been applied.
 /// </summary>
 internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Network, (HealthStatus Status, IEnumerable<string> Reasons)> check) : IHealthCheck
 {
     /// <summary>Creates the liveness check, which fails when the process needs to be restarted.</summary>
-    public static HealthCheckRegistration CreateLivenessCheck(NodeRegistration registration) => CreateRegistration(registration.HealthCheckName, "live", registration.ServiceKey, static (_, network) =>
-    {
-        var result = network.CheckReadiness();
-        return (result.NeedsRestart ? HealthStatus.Unhealthy : HealthStatus.Healthy, result.RestartReasons);
-    });
+    public static HealthCheckRegistration CreateLivenessCheck(NodeRegistration registration) =>
+        CreateRegistration(registration.HealthCheckName, tag: "live", registration.ServiceKey, static (_, network) =>
+        {
+            var result = network.CheckReadiness();
+            return (result.NeedsRestart ? HealthStatus.Unhealthy : HealthStatus.Healthy, result.RestartReasons);
+        });
 
     /// <summary>Creates the readiness check, which fails while the replica must not receive requests.</summary>
-    public static HealthCheckRegistration CreateReadinessCheck(NodeRegistration registration) => CreateRegistration(registration.HealthCheckName + "-ready", "ready", registration.ServiceKey, (starter, network) =>
-    {
-        var result = network.CheckReadiness();
-        string[] pendingReasons = registration.Key is not null ? [] :
-            [.. LiveSettings.FindAll(starter.Services).Where(static s => s.IsPending()).Select(static s => $"The live settings \"{s.Name}\" have not been applied yet.")];
+    public static HealthCheckRegistration CreateReadinessCheck(NodeRegistration registration) =>
+        CreateRegistration(registration.HealthCheckName + "-ready", tag: "ready", registration.ServiceKey, (starter, network) =>
+        {
+            var result = network.CheckReadiness();
+            var liveSettings = registration.Key is null ? LiveSettings.FindAll(starter.Services) : []; // only the default node has any
+            string[] pendingReasons =
+                [.. liveSettings.Where(static s => s.IsPending()).Select(static s => $"The live settings \"{s.Name}\" have not been applied yet.")];
 
-        // A disconnected relay is reported but does not fail the check, because replicas may still reach each other directly.
-        var lacksRelay = starter.Options?.Relay != RelayMode.Disabled && !network.Local.Address.Relays.Any();
-        return (pendingReasons.Length == 0 ? GetHealthStatus(network, result) : HealthStatus.Unhealthy, [.. result.Reasons, .. pendingReasons, .. lacksRelay ? ["No relay is connected."] : (string[])[]]);
-    });
+            // A disconnected relay is reported but does not fail the check, because replicas may still reach each other directly.
+            var lacksRelay = starter.Options?.Relay != RelayMode.Disabled && !network.Local.Address.Relays.Any();
+            string[] relayReasons = lacksRelay ? ["No relay is connected."] : [];
+            var status = pendingReasons.Length == 0 ? GetHealthStatus(network, result) : HealthStatus.Unhealthy;
+            return (status, [.. result.Reasons, .. pendingReasons, .. relayReasons]);
+        });
 
-    /// <summary>
-    /// Creates an additional readiness check for a single component (such as a collection) of the default node. The <see cref="CreateReadinessCheck"/>
-    /// check also covers that component.
-    /// </summary>
-    public static HealthCheckRegistration CreateComponentCheck(string checkName, string kind, string name) => CreateRegistration(checkName, "ready", MosaikBuilder.RootSection, (_, network) =>
-    {
-        var result = network.CheckReadiness(component => component.Kind == kind && component.Name == name);
-        return (GetHealthStatus(network, result), result.Reasons);
-    });
+    /// <summary>Creates an additional readiness check for a single component (such as a collection) of the default node.</summary>
+    public static HealthCheckRegistration CreateComponentCheck(string checkName, string kind, string name) =>
+        CreateRegistration(checkName, tag: "ready", MosaikBuilder.RootSection, (_, network) =>
+        {
+            var result = network.CheckReadiness(component => component.Kind == kind && component.Name == name);
+            return (GetHealthStatus(network, result), result.Reasons);
+        });
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
@@ -56,10 +60,14 @@ internal sealed class NodeHealthCheck(NodeStarter starter, Func<NodeStarter, Net
     /// outage that all replicas share. Removing every replica from the load balancer would also stop local reads and the requests that do
     /// not use Mosaik.
     /// </summary>
-    private static HealthStatus GetHealthStatus(Network network, NodeReadiness readiness) => readiness.IsReady ? HealthStatus.Healthy
-        : readiness.IsOutageShared && network.Groups.Context.Policy.IsStrict ? HealthStatus.Degraded
-        : HealthStatus.Unhealthy;
+    private static HealthStatus GetHealthStatus(Network network, NodeReadiness readiness)
+    {
+        if (readiness.IsReady)
+            return HealthStatus.Healthy;
+        return readiness.IsOutageShared && network.Groups.Context.Policy.IsStrict ? HealthStatus.Degraded : HealthStatus.Unhealthy;
+    }
 
-    private static HealthCheckRegistration CreateRegistration(string name, string tag, string serviceKey, Func<NodeStarter, Network, (HealthStatus, IEnumerable<string>)> check) =>
+    private static HealthCheckRegistration CreateRegistration(
+        string name, string tag, string serviceKey, Func<NodeStarter, Network, (HealthStatus, IEnumerable<string>)> check) =>
         new(name, provider => new NodeHealthCheck(provider.GetRequiredKeyedService<NodeStarter>(serviceKey), check), null, [tag, "mosaik"]);
 }

@@ -15,6 +15,8 @@ namespace Mosaik.Hosting.Driver;
 
 /// <summary>
 /// Starts a node exactly once, on first use. The first user is either the host, or a service that is created before the host starts.
+/// The node's options come from the configuration, then the application's callbacks, then the presets (the safe defaults of
+/// <c>AddMosaikCluster</c>). A host can have several nodes; the default node is the one whose registration has no key.
 /// </summary>
 internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration registration) : IAsyncDisposable, IDisposable
 {
@@ -77,7 +79,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             return;
         var network = await startTask.ConfigureAwait(false);
         await using var abort = abortToken.Register(network.Abort).ConfigureAwait(false);
-        if (handoverTimeout > TimeSpan.Zero && Settings.ShutdownTimeout is null && Options?.ShutdownTimeout == new NetworkOptions().ShutdownTimeout)
+        var hasDefaultTimeout = Settings.ShutdownTimeout is null && Options?.ShutdownTimeout == new NetworkOptions().ShutdownTimeout;
+        if (handoverTimeout > TimeSpan.Zero && hasDefaultTimeout)
             await network.Groups.HandOverVotesAsync(handoverTimeout.Value).ConfigureAwait(false);
         await network.DisposeAsync().ConfigureAwait(false);
     }
@@ -95,7 +98,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// Warns about configuration sections for unused collections. Call this after all components are open, because the source collections
     /// of migrations are not known earlier.
     /// </summary>
-    public void WarnOfUnusedCollections() => WarnOfUnusedSections($"{registration.Section}:Collections", GetCollectionNames().Union(_migrationSources, StringComparer.Ordinal));
+    public void WarnOfUnusedCollections() =>
+        WarnOfUnusedSections($"{registration.Section}:Collections", GetCollectionNames().Union(_migrationSources, StringComparer.Ordinal));
 
     private async Task<Network> StartOnceAsync()
     {
@@ -110,11 +114,25 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
                 "is missing. Set it to the network name, or pass the name to AddMosaik(\"name\")");
         if (registration.NetworkName is not null && registration.NetworkName != name)
             HostingLog.NetworkNameOverridden(provider.Logger, registration.Section);
+
+        var baseOptions = CreateOptions(settings);
+        var options = registration.Configure(baseOptions);
+        var usesDefaultFormat = (registration.Format ?? settings.Format) is null && options.Format == baseOptions.Format;
+        var policy = options.Policy with { IsFormatImplicit = registration.IsCluster && usesDefaultFormat };
+        Options = ApplyPresets(name, options with { Policy = policy });
+        if (AcceptsUnknownPeers(Options) && !settings.Allow.HasFlag(Allowances.OpenNetwork))
+            HostingLog.NoNetworkKey(provider.Logger, registration.Section);
+        return await Network.StartAsync(name, Options, _startCancellation.Token).ConfigureAwait(false);
+    }
+
+    private NetworkOptions CreateOptions(NodeSettings settings)
+    {
         if (registration.Format is { } format && settings.Format is { } configuredFormat && configuredFormat.Name != format.Name)
             throw Section.CreateException(nameof(settings.Format), $"is {configuredFormat}, but the program calls UseFormat with {format}: remove one of the two");
         var options = new NetworkOptions
         {
-            Name = settings.Name ?? (RecentNames.IsValidName(Environment.MachineName) ? Environment.MachineName : null), // only a named node learns the names of its peers
+            // Default to the host name, because only a named node learns the names of its peers.
+            Name = settings.Name ?? (RecentNames.IsValidName(Environment.MachineName) ? Environment.MachineName : null),
             SecretKey = settings.Secret,
             Key = settings.Key,
             PreviousKey = settings.PreviousKey,
@@ -143,7 +161,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             LoggerFactory = provider.GetService<ILoggerFactory>(),
             MeterFactory = provider.GetService<IMeterFactory>(),
         };
-        options = options with
+        return options with
         {
             Discovery = options.Discovery with { Tags = [.. settings.Tags] },
             Groups = options.Groups with { ElectionTimeout = settings.ElectionTimeout },
@@ -152,12 +170,6 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
-        var configuredOptions = registration.Configure(options);
-        var isFormatImplicit = registration.IsCluster && (registration.Format ?? settings.Format) is null && configuredOptions.Format == options.Format;
-        Options = ApplyPresets(name, configuredOptions with { Policy = configuredOptions.Policy with { IsFormatImplicit = isFormatImplicit } });
-        if (AcceptsUnknownPeers(Options) && !settings.Allow.HasFlag(Allowances.OpenNetwork))
-            HostingLog.NoNetworkKey(provider.Logger, registration.Section);
-        return await Network.StartAsync(name, Options, _startCancellation.Token).ConfigureAwait(false);
     }
 
     private NetworkOptions ApplyPresets(string network, NetworkOptions options)
@@ -172,12 +184,13 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     }
 
     /// <summary>Whether other hosts can reach a node and join without a network key.</summary>
-    public static bool AcceptsUnknownPeers(NetworkOptions options) => options.Key is null && options.TransportFactory is null
-        && (options.Relay.Urls.Count > 0 || options.BindAddresses.Count == 0 || options.BindAddresses.Any(static endpoint => !IPAddress.IsLoopback(endpoint.Address)));
+    public static bool AcceptsUnknownPeers(NetworkOptions options) =>
+        options is { Key: null, TransportFactory: null } && (options.Relay.Urls.Count > 0 || !BindsOnlyLoopback(options));
 
-    /// <summary>
-    /// Warns about likely configuration mistakes. Only the first registered node runs this check, which covers the settings of all nodes.
-    /// </summary>
+    private static bool BindsOnlyLoopback(NetworkOptions options) =>
+        options.BindAddresses.Count > 0 && options.BindAddresses.All(static endpoint => IPAddress.IsLoopback(endpoint.Address));
+
+    /// <summary>Only the first registered node runs this check, which covers the settings of all nodes.</summary>
     private void WarnOfLikelyTypos()
     {
         if (registration.Nodes.Count == 0 || provider.GetService<IConfiguration>() is not { } configuration)
@@ -202,10 +215,11 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     private string? ResolveDataDirectory(NodeSettings settings)
     {
         var path = settings.DataDirectory;
-        if (path is null && registration.Key is { } key && new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection)
-            .GetValue<string?>(nameof(settings.DataDirectory), PathText.Read, null) is { } defaultNodeDirectory)
+        if (path is null && registration.Key is { } key)
         {
-            path = Path.Combine(defaultNodeDirectory, "networks", Uri.EscapeDataString(key));
+            var rootSection = new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection);
+            if (rootSection.GetValue<string?>(nameof(settings.DataDirectory), PathText.Read, defaultValue: null) is { } defaultNodeDirectory)
+                path = Path.Combine(defaultNodeDirectory, "networks", Uri.EscapeDataString(key));
         }
 
         return path is null ? null : Path.Combine(provider.GetService<IHostEnvironment>()?.ContentRootPath ?? "", path);

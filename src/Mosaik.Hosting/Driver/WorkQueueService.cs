@@ -26,7 +26,8 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
             return;
         var groups = registration.Handlers.Select(static handler => handler.ConsumerGroup).Distinct(StringComparer.Ordinal).ToList();
         if (groups.Count > 0 && registration.WorkerConfigurations.Find(item => !groups.Contains(item.Group)).Group is { } unknownGroup)
-            throw new InvalidOperationException($"ConfigureWorker names the consumer group \"{unknownGroup}\", which has no handler in the {component}. Pass the consumerGroup of the handlers.");
+            throw new InvalidOperationException($"ConfigureWorker names the consumer group \"{unknownGroup}\", which has no handler in the "
+                + $"{component}. Pass the consumerGroup of the handlers.");
         _workers.AddRange(groups.Select(group => new HostedWorker<T>(provider, registration, group)));
 
         // Resolve each handler once, so that a missing dependency fails the startup. Otherwise every queued job would fail and become a
@@ -41,7 +42,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Stops taking jobs early, so that the running jobs and the web server's requests drain concurrently.</summary>
+    /// <summary>Stops taking jobs early, so that jobs and web requests drain concurrently. The canceled token skips the wait for the jobs.</summary>
     public Task StoppingAsync(CancellationToken cancellationToken) => base.StopAsync(new CancellationToken(canceled: true));
 
     /// <summary>Waits for the running jobs. If the host stops waiting first, their handlers are canceled.</summary>
@@ -70,7 +71,8 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
             return;
         }
 
-        // One program often runs in several roles, which differ in their consumer groups. A role must not remove the schedules of another role.
+        // Schedules are declared per role, such as "Shop/billing": the application name and its consumer groups. One program often runs in
+        // several roles, and a declaration must not remove the schedules of another role.
         var application = provider.GetService<IHostEnvironment>()?.ApplicationName ?? "";
         var role = string.Join('/', _workers.Select(static worker => worker.Options.ConsumerGroup).Order(StringComparer.Ordinal).Prepend(application));
         queue.DeclareSchedules(role, registration.Schedules);

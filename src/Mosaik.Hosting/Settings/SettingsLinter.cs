@@ -25,7 +25,8 @@ internal static partial class SettingsLinter
         var normalizedKey = NormalizeKey(entry.Key);
 
         // The CLI reads variables such as MOSAIK_KEY, so they are not a mistake if the real setting is also present.
-        if (entry.Value is not null && NodeSettings.Names.FirstOrDefault(name => normalizedKey == NormalizeKey(Root + name)) is { } intendedName && !IsSet(intendedName))
+        var intendedName = NodeSettings.Names.FirstOrDefault(name => normalizedKey == NormalizeKey(Root + name));
+        if (entry.Value is not null && intendedName is not null && !IsSet(intendedName))
             yield return (entry.Key, $"is not read. The setting is {Root}:{intendedName}, or {Root}__{intendedName} with two underscores as an environment variable");
         if (GetLevenshteinDistance(normalizedKey, NormalizeKey(Root)) <= 2
             && entry.GetChildren().Any(child => NodeSettings.Names.Contains(child.Key, StringComparer.OrdinalIgnoreCase) && !IsSet(child.Key)))
@@ -68,7 +69,11 @@ internal static partial class SettingsLinter
         {
             var diagonal = row[0]++;
             for (var i = 1; i < row.Length; i++)
-                (diagonal, row[i]) = (row[i], Math.Min(Math.Min(row[i], row[i - 1]) + 1, diagonal + (letter == right[i - 1] ? 0 : 1)));
+            {
+                var substitutionCost = diagonal + (letter == right[i - 1] ? 0 : 1);
+                diagonal = row[i];
+                row[i] = Math.Min(Math.Min(row[i], row[i - 1]) + 1, substitutionCost);
+            }
         }
 
         return row[^1];

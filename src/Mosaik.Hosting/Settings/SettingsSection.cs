@@ -28,10 +28,7 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
         return text is "" ? throw CreateException(name, "is empty; remove it or give a value") : text;
     }
 
-    /// <summary>Returns a parsed value.</summary>
-    /// <param name="name">The name of the setting.</param>
-    /// <param name="parse">The parser, which throws <see cref="FormatException"/> or <see cref="ArgumentException"/>.</param>
-    /// <param name="defaultValue">The value to return if the setting is absent.</param>
+    /// <summary>Returns a parsed value, or the default if the setting is absent. The parser throws if the text is invalid.</summary>
     public T GetValue<T>(string name, Func<string, T> parse, T defaultValue) => GetString(name) is { } text ? ParseValue(name, text, parse) : defaultValue;
 
     /// <summary>

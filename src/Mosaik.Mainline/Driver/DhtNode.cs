@@ -98,7 +98,8 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 
     void IDatagramReceiver.OnReceived(ReceivedDatagrams datagrams)
     {
-        var segmentSize = datagrams.SegmentSize >= 1 && datagrams.SegmentSize < datagrams.Length ? datagrams.SegmentSize : Math.Max(1, datagrams.Length);
+        var isCoalesced = datagrams.SegmentSize >= 1 && datagrams.SegmentSize < datagrams.Length; // several datagrams in one buffer
+        var segmentSize = isCoalesced ? datagrams.SegmentSize : Math.Max(1, datagrams.Length);
         for (var at = 0; at < datagrams.Length; at += segmentSize)
         {
             var (datagram, sender) = (datagrams.Buffer[at..Math.Min(at + segmentSize, datagrams.Length)], datagrams.Remote);

@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <content>Answers incoming queries in server mode.</content>
+/// <content>Answers the queries of other DHT nodes in server mode: ping and find_node (BEP 5), and get and put for mutable items (BEP 44).</content>
 internal sealed partial class DhtCore
 {
     private void HandleQuery(KrpcMessage query, IPEndPoint sender, TimeSpan now)
@@ -48,7 +48,8 @@ internal sealed partial class DhtCore
 
         // Ping an unknown sender, so that the sender is added to the routing table if it responds. Skip this if the query was itself a
         // ping, because two nodes could otherwise ping each other indefinitely.
-        if (id is { } senderId && query.Method != "ping" && !query.IsReadOnly && _pingQueue.Count < RoutingTable.BucketSize && !_table.Nodes.Any(n => n.Id == senderId))
+        var mayPing = query.Method != "ping" && !query.IsReadOnly && _pingQueue.Count < RoutingTable.BucketSize;
+        if (mayPing && id is { } senderId && !_table.Nodes.Any(n => n.Id == senderId))
             _pingQueue.Enqueue(sender);
     }
 

@@ -6,6 +6,8 @@ namespace Mosaik.Mainline.Protocol;
 
 /// <summary>A Mainline DHT node (BEP 5, 42, 43, 44). It looks up and publishes mutable items and, in server mode, answers queries.</summary>
 /// <remarks>
+/// <para>A lookup finds the nodes closest to a target (a node id or an item's key), and collects their write tokens. A publication runs a
+/// lookup, or reuses a recent one, and then sends a put with the token to each of those nodes.</para>
 /// <para>This class does no I/O. The caller passes in received datagrams and the current time, and sends the datagrams in
 /// <see cref="Outgoing"/>. Results are delivered through callbacks.</para>
 /// <para>A response must match the query's endpoint and transaction id. Messages over 2,048 bytes are ignored.</para>
@@ -18,6 +20,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
     private static readonly TimeSpan MaintenanceInterval = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMinutes(15);
     private static readonly TimeSpan BootstrapRetryInterval = TimeSpan.FromMinutes(1); // while no node is known
+    private static readonly TimeSpan BudgetPollInterval = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan IdleTimeBeforePing = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LookupCacheLifetime = TimeSpan.FromMinutes(5);
 
@@ -32,7 +35,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
     private readonly Dictionary<NodeId, Publication> _activePublications = [];
     private RoutingTable _table = new(NodeId.CreateRandom(random));
     private uint _lastTransactionId = (uint)random.NextUInt64();
-    private double _queryBudget = settings.MaxQueriesPerSecond;
+    private double _queryBudget = settings.MaxQueriesPerSecond; // the rate limiter: how many queries may be sent now
     private TimeSpan _budgetRefilledAt = startedAt;
     private TimeSpan _maintenanceAt = startedAt + MaintenanceInterval;
     private TimeSpan _refreshAt = startedAt;
@@ -53,10 +56,11 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
     {
         get
         {
-            var next = _maintenanceAt < _refreshAt ? _maintenanceAt : _refreshAt;
-            if (_timeouts.TryPeek(out var timeout) && timeout.Due < next)
-                next = timeout.Due;
-            return _queryBudget < 1 && (_runningLookups.Count > 0 || _pingQueue.Count > 0) ? Min(next, _budgetRefilledAt + TimeSpan.FromMilliseconds(10)) : next;
+            var next = Min(_maintenanceAt, _refreshAt);
+            if (_timeouts.TryPeek(out var timeout))
+                next = Min(next, timeout.Due);
+            var isRateLimited = _queryBudget < 1 && (_runningLookups.Count > 0 || _pingQueue.Count > 0);
+            return isRateLimited ? Min(next, _budgetRefilledAt + BudgetPollInterval) : next;
         }
     }
 
@@ -67,11 +71,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         ProcessLookups(now);
     }
 
-    /// <summary>Publishes an item.</summary>
-    /// <param name="item">The item.</param>
-    /// <param name="cas">The expected sequence number of the stored item (compare-and-swap), or null to replace any older item.</param>
-    /// <param name="completed">Receives the result.</param>
-    /// <param name="now">The monotonic time.</param>
+    /// <summary>Publishes an item. <paramref name="cas"/> is the stored item's expected sequence number, or null to replace any older item.</summary>
     public void Publish(MutableItem item, long? cas, Action<PutResult> completed, TimeSpan now)
     {
         var target = item.Target;
@@ -85,13 +85,16 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         {
             if (activePublication.Item.Signature.Span.SequenceEqual(item.Signature.Span))
             {
-                activePublication.Callbacks.Add(completed);
+                activePublication.Callbacks.Add(completed); // the same item is already being published
                 return;
             }
 
-            if (item.Sequence < activePublication.Item.Sequence || cas != activePublication.Item.Sequence)
+            // A different item may supersede the active one only if it is not older, and its cas names the active item.
+            var isOlder = item.Sequence < activePublication.Item.Sequence;
+            if (isOlder || cas != activePublication.Item.Sequence)
             {
-                completed(item.Sequence < activePublication.Item.Sequence ? PutResult.NotMostRecent : cas is null ? PutResult.Conflict : PutResult.CasMismatch);
+                var casError = cas is null ? PutResult.Conflict : PutResult.CasMismatch;
+                completed(isOlder ? PutResult.NotMostRecent : casError);
                 return;
             }
         }
@@ -111,14 +114,8 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
             return;
         if (message.Method is not null)
             HandleQuery(message, sender, now);
-        else if (message.TransactionId.Length == 4
-            && BinaryPrimitives.ReadUInt32BigEndian(message.TransactionId.Span) is var transaction
-            && _pendingRequests.TryGetValue(transaction, out var request) && request.To.Equals(sender))
-        {
-            _pendingRequests.Remove(transaction);
-            OnResponse(request, message, now);
-        }
-
+        else if (message.TransactionId.Length == sizeof(uint))
+            OnResponse(message, sender, now);
         ProcessLookups(now);
     }
 
@@ -129,7 +126,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         {
             _timeouts.Dequeue();
             if (_pendingRequests.Remove(timeout.Transaction, out var request))
-                OnFailure(request, null);
+                OnFailure(request, error: null);
         }
 
         if (now >= _maintenanceAt)
@@ -157,7 +154,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         _queryBudget = Math.Min(settings.MaxQueriesPerSecond, _queryBudget + ((now - _budgetRefilledAt).TotalSeconds * settings.MaxQueriesPerSecond));
         _budgetRefilledAt = now;
         while (_queryBudget >= 1 && _pingQueue.TryDequeue(out var node))
-            SendQuery(node, "ping", new BencodeValue.Dictionary(), null, now);
+            SendQuery(node, "ping", new BencodeValue.Dictionary(), operation: null, now);
         while (true)
         {
             while (_runningLookups.Count < settings.MaxConcurrentLookups && _queuedLookups.TryDequeue(out var next))
@@ -246,8 +243,12 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         CompleteIfDone(publication);
     }
 
-    private void OnResponse(Request request, KrpcMessage message, TimeSpan now)
+    private void OnResponse(KrpcMessage message, IPEndPoint sender, TimeSpan now)
     {
+        var transaction = BinaryPrimitives.ReadUInt32BigEndian(message.TransactionId.Span);
+        if (!_pendingRequests.TryGetValue(transaction, out var request) || !request.To.Equals(sender))
+            return;
+        _pendingRequests.Remove(transaction);
         if (message.Body is not { } values || NodeId.Read(values.GetBytes("id")) is not { } id)
         {
             OnFailure(request, message.Error);
@@ -258,9 +259,13 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         if (!message.IsReadOnly)
             _table.Add(node, now);
         // Each responder reports this node's public address. The local id must be valid for the address that wins the vote (BEP 42).
-        if (DhtContact.ReadEndPoint(message.RequesterEndPoint) is { Address: var observedAddress } && _addressVotes.Add(request.To.Address, observedAddress) is { } address
-            && !_table.LocalId.IsSecureFor(address))
-            _table = _table.WithLocalId(NodeId.CreateSecure(address, random));
+        if (DhtContact.ReadEndPoint(message.RequesterEndPoint) is { Address: var observedAddress })
+        {
+            var winningAddress = _addressVotes.Add(request.To.Address, observedAddress);
+            if (winningAddress is not null && !_table.LocalId.IsSecureFor(winningAddress))
+                _table = _table.WithLocalId(NodeId.CreateSecure(winningAddress, random));
+        }
+
         if (request.Operation is Lookup lookup)
         {
             var reportedNodes = DhtContact.ReadAll(values.GetBytes("nodes") ?? default).Where(n => n.Id != _table.LocalId);
@@ -268,7 +273,7 @@ internal sealed partial class DhtCore(DhtSettings settings, RandomSource random,
         }
         else if (request.Operation is Publication publication)
         {
-            publication.OnResponse(isStored: true, null);
+            publication.OnResponse(isStored: true, error: null);
             CompleteIfDone(publication);
         }
     }

@@ -54,9 +54,7 @@ internal sealed class ItemStore(RandomSource random)
         return null;
     }
 
-    /// <summary>
-    /// Returns the write token for an address. First rotates the secret from which tokens are derived, if the secret has expired.
-    /// </summary>
+    /// <summary>Returns the write token for an address. First rotates the secret from which tokens are derived, if it has expired.</summary>
     public byte[] IssueToken(IPAddress address, TimeSpan now)
     {
         // The secret is rotated lazily, but the rotation periods have fixed boundaries. Tokens therefore expire on time even if the node is
@@ -65,7 +63,9 @@ internal sealed class ItemStore(RandomSource random)
         if (period > _rotationPeriodIndex)
         {
             var newSecret = CreateSecret(random);
-            (_previousSecret, _secret, _rotationPeriodIndex) = (period == _rotationPeriodIndex + 1 ? _secret : newSecret, newSecret, period);
+            _previousSecret = period == _rotationPeriodIndex + 1 ? _secret : newSecret; // after a skipped period, no old token is valid
+            _secret = newSecret;
+            _rotationPeriodIndex = period;
         }
 
         return ComputeToken(address, _secret);

@@ -35,8 +35,9 @@ internal sealed record KrpcMessage
     /// <summary>Parses a datagram. Returns null if it is malformed.</summary>
     public static KrpcMessage? Read(ReadOnlyMemory<byte> datagram)
     {
-        if (datagram.Length > MaxLength || Bencode.Read(datagram) is not BencodeValue.Dictionary root
-            || root.GetBytes("t") is not { Length: >= 1 and <= MaxTransactionIdLength } transaction || root.GetBytes("y") is not { Length: 1 } kind)
+        if (datagram.Length > MaxLength || Bencode.Read(datagram) is not BencodeValue.Dictionary root)
+            return null;
+        if (root.GetBytes("t") is not { Length: >= 1 and <= MaxTransactionIdLength } transaction || root.GetBytes("y") is not { Length: 1 } kind)
             return null;
         var message = new KrpcMessage
         {

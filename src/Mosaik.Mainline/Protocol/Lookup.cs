@@ -32,7 +32,6 @@ internal sealed class Lookup(NodeId target, ReadOnlyMemory<byte>? publicKey = nu
 
     public int ResponseCount { get; private set; }
 
-    /// <summary>The number of pending queries.</summary>
     public int InFlightCount { get; private set; }
 
     public Action<Lookup, TimeSpan>? OnCompleted { get; init; }
@@ -54,7 +53,9 @@ internal sealed class Lookup(NodeId target, ReadOnlyMemory<byte>? publicKey = nu
 
     public void AddCandidate(DhtContact node)
     {
-        if (_seenEndPoints.Count < MaxSeenEndPoints && RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), node) && _seenEndPoints.Add(node.EndPoint))
+        if (_seenEndPoints.Count >= MaxSeenEndPoints || !RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), node))
+            return;
+        if (_seenEndPoints.Add(node.EndPoint))
             Insert(new Candidate(node));
     }
 

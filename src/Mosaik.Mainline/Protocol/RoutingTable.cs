@@ -13,7 +13,8 @@ internal sealed class RoutingTable(NodeId localId)
 
     public static readonly TimeSpan StaleTimeout = TimeSpan.FromMinutes(15);
 
-    private readonly List<Entry>[] _buckets = [.. Enumerable.Range(0, 161).Select(static _ => new List<Entry>())]; // one per distance bit length, 0 to 160; least recently seen first
+    // One bucket per bit length of the distance, 0 to 160. In each bucket, the least recently seen node is first.
+    private readonly List<Entry>[] _buckets = [.. Enumerable.Range(0, 161).Select(static _ => new List<Entry>())];
 
     public NodeId LocalId { get; } = localId;
 
@@ -74,7 +75,7 @@ internal sealed class RoutingTable(NodeId localId)
         return table;
     }
 
-    /// <summary>Whether <paramref name="node"/> can join <paramref name="nodes"/> without exceeding the limit per IP address.</summary>
+    /// <summary>Whether a node may be added. Nodes that share an IP address need secure ids with different prefixes, of which 8 exist.</summary>
     public static bool IsWithinAddressLimit(IEnumerable<DhtContact> nodes, DhtContact node) => !nodes.Any(
         other => other.EndPoint.Address.Equals(node.EndPoint.Address)
             && (!node.IsSecure || !other.IsSecure || node.Id.HasSameSecurePrefix(other.Id)));

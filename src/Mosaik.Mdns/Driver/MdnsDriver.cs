@@ -12,9 +12,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
 
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMinutes(1);
 
-    /// <summary>
-    /// The delay before rejoining the multicast groups after an interface change or socket failure. The delay coalesces bursts of changes.
-    /// </summary>
+    /// <summary>The delay before rejoining the multicast groups after an interface change or socket failure. It coalesces bursts.</summary>
     private static readonly TimeSpan RejoinDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly Mailbox<MulticastDatagram> _receiveQueue = new(ReceiveQueueCapacity, options.Scheduler);
@@ -24,7 +22,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
     private readonly string _localInstance = options.GetLocalAnnouncement().Instance;
     private readonly long _startTimestamp = options.TimeProvider.GetTimestamp();
     private Task _loop = Task.CompletedTask;
-    private TimeSpan? _joinAt = TimeSpan.Zero;
+    private TimeSpan _joinAt = TimeSpan.Zero; // when to join the multicast groups; MaxValue if no join is scheduled
     private bool? _isAvailable;
     private int _interfacesChanged;
     private int _boostRequested;
@@ -82,8 +80,9 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
     {
         while (!_isStopping)
         {
-            if (Interlocked.Exchange(ref _interfacesChanged, 0) != 0)
-                _joinAt = _joinAt is { } scheduledAt && scheduledAt < Now + RejoinDelay ? scheduledAt : Now + RejoinDelay; // also shortens the retry delay after a failed join
+            var haveInterfacesChanged = Interlocked.Exchange(ref _interfacesChanged, 0) != 0;
+            if (haveInterfacesChanged && _joinAt >= Now + RejoinDelay)
+                _joinAt = Now + RejoinDelay; // also shortens the retry delay after a failed join
             if (_joinAt <= Now)
                 JoinGroups();
             if (Interlocked.Exchange(ref _boostRequested, 0) != 0)
@@ -95,7 +94,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
             for (var i = 0; i < ReceiveQueueCapacity && _receiveQueue.TryRead(out var datagram); i++)
                 HandleDatagram(datagram);
             SendDueMessages();
-            var delay = _coresByInterface.Values.Select(static c => c.NextTimeout).Append(_joinAt ?? TimeSpan.MaxValue).Min() - Now;
+            var delay = _coresByInterface.Values.Select(static c => c.NextTimeout).Append(_joinAt).Min() - Now;
             await _wakeSignal.WaitAsync(delay < MaxSleep ? RoundUp(delay) : MaxSleep).ConfigureAwait(false);
         }
     }
@@ -105,7 +104,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
 
     private void JoinGroups()
     {
-        _joinAt = null;
+        _joinAt = TimeSpan.MaxValue;
         try
         {
             var interfaces = multicast.JoinGroups();
@@ -119,7 +118,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
                 core.BoostQueryRate(Now);
             }
 
-            ReportAvailability(null);
+            ReportAvailability(error: null);
         }
         catch (Exception e) when (e is SocketException or NetworkInformationException)
         {

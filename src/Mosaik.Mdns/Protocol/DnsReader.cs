@@ -7,6 +7,7 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
 {
     private const int MaxNameLength = 255;
     private const int MaxPointers = 16;
+    private const int PointerBits = 0xc0; // set in a length byte that starts a compression pointer
 
     private readonly ReadOnlySpan<byte> _message = message;
 
@@ -56,27 +57,27 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
     {
         name = "";
         Span<char> text = stackalloc char[MaxNameLength + 1];
-        int length = 0, offset = Position, resumeOffset = -1, pointerCount = 0;
+        int length = 0, offset = Position, pointerCount = 0;
+        int? resumeOffset = null; // the message continues after the first pointer
         while (true)
         {
             if (offset >= _message.Length)
                 return false;
             int lengthByte = _message[offset];
-            if ((lengthByte & 0xc0) == 0xc0)
+            if ((lengthByte & PointerBits) == PointerBits)
             {
                 // Compression pointers must point backward and are limited in number, which rules out cycles.
                 if (offset + 1 >= _message.Length || ++pointerCount > MaxPointers)
                     return false;
-                var target = ((lengthByte & 0x3f) << 8) | _message[offset + 1];
+                var target = ((lengthByte & ~PointerBits) << 8) | _message[offset + 1];
                 if (target >= offset)
                     return false;
-                if (resumeOffset < 0)
-                    resumeOffset = offset + 2;
+                resumeOffset ??= offset + 2;
                 offset = target;
                 continue;
             }
 
-            if ((lengthByte & 0xc0) != 0 || offset + 1 + lengthByte > _message.Length || length + lengthByte + 1 > MaxNameLength)
+            if ((lengthByte & PointerBits) != 0 || offset + 1 + lengthByte > _message.Length || length + lengthByte + 1 > MaxNameLength)
                 return false;
             offset++;
             if (lengthByte == 0)
@@ -88,7 +89,7 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
             offset += lengthByte;
         }
 
-        Position = resumeOffset < 0 ? offset : resumeOffset;
+        Position = resumeOffset ?? offset;
         name = text[..length].ToString();
         return true;
     }

@@ -33,7 +33,7 @@ internal sealed class MdnsCore
     private bool _isResponsePending;
     private bool _overIpv6;
     private bool _isIsolated = true;
-    private int _backoffSteps;
+    private int _backoffSteps; // extra response slots to wait, because this node has responded recently
     private TimeSpan _activatedAt;
 
     /// <summary>Schedules the first query.</summary>
@@ -64,7 +64,7 @@ internal sealed class MdnsCore
     public TimeSpan GetAnnouncementLifetime(TimeSpan now)
     {
         var lifetime = (IsActive(now) ? MeanActiveInterval : MeanIdleInterval) * (1.5 * NodeCount);
-        return lifetime < MinLifetime ? MinLifetime : lifetime > MaxLifetime ? MaxLifetime : lifetime;
+        return TimeSpan.FromTicks(Math.Clamp(lifetime.Ticks, MinLifetime.Ticks, MaxLifetime.Ticks));
     }
 
     /// <summary>Switches to the short query interval.</summary>
@@ -91,7 +91,7 @@ internal sealed class MdnsCore
         if (_isResponsePending && _responders.Add(announcement.Instance) && _responders.Count >= ResponsesPerQuery)
         {
             _backoffSteps = Math.Max(0, _backoffSteps - 1);
-            ScheduleQuery(now);
+            ScheduleQuery(now); // replaces the pending response, because enough other nodes have responded
         }
 
         return isNewOrMoved;
@@ -115,7 +115,7 @@ internal sealed class MdnsCore
             return new MdnsSendRequest(IsQuery: false, _overIpv6);
         }
 
-        ScheduleResponse(!HasIpv4, now);
+        ScheduleResponse(overIpv6: !HasIpv4, now); // a node also answers its own query
         return new MdnsSendRequest(IsQuery: true, _overIpv6);
     }
 

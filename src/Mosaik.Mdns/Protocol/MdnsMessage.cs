@@ -28,7 +28,7 @@ internal static class MdnsMessage
     public static byte[] WriteQuery(string service)
     {
         var writer = new DnsWriter();
-        writer.WriteHeader(0, 1, 0, 0);
+        writer.WriteHeader(flags: 0, questionCount: 1, answerCount: 0, additionalCount: 0);
         writer.WriteName(service);
         writer.WriteUInt16(DnsType.Ptr);
         writer.WriteUInt16(DnsType.Internet);
@@ -46,7 +46,7 @@ internal static class MdnsMessage
                 .ThenBy(static e => e.Port)
                 .Take(MaxAddresses),
         ];
-        for (var count = endPoints.Length; count > 0; count--)
+        for (var count = endPoints.Length; count > 0; count--) // drop addresses until the message fits
         {
             var message = Write(service, announcement, endPoints[..count]);
             if (message.Length <= MaxSendLength)
@@ -67,7 +67,8 @@ internal static class MdnsMessage
     {
         isQuery = false;
         var reader = new DnsReader(message);
-        if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questionCount) || !reader.TryReadUInt16(out var answerCount)
+        if (!reader.TryReadUInt32(out _) // id and flags
+            || !reader.TryReadUInt16(out var questionCount) || !reader.TryReadUInt16(out var answerCount)
             || !reader.TryReadUInt16(out var authorityCount) || !reader.TryReadUInt16(out var additionalCount))
             return [];
         for (var i = 0; i < questionCount; i++)
@@ -108,10 +109,11 @@ internal static class MdnsMessage
                 .Order(StringComparer.Ordinal),
         ];
         var writer = new DnsWriter();
-        writer.WriteHeader(ResponseFlags, 0, ports.Length + (txtStrings.Length > 0 ? 1 : 0), endPoints.Length);
+        var answerCount = ports.Length + (txtStrings.Length > 0 ? 1 : 0);
+        writer.WriteHeader(ResponseFlags, questionCount: 0, answerCount, additionalCount: endPoints.Length);
         foreach (var port in ports)
         {
-            writer.WriteRecord(instance, DnsType.Srv, 0, data =>
+            writer.WriteRecord(instance, DnsType.Srv, ttlSeconds: 0, data =>
             {
                 data.WriteBytes([0, 0, 0, 0]); // priority and weight
                 data.WriteUInt16((ushort)port);
@@ -120,11 +122,11 @@ internal static class MdnsMessage
         }
 
         if (txtStrings.Length > 0)
-            writer.WriteRecord(instance, DnsType.Txt, 0, data => data.WriteTxtStrings(txtStrings));
+            writer.WriteRecord(instance, DnsType.Txt, ttlSeconds: 0, data => data.WriteTxtStrings(txtStrings));
         foreach (var endPoint in endPoints)
         {
             var type = IsIpv6(endPoint.Address) ? DnsType.Aaaa : DnsType.A;
-            writer.WriteRecord(FormatHostName(endPoint.Port), type, 0, data => data.WriteBytes(endPoint.Address.GetAddressBytes()));
+            writer.WriteRecord(FormatHostName(endPoint.Port), type, ttlSeconds: 0, data => data.WriteBytes(endPoint.Address.GetAddressBytes()));
         }
 
         return writer.ToArray();
@@ -145,10 +147,11 @@ internal static class MdnsMessage
     private static bool TryAddAnswer(
         ReadOnlySpan<byte> message, DnsRecord record, string service, Func<string, string?> normalizeInstance, Dictionary<string, AnnouncementBuilder> builders)
     {
-        var dot = record.Name.IndexOf('.', StringComparison.Ordinal);
-        if (record.Class != DnsType.Internet || record.Type is not (DnsType.Srv or DnsType.Txt)
-            || dot < 0 || !NameEquals(record.Name[(dot + 1)..], service) || normalizeInstance(record.Name[..dot]) is not { } instance)
+        if (record.Class != DnsType.Internet || record.Type is not (DnsType.Srv or DnsType.Txt))
             return true; // unrelated record
+        var dot = record.Name.IndexOf('.', StringComparison.Ordinal);
+        if (dot < 0 || !NameEquals(record.Name[(dot + 1)..], service) || normalizeInstance(record.Name[..dot]) is not { } instance)
+            return true; // the name is not "instance.service"
         if (!builders.TryGetValue(instance, out var builder))
             builders[instance] = builder = new AnnouncementBuilder();
         var data = message[..(record.DataStart + record.DataLength)]; // a name may point backward, but must not extend past this record

@@ -42,7 +42,8 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
 
     public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
-        var (eTag, bytes) = (grainState.ETag, _serializer.Serialize(grainState.State).ToArray());
+        var eTag = grainState.ETag;
+        var bytes = _serializer.Serialize(grainState.State).ToArray();
 
         // The default serializer can serialize some types and properties that it cannot deserialize. Verify the round trip, so that the
         // error surfaces in this write instead of the grain's next activation.
@@ -57,7 +58,9 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
         var eTag = grainState.ETag;
         if (!await _table.CompareAndRemoveAsync(CreateKey(stateName, grainId), SiloTables.ParseETag(eTag)).TranslateErrorsAsync().ConfigureAwait(true))
             throw CreateConflictError(stateName, grainId, eTag);
-        (grainState.State, grainState.ETag, grainState.RecordExists) = (_activators.GetActivator<T>().Create(), null, false);
+        grainState.State = _activators.GetActivator<T>().Create();
+        grainState.ETag = null;
+        grainState.RecordExists = false;
     }
 
     public ValueTask DisposeAsync() => _table.DisposeAsync();

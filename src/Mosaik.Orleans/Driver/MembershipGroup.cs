@@ -27,10 +27,12 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
 
     public MembershipGroup(Network network, ClusterOptions cluster, MosaikClusteringOptions options, GroupRole role)
     {
+        var replication = options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions;
         // The timeout is also the default quorum hold: how long a stopping silo stays in the group to preserve the quorum.
-        var replication = (options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions).WithQuorumHold(options.Timeout, nameof(MosaikClusteringOptions));
-        // An Orleans client is a learner, which does not count toward the quorum.
-        var groupOptions = MembershipDataType.CreateGroupOptions(cluster.ClusterId, role == GroupRole.Learner ? replication with { Role = role, IsStored = false } : replication, network.Groups.DefaultSafety);
+        replication = replication.WithQuorumHold(options.Timeout, nameof(MosaikClusteringOptions));
+        if (role == GroupRole.Learner) // an Orleans client, which does not count toward the quorum
+            replication = replication with { Role = role, IsStored = false };
+        var groupOptions = MembershipDataType.CreateGroupOptions(cluster.ClusterId, replication, network.Groups.DefaultSafety);
         _time = network.TimeProvider;
         _callOptions = new CallOptions { Timeout = options.Timeout };
         ClusterId = cluster.ClusterId;

@@ -7,6 +7,7 @@ using Orleans.Runtime;
 namespace Mosaik.Orleans.Driver;
 
 /// <summary>The Orleans membership table of a silo. Reads are linearizable.</summary>
+/// <remarks>Each row also records its owner, the Mosaik node that ran the silo, so that a restarted node can find its old silos.</remarks>
 internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
 {
     private volatile bool _hasInsertedOwnRow;
@@ -29,13 +30,13 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
     public Task<MembershipTableData> ReadRowAsync(SiloAddress key, CancellationToken cancellationToken = default) =>
         ReadAsync(key.ToParsableString(), cancellationToken);
 
-    public Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken = default) => ReadAsync(null, cancellationToken);
+    public Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken = default) => ReadAsync(silo: null, cancellationToken);
 
     /// <summary>Inserts a row and records this node as the row's owner, because a silo only ever inserts its own row.</summary>
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken = default)
     {
         _hasInsertedOwnRow = true;
-        return WriteAsync(RowOwner.WithNodeId(ToRow(entry), group.NodeId), null, tableVersion, cancellationToken);
+        return WriteAsync(RowOwner.WithNodeId(ToRow(entry), group.NodeId), revision: null, tableVersion, cancellationToken);
     }
 
     public async Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken = default)
@@ -103,11 +104,13 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
     {
         while (true)
         {
-            var table = await group.ReadAsync(null, Consistency.Strong, cancellationToken).ConfigureAwait(false);
+            var table = await group.ReadAsync(silo: null, Consistency.Strong, cancellationToken).ConfigureAwait(false);
             if (Array.Find(table.Rows, row => row.Status != Row.DeadStatus && RowOwner.GetNodeId(row) == group.NodeId) is not { } existingRow)
                 return;
-            var deadRow = existingRow with { Status = Row.DeadStatus, Suspicions = [.. existingRow.Suspicions, new Suspicion(existingRow.Silo, group.Now.UtcTicks)] };
-            await group.ExecuteAsync(new MembershipCommand.Write(deadRow, existingRow.Revision, table.Version + 1, table.Revision), cancellationToken).ConfigureAwait(false);
+            var deathVote = new Suspicion(existingRow.Silo, group.Now.UtcTicks);
+            var deadRow = existingRow with { Status = Row.DeadStatus, Suspicions = [.. existingRow.Suspicions, deathVote] };
+            var write = new MembershipCommand.Write(deadRow, existingRow.Revision, table.Version + 1, table.Revision);
+            await group.ExecuteAsync(write, cancellationToken).ConfigureAwait(false); // after a conflict, the next iteration retries
         }
     }
 

@@ -41,7 +41,8 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
         var snapshot = await WaitForLatestSnapshotAsync(stop.Token).TranslateErrorsAsync().ConfigureAwait(false);
-        return new((begin < end ? GetRange(begin, end) : GetRange(begin, uint.MaxValue).Concat(GetRange(-1, end))).Select(ToEntry));
+        var rows = begin < end ? GetRange(begin, end) : GetRange(begin, uint.MaxValue).Concat(GetRange(afterHash: -1, end));
+        return new(rows.Select(ToEntry));
 
         IEnumerable<TableRow<Key, Schedule>> GetRange(long afterHash, long lastHash) => snapshot.Range((afterHash + 1, "", "", ""), (lastHash + 1, "", "", ""));
     }

@@ -51,7 +51,8 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
                 break;
             case MembershipCommand.Clear:
                 _rows.Clear();
-                (_orleansVersion, _revision) = (0, _revision + 1);
+                _orleansVersion = 0;
+                _revision++;
                 break;
         }
 
@@ -64,8 +65,9 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
         (_orleansVersion, _revision) = (0, 0);
     }
 
-    public MembershipSnapshot Query(MembershipQuery query) =>
-        new(_orleansVersion, _revision, query.Silo is null ? [.. _rows.Values] : _rows.TryGetValue(query.Silo, out var row) ? [row] : []);
+    public MembershipSnapshot Query(MembershipQuery query) => query.Silo is null
+        ? new(_orleansVersion, _revision, [.. _rows.Values])
+        : new(_orleansVersion, _revision, _rows.TryGetValue(query.Silo, out var row) ? [row] : []);
 
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
@@ -94,7 +96,7 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
     private MembershipReply Write(MembershipCommand.Write write)
     {
         var existingRow = _rows.GetValueOrDefault(write.Row.Silo);
-        if (write.TableRevision != _revision || write.RowRevision != existingRow?.Revision)
+        if (write.TableRevision != _revision || write.RowRevision != existingRow?.Revision) // both row revisions are null for an insert
             return MembershipReply.Conflict;
         if (existingRow is null && _rows.Count >= capacity)
         {
@@ -103,7 +105,8 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
             _rows.Remove(oldestDeadRow.Silo);
         }
 
-        (_orleansVersion, _revision) = (write.Version, _revision + 1);
+        _orleansVersion = write.Version;
+        _revision++;
         _rows[write.Row.Silo] = write.Row with { Revision = _revision, AliveAt = Math.Max(write.Row.AliveAt, existingRow?.AliveAt ?? 0) };
         return MembershipReply.Done;
     }

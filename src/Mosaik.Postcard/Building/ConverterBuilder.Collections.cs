@@ -8,8 +8,13 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Building;
 
+// Builds the postcard converters for collections from their shapes (PolyType metadata). Common types get a specialized converter. Other
+// types get a general converter, which constructs the collection through its shape.
 internal sealed partial class ConverterBuilder
 {
+    // The visitor state for a collection whose elements are annotated as non-nullable: List<string>, as opposed to List<string?>.
+    private static readonly object NonNullElementsState = new();
+
     public override object? VisitEnumerable<TEnumerable, TElement>(
         IEnumerableTypeShape<TEnumerable, TElement> enumerableShape, object? state = null)
     {
@@ -40,13 +45,13 @@ internal sealed partial class ConverterBuilder
         if (enumerableShape.ConstructionStrategy == CollectionConstructionStrategy.None)
             throw CreateUnsupportedError<TEnumerable>("it has no usable constructor or factory method");
 
-        var isSorted = enumerableShape.SupportedComparer == CollectionComparerOptions.Comparer;
-        if (!enumerableShape.IsSetType)
-            return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isSortedSet: false));
-        if (!isSorted)
+        var isSortedSet = enumerableShape is { IsSetType: true, SupportedComparer: CollectionComparerOptions.Comparer };
+        if (isSortedSet)
+            RequireComparable<TEnumerable, TElement>();
+        else if (enumerableShape.IsSetType)
             return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new UnorderedSetConverter<TEnumerable, TElement>(enumerableShape, element));
-        RequireComparable<TEnumerable, TElement>();
-        return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isSortedSet: true));
+        var converter = new EnumerableConverter<TEnumerable, TElement>(enumerableShape, element, isSortedSet);
+        return ExtendedCollectionConverter<TEnumerable>.WrapIfNeeded(converter);
     }
 
     public override object? VisitDictionary<TDictionary, TKey, TValue>(
@@ -59,16 +64,12 @@ internal sealed partial class ConverterBuilder
         if (dictionaryShape.ConstructionStrategy == CollectionConstructionStrategy.None)
             throw CreateUnsupportedError<TDictionary>("it has no usable constructor or factory method");
 
-        var order = dictionaryShape.SupportedComparer == CollectionComparerOptions.Comparer ? MapOrder.ByKey
-            : typeof(TDictionary).IsAssignableTo(typeof(OrderedDictionary<TKey, TValue>)) ? MapOrder.Preserved
-            : MapOrder.ByEncodedKey;
+        var unsortedOrder = typeof(TDictionary).IsAssignableTo(typeof(OrderedDictionary<TKey, TValue>)) ? MapOrder.Preserved : MapOrder.ByEncodedKey;
+        var order = dictionaryShape.SupportedComparer == CollectionComparerOptions.Comparer ? MapOrder.ByKey : unsortedOrder;
         if (order == MapOrder.ByKey)
             RequireComparable<TDictionary, TKey>();
         return ExtendedCollectionConverter<TDictionary>.WrapIfNeeded(new MapConverter<TDictionary, TKey, TValue>(dictionaryShape, key, value, order));
     }
-
-    // The visitor state for a collection whose elements are annotated as non-nullable.
-    private static readonly object NonNullElementsState = new();
 
     /// <summary>
     /// Returns the converter for a collection's elements. String elements may be null, unless the property or field that holds the

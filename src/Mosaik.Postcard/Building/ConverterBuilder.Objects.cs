@@ -6,11 +6,21 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Building;
 
+// Builds the postcard converter for a class, struct or tuple from its shape (PolyType metadata). Each Accept call invokes the next step, with
+// its input in "state": VisitObject validates the type and selects the serialized members, VisitConstructor assembles the converter, and
+// VisitProperty (with VisitParameter) creates the writer and the reader of one member.
+//
+// A late member is set after the constructor has run. A probe is a check for data loss that runs during serialization. Computed properties
+// are not serialized, so a probe is added for a property that looks computed but may expose a private field.
 internal sealed partial class ConverterBuilder
 {
-    // Computed properties are not serialized. A property that stores a value but cannot be set is rejected, because the value would be
-    // lost. If metadata does not show whether a property is computed, ProbingConverter checks for data loss during serialization, with one
-    // probe per property. A "late" member is set after the constructor has run.
+    // Visitor states that make VisitProperty return a converter for Optional<T> or a probe, instead of a writer and a reader.
+    private static readonly object OptionalValueState = new(), GetterProbeState = new(), SerializedMemberProbeState = new();
+
+    // The visitor state for a union case that is represented by the union type itself, as in F#. Such a case skips the check for lost
+    // private state, because its only private state is the tag, which the union converter serializes.
+    private static readonly object UnionCaseState = new();
+
     public override object? VisitObject<T>(IObjectTypeShape<T> objectShape, object? state = null)
     {
         if (IsOptional(typeof(T)))
@@ -46,12 +56,13 @@ internal sealed partial class ConverterBuilder
         if (members.Count == 0 && !ReferenceEquals(state, UnionCaseState) && HiddenState.HasInstanceState(typeof(T)))
             throw CreateUnsupportedError<T>("none of its state is publicly readable and settable, so it would be deserialized empty");
         var converter = (PostcardConverter<T>)constructor.Accept(this, members)!; // VisitConstructor returns a converter
+        var unserializedGetters = objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p));
         // Also probe members whose constructor may transform its argument, because deserialization would transform the value again.
-        GetterProbe<T>[] probes =
+        var transformedMembers = members.Where(m => customConverters.Count == 0 && HiddenState.MayBeConvertedTwice(m));
+        GetterProbe<T>[] probes = // in these states, VisitProperty returns a probe
         [
-            .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayExposePrivateField(p))
-                .Select(p => (GetterProbe<T>)p.Accept(this, GetterProbeState)!), // VisitProperty returns a probe
-            .. members.Where(m => customConverters.Count == 0 && HiddenState.MayBeConvertedTwice(m)).Select(m => (GetterProbe<T>)m.Property.Accept(this, SerializedMemberProbeState)!),
+            .. unserializedGetters.Where(HiddenState.MayExposePrivateField).Select(p => (GetterProbe<T>)p.Accept(this, GetterProbeState)!),
+            .. transformedMembers.Select(m => (GetterProbe<T>)m.Property.Accept(this, SerializedMemberProbeState)!),
         ];
         return probes.Length == 0 ? converter : new ProbingConverter<T>(converter, probes);
     }
@@ -78,13 +89,15 @@ internal sealed partial class ConverterBuilder
                 Array.ConvertAll(readers, static r => r is LateMember<TDeclaringType> lateMember ? lateMember.CreateReader() : (MemberReader<TDeclaringType>)r));
         }
 
-        var (createArguments, create) = (constructorShape.GetArgumentStateConstructor(), constructorShape.GetParameterizedConstructor());
+        var createArguments = constructorShape.GetArgumentStateConstructor();
+        var create = constructorShape.GetParameterizedConstructor();
         if (!members.Exists(static m => m.NeedsLateSetter))
         {
             return new ConstructedObjectConverter<TDeclaringType, TArgumentState>(
                 createArguments, create, writers, Array.ConvertAll(readers, static r => (MemberReader<TArgumentState>)r));
         }
 
+        // LateArguments holds the values of the late members, next to the constructor arguments, until the object exists.
         return new ConstructedObjectConverter<TDeclaringType, LateArguments<TDeclaringType, TArgumentState>>(
             () => new() { Arguments = createArguments() },
             (ref state) => state.Construct(create),
@@ -97,15 +110,16 @@ internal sealed partial class ConverterBuilder
     public override object? VisitProperty<TDeclaringType, TPropertyType>(
         IPropertyShape<TDeclaringType, TPropertyType> propertyShape, object? state = null)
     {
-        if (ReferenceEquals(state, GetterProbeState) || ReferenceEquals(state, SerializedMemberProbeState))
-            return new GetterProbe<TDeclaringType, TPropertyType>(propertyShape.Name, propertyShape.GetGetter(), isSerialized: ReferenceEquals(state, SerializedMemberProbeState));
+        var isSerializedProbe = ReferenceEquals(state, SerializedMemberProbeState);
+        if (isSerializedProbe || ReferenceEquals(state, GetterProbeState))
+            return new GetterProbe<TDeclaringType, TPropertyType>(propertyShape.Name, propertyShape.GetGetter(), isSerialized: isSerializedProbe);
         var annotations = ElementAnnotations.Read(propertyShape);
         var converter = annotations.HasNoNulls ? GetNonNullElementsConverter(propertyShape.PropertyType) : GetConverter(propertyShape.PropertyType);
         if (ReferenceEquals(state, OptionalValueState))
             return new OptionalConverter<TPropertyType>(converter);
 
-        // A custom converter handles null itself.
-        if (converter.GetType().Assembly == typeof(PostcardConverter).Assembly && annotations.UnsupportedType is { } nullableType)
+        var isBuiltInConverter = converter.GetType().Assembly == typeof(PostcardConverter).Assembly; // a custom converter handles null itself
+        if (isBuiltInConverter && annotations.UnsupportedType is { } nullableType)
             throw CreateUnsupportedError<TDeclaringType>($"elements of '{propertyShape.Name}' may be null, which postcard supports only for strings and "
                 + $"Optional<{nullableType.Name}>");
         var member = (WireMember)state!; // passed by VisitConstructor
@@ -114,11 +128,14 @@ internal sealed partial class ConverterBuilder
         var writer = isOption
             ? new NullableMemberWriter<TDeclaringType, TPropertyType>(getter, converter)
             : converter.CreateMemberWriter(getter);
-        var reader = member.Parameter is { } parameter
-            ? parameter.Accept(this, (converter, isOption))! // VisitParameter returns a reader
-            : member.NeedsLateSetter ? new LateMember<TDeclaringType, TPropertyType>(LateSetters.Create(propertyShape), converter, isOption)
-            : CreateReader(propertyShape.GetSetter(), converter, isOption);
-        (writer.Converter, writer.IsOption) = (converter, isOption);
+        var reader = member switch
+        {
+            { Parameter: { } parameter } => parameter.Accept(this, (converter, isOption))!, // VisitParameter returns a reader
+            { NeedsLateSetter: true } => new LateMember<TDeclaringType, TPropertyType>(LateSetters.Create(propertyShape), converter, isOption),
+            _ => CreateReader(propertyShape.GetSetter(), converter, isOption),
+        };
+        writer.Converter = converter;
+        writer.IsOption = isOption;
         writer.DefaultWriter = CreateDefaultWriter(propertyShape, member.Parameter, writer, converter, isOption);
         return (writer, reader);
     }
@@ -130,19 +147,11 @@ internal sealed partial class ConverterBuilder
         return CreateReader(parameterShape.GetSetter(), converter, isOption);
     }
 
-    // Visitor states that make VisitProperty return a converter for Optional<T> or a probe, instead of a writer and a reader.
-    private static readonly object OptionalValueState = new();
-    private static readonly object GetterProbeState = new(), SerializedMemberProbeState = new();
-
-    // The visitor state for a union case that is represented by the union type itself, as in F#. Such a case skips the check for lost
-    // private state, because its only private state is the tag, which the union converter serializes.
-    private static readonly object UnionCaseState = new();
-
     private static object CreateReader<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter, bool isOption) =>
-        isOption
-            ? new NullableMemberReader<TOwner, T>(setter, converter)
-            : converter.CreateMemberReader(setter);
+        isOption ? new NullableMemberReader<TOwner, T>(setter, converter) : converter.CreateMemberReader(setter);
 
+    // Data from an older version of a type may lack a member. The returned delegate encodes the member's default value, which is then
+    // decoded in place of the missing bytes. Returns null if the member is required.
     private static DefaultValueWriter<TOwner>? CreateDefaultWriter<TOwner, T>(
         IPropertyShape<TOwner, T> property, IParameterShape? parameter, MemberWriter<TOwner> member, PostcardConverter<T> converter,
         bool isOption)
@@ -161,8 +170,7 @@ internal sealed partial class ConverterBuilder
             };
         }
 
-        // If data from an older version lacks a nullable member, the member is read as null even if it has an initializer. This avoids
-        // running the constructor to find the default.
+        // A missing nullable member is read as null even if it has an initializer. This avoids running the constructor to find the default.
         if (isOption)
             return static (ref writer, _) => writer.WriteOption(false);
         if (property.PropertyType is IOptionalTypeShape || IsOptional(typeof(T)))

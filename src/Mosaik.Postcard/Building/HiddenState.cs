@@ -12,9 +12,7 @@ internal static class HiddenState
     private const BindingFlags DeclaredFields =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    /// <summary>
-    /// Whether a member stores a value instead of computing it: it is a field, has a setter, or has a compiler-generated getter.
-    /// </summary>
+    /// <summary>Whether a member stores a value instead of computing it: it is a field, has a setter, or has a generated getter.</summary>
     public static bool StoresValue(IPropertyShape property) => property.MemberInfo switch
     {
         FieldInfo => true,
@@ -39,9 +37,9 @@ internal static class HiddenState
             foreach (var field in current.GetFields(DeclaredFields).Where(static f => !f.IsPublic))
             {
                 var isBackingField = field.Name.EndsWith("k__BackingField", StringComparison.Ordinal);
-                if (string.Equals(StripDecorations(field.Name), property.Name, StringComparison.OrdinalIgnoreCase)
-                    || (isCollection && !isBackingField && IsCollection(field.FieldType))
-                    || (!isBackingField && IsNumber(field.FieldType) && IsNumber(property.PropertyType.Type)))
+                var hasSameName = string.Equals(StripDecorations(field.Name), property.Name, StringComparison.OrdinalIgnoreCase);
+                var hasSimilarType = isCollection ? IsCollection(field.FieldType) : IsNumber(field.FieldType) && IsNumber(property.PropertyType.Type);
+                if (hasSameName || (hasSimilarType && !isBackingField))
                     return true;
             }
         }
@@ -72,16 +70,19 @@ internal static class HiddenState
     /// Whether a member is a get-only number or string that is set through the constructor. If the constructor transforms its argument,
     /// deserialization applies the transformation a second time and changes the value.
     /// </summary>
-    public static bool MayBeConvertedTwice(WireMember member) => member is { Parameter: not null, Property.MemberInfo: PropertyInfo { CanWrite: false } property }
-        && (IsNumber(property.PropertyType) || property.PropertyType == typeof(string)) && property.DeclaringType?.Assembly != typeof(object).Assembly;
+    public static bool MayBeConvertedTwice(WireMember member) =>
+        member is { Parameter: not null, Property.MemberInfo: PropertyInfo { CanWrite: false } property }
+        && (IsNumber(property.PropertyType) || property.PropertyType == typeof(string))
+        && property.DeclaringType?.Assembly != typeof(object).Assembly; // not a core library type
 
     private static bool IsNumber(Type type) => Type.GetTypeCode(type) is >= TypeCode.SByte and <= TypeCode.Decimal;
 
     private static bool IsCollection(Type type) => type != typeof(string) && type.IsAssignableTo(typeof(IEnumerable));
 
-    /// <summary>
-    /// Strips field name decorations: <c>_lines</c>, <c>m_lines</c> and the compiler's <c>&lt;lines&gt;P</c> all become <c>lines</c>.
-    /// </summary>
-    private static string StripDecorations(string field) =>
-        field.StartsWith('<') ? field[1..].Split('>')[0] : field.StartsWith("m_", StringComparison.Ordinal) ? field[2..] : field.Trim('_');
+    private static string StripDecorations(string field) => field switch
+    {
+        ['<', ..] => field[1..].Split('>')[0], // the compiler's "<lines>P" becomes "lines"
+        ['m', '_', ..] => field[2..],
+        _ => field.Trim('_'),
+    };
 }

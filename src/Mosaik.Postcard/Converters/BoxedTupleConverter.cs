@@ -23,9 +23,11 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
     [UnconditionalSuppressMessage("Trimming", "IL2090", Justification = "The dependencies keep the fields.")]
     public BoxedTupleConverter() => _items =
     [
-        .. typeof(T).GenericTypeArguments.Select(static (type, i) => typeof(T).GetField(FormattableString.Invariant($"Item{i + 1}")) is { } field && FindConverter(type) is { } converter
-            ? (field, converter)
-            : throw new NotSupportedException($"Without dynamic code, a tuple can have only built-in types and enums. Replace {typeof(T).GetDisplayName()} with a record that has [GenerateShape].")),
+        .. typeof(T).GenericTypeArguments.Select(static (type, i) =>
+            typeof(T).GetField(FormattableString.Invariant($"Item{i + 1}")) is { } field && FindConverter(type) is { } converter
+                ? (field, converter)
+                : throw new NotSupportedException("Without dynamic code, a tuple can have only built-in types and enums. "
+                    + $"Replace {typeof(T).GetDisplayName()} with a record that has [GenerateShape].")),
     ];
 
     public static bool IsNeeded => !RuntimeFeature.IsDynamicCodeSupported && typeof(T).IsValueType && default(T) is ITuple && typeof(T).Namespace == nameof(System);
@@ -56,10 +58,13 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
     internal override LayoutNode Describe(LayoutBuilder builder) =>
         new(NodeKind.Record, LayoutBuilder.GetTypeName(Type), [.. _items.Select(item => builder.CreateMember(item.Field.Name, item.Converter))]);
 
-    private static PostcardConverter? FindConverter(Type type) =>
-        type.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } attribute ? Activator.CreateInstance(attribute.ConverterType) as PostcardConverter
-        : !type.IsEnum ? BuiltInConverters.Find(type)
-        : Type.GetTypeCode(type) switch
+    private static PostcardConverter? FindConverter(Type type)
+    {
+        if (type.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } attribute)
+            return Activator.CreateInstance(attribute.ConverterType) as PostcardConverter;
+        if (!type.IsEnum)
+            return BuiltInConverters.Find(type);
+        return Type.GetTypeCode(type) switch
         {
             TypeCode.SByte => new EnumConverter<sbyte>(type),
             TypeCode.Byte => new EnumConverter<byte>(type),
@@ -70,4 +75,5 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
             TypeCode.Int64 => new EnumConverter<long>(type),
             _ => new EnumConverter<ulong>(type),
         };
+    }
 }

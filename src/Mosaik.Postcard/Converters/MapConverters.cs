@@ -18,18 +18,18 @@ internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> 
             NullValue.Throw<Dictionary<TKey, TValue>>();
         writer.Enter();
         writer.WriteCount(value.Count);
-        var origin = writer.Position;
-        var order = new EncodedEntrySorter(value.Count);
+        var entriesStart = writer.Position;
+        var sorter = new EncodedEntrySorter(value.Count);
         foreach (var (k, v) in value)
         {
             var start = writer.Position;
             keyConverter.Write(ref writer, in k);
             var keyEnd = writer.Position;
             valueConverter.Write(ref writer, in v);
-            order.RecordEntry(start, keyEnd, writer.Position);
+            sorter.RecordEntry(start, keyEnd, writer.Position);
         }
 
-        order.Finish(ref writer, origin);
+        sorter.Finish(ref writer, entriesStart);
         writer.Leave();
     }
 
@@ -84,16 +84,13 @@ internal sealed class MapConverter<TMap, TKey, TValue> : ContainerConverter<TMap
     private readonly ParameterizedCollectionConstructor<TKey, KeyValuePair<TKey, TValue>, TMap>? _createFromEntries;
 
     public MapConverter(
-        IDictionaryTypeShape<TMap, TKey, TValue> shape,
-        PostcardConverter<TKey> keyConverter,
-        PostcardConverter<TValue> value,
-        MapOrder order)
-        : base(NodeKind.Map, [keyConverter, value])
+        IDictionaryTypeShape<TMap, TKey, TValue> shape, PostcardConverter<TKey> keyConverter, PostcardConverter<TValue> valueConverter, MapOrder order)
+        : base(NodeKind.Map, [keyConverter, valueConverter])
     {
         _keyConverter = keyConverter;
-        _valueConverter = value;
+        _valueConverter = valueConverter;
         _order = order;
-        _reader = new MapReader<TKey, TValue>(keyConverter, value, order);
+        _reader = new MapReader<TKey, TValue>(keyConverter, valueConverter, order);
         _getDictionary = shape.GetGetDictionary();
         if (shape.ConstructionStrategy == CollectionConstructionStrategy.Mutable)
         {
@@ -113,8 +110,8 @@ internal sealed class MapConverter<TMap, TKey, TValue> : ContainerConverter<TMap
         var map = _getDictionary(value);
         writer.Enter();
         writer.WriteCount(map.Count);
-        var origin = writer.Position;
-        var order = new EncodedEntrySorter(map.Count);
+        var entriesStart = writer.Position;
+        var sorter = new EncodedEntrySorter(map.Count);
         var entries = _order == MapOrder.ByKey && WireOrder<TKey>.RequiresSorting
             ? map.OrderBy(static e => e.Key, WireOrder<TKey>.Comparer)
             : map.AsEnumerable();
@@ -124,10 +121,10 @@ internal sealed class MapConverter<TMap, TKey, TValue> : ContainerConverter<TMap
             _keyConverter.Write(ref writer, in k);
             var keyEnd = writer.Position;
             _valueConverter.Write(ref writer, in v);
-            order.RecordEntry(start, keyEnd, writer.Position);
+            sorter.RecordEntry(start, keyEnd, writer.Position);
         }
 
-        order.Finish(ref writer, origin, keepOrder: _order != MapOrder.ByEncodedKey);
+        sorter.Finish(ref writer, entriesStart, keepOrder: _order != MapOrder.ByEncodedKey);
         writer.Leave();
     }
 
@@ -151,15 +148,11 @@ internal sealed class MapConverter<TMap, TKey, TValue> : ContainerConverter<TMap
     }
 }
 
-/// <summary>Reads the entries of a map. For duplicate keys, the last entry wins.</summary>
-internal sealed class MapReader<TKey, TValue>(
-    PostcardConverter<TKey> keyConverter, PostcardConverter<TValue> value, MapOrder order)
+/// <summary>Reads the entries of a map. The last duplicate wins, but a reader in canonical mode rejects duplicate and unsorted keys.</summary>
+internal sealed class MapReader<TKey, TValue>(PostcardConverter<TKey> keyConverter, PostcardConverter<TValue> valueConverter, MapOrder order)
     where TKey : notnull
 {
-    /// <summary>
-    /// Holds the previously read key and its byte range, so that the reader can verify that keys are in canonical (ascending) order.
-    /// PreviousStart is -1 before the first key.
-    /// </summary>
+    /// <summary>The previous key and its byte range, for checking the key order. PreviousStart is -1 before the first key.</summary>
     internal struct State
     {
         public int PreviousStart;
@@ -171,15 +164,11 @@ internal sealed class MapReader<TKey, TValue>(
 
     public bool TryReadCount(ref PostcardReader reader, out int count) =>
         reader.TryReadCount(
-            (int)Math.Min((long)keyConverter.MinimumSize + value.MinimumSize, int.MaxValue),
+            (int)Math.Min((long)keyConverter.MinimumSize + valueConverter.MinimumSize, int.MaxValue),
             ElementReader.EstimateMemory<KeyValuePair<TKey, TValue>>(),
             out count);
 
-    public bool TryRead(
-        ref PostcardReader reader,
-        ref State state,
-        [MaybeNullWhen(false)] out TKey k,
-        [MaybeNullWhen(false)] out TValue v)
+    public bool TryRead(ref PostcardReader reader, ref State state, [MaybeNullWhen(false)] out TKey k, [MaybeNullWhen(false)] out TValue v)
     {
         v = default;
         var start = reader.Position;
@@ -187,7 +176,7 @@ internal sealed class MapReader<TKey, TValue>(
             return false;
         if (reader.IsCanonical && !TryCheckOrder(ref reader, ref state, k, start))
             return false;
-        return value.TryRead(ref reader, out v);
+        return valueConverter.TryRead(ref reader, out v);
     }
 
     public bool TryReadAll(
@@ -211,10 +200,10 @@ internal sealed class MapReader<TKey, TValue>(
 
         entries = order == MapOrder.ByKey ? SortAndDeduplicate(items) : DeduplicateUnordered(items);
 
-        // Canonical input must not contain duplicate keys. For other maps, TryCheckOrder detects duplicates. An order-preserving map skips
-        // that check, so test whether deduplication removed any entries.
-        return order != MapOrder.Preserved || !reader.IsCanonical || entries.Length == items.Length
-            || reader.Fail(PostcardError.NotCanonical, start);
+        // TryCheckOrder cannot detect duplicates in an order-preserving map, so test whether deduplication removed any entries.
+        if (reader.IsCanonical && order == MapOrder.Preserved && entries.Length != items.Length)
+            return reader.Fail(PostcardError.NotCanonical, start);
+        return true;
     }
 
     private bool TryCheckOrder(ref PostcardReader reader, ref State state, TKey k, int start)

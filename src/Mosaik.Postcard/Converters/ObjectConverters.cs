@@ -19,7 +19,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
 
     public sealed override int MinimumSize => _minimumSize != UnknownSize ? _minimumSize : ComputeMinimumSize();
 
-    // Evaluated lazily, because the member converters may be incomplete when this converter is constructed.
+    // The encoded default value of each member, or null for a required member. Lazy, because the member converters may still be incomplete.
     internal sealed override byte[]?[] Defaults => field ??= MemberDefaults.Evaluate(members, CreateDefaultInstance);
 
     public sealed override void Write(ref PostcardWriter writer, in T value)
@@ -60,7 +60,8 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
             return false;
         for (var i = 0; i < readers.Length; i++)
         {
-            if (!(reader.IsAtEnd ? TryReadMissingMember(ref reader, readers[i], i, ref owner) : readers[i].TryRead(ref reader, ref owner)))
+            var isRead = reader.IsAtEnd ? TryReadMissingMember(ref reader, readers[i], i, ref owner) : readers[i].TryRead(ref reader, ref owner);
+            if (!isRead)
                 return false;
         }
 

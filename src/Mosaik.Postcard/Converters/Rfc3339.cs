@@ -10,6 +10,8 @@ internal static class Rfc3339
 {
     public const int DateLength = 10, MinTimeLength = 8;
     private const int TimeStart = DateLength + 1;
+    private const int MillisecondsLength = 4, MicrosecondsLength = 7, NanosecondsLength = 10; // of a fraction, with its decimal point
+    private const int LowercaseBit = 0x20;
     private const int TicksPerMillisecond = (int)TimeSpan.TicksPerMillisecond;
 
     public static void Write(ref PostcardWriter writer, long utcTicks) => Write(ref writer, utcTicks, "Z"u8);
@@ -51,9 +53,11 @@ internal static class Rfc3339
     public static bool TryParseDate(scoped ReadOnlySpan<byte> text, out DateOnly date)
     {
         date = default;
-        if (!TryParseDigits(text, 0, 4, out var year) || text[4] != '-'
-            || !TryParseDigits(text, 5, 2, out var month) || text[7] != '-' || !TryParseDigits(text, 8, 2, out var day)
-            || year < 1 || month is < 1 or > 12 || day < 1 || day > DateTime.DaysInMonth(year, month))
+        if (!TryParseDigits(text, 0, 4, out var year) || !TryParseDigits(text, 5, 2, out var month) || !TryParseDigits(text, 8, 2, out var day))
+            return false;
+        if (text[4] != '-' || text[7] != '-')
+            return false;
+        if (year < 1 || month is < 1 or > 12 || day < 1 || day > DateTime.DaysInMonth(year, month))
             return false;
         date = new DateOnly(year, month, day);
         return true;
@@ -63,9 +67,12 @@ internal static class Rfc3339
     public static bool TryParseTime(scoped ReadOnlySpan<byte> text, out long ticks, out int end)
     {
         (ticks, end) = (0, 0);
-        if (text.Length < MinTimeLength || !TryParseDigits(text, 0, 2, out var hour) || text[2] != ':'
-            || !TryParseDigits(text, 3, 2, out var minute) || text[5] != ':' || !TryParseDigits(text, 6, 2, out var second)
-            || hour > 23 || minute > 59 || second > 60 || !TryParseFraction(text, MinTimeLength, out var fraction, out end))
+        if (text.Length < MinTimeLength || text[2] != ':' || text[5] != ':')
+            return false;
+        if (!TryParseDigits(text, 0, 2, out var hour) || !TryParseDigits(text, 3, 2, out var minute) || !TryParseDigits(text, 6, 2, out var second))
+            return false;
+        var isInRange = hour <= 23 && minute <= 59 && second <= 60;
+        if (!isInRange || !TryParseFraction(text, MinTimeLength, out var fraction, out end))
             return false;
         ticks = new TimeSpan(hour, minute, second).Ticks + (second == 60 ? -1 : fraction);
         return true;
@@ -74,8 +81,9 @@ internal static class Rfc3339
     private static bool TryParse(scoped ReadOnlySpan<byte> text, bool requireOffset, out long utcTicks)
     {
         utcTicks = 0;
-        if (text.Length < TimeStart || !TryParseDate(text, out var date) || (text[DateLength] | 0x20) is not ('t' or ' ')
-            || !TryParseTime(text[TimeStart..], out var timeTicks, out var timeLength))
+        if (text.Length < TimeStart || (text[DateLength] | LowercaseBit) is not ('t' or ' '))
+            return false;
+        if (!TryParseDate(text, out var date) || !TryParseTime(text[TimeStart..], out var timeTicks, out var timeLength))
             return false;
         var suffix = text[(TimeStart + timeLength)..];
         long offset = 0;
@@ -108,17 +116,22 @@ internal static class Rfc3339
     {
         ticks = 0;
         if (text.Length == 1)
-            return (text[0] | 0x20) == 'z';
-        if (text.Length != 6 || text[3] != ':' || text[0] is not ((byte)'+' or (byte)'-')
-            || !TryParseDigits(text, 1, 2, out var hours) || !TryParseDigits(text, 4, 2, out var minutes) || hours > 23 || minutes > 59)
+            return (text[0] | LowercaseBit) == 'z';
+        if (text is not [(byte)'+' or (byte)'-', _, _, (byte)':', _, _])
+            return false;
+        if (!TryParseDigits(text, 1, 2, out var hours) || !TryParseDigits(text, 4, 2, out var minutes) || hours > 23 || minutes > 59)
             return false;
         ticks = ((hours * 60L) + minutes) * TimeSpan.TicksPerMinute * (text[0] == '-' ? -1 : 1);
         return true;
     }
 
-    /// <summary>Returns the number of characters needed for the fractional seconds: none, or a decimal point plus 3, 6 or 9 digits.</summary>
-    private static int GetFractionLength(int ticks) =>
-        ticks == 0 ? 0 : ticks % TicksPerMillisecond == 0 ? 4 : ticks % 10 == 0 ? 7 : 10;
+    private static int GetFractionLength(int ticks) => ticks switch
+    {
+        0 => 0,
+        _ when ticks % TicksPerMillisecond == 0 => MillisecondsLength,
+        _ when ticks % (int)TimeSpan.TicksPerMicrosecond == 0 => MicrosecondsLength,
+        _ => NanosecondsLength,
+    };
 
     /// <summary>Writes a fraction into a span of <see cref="GetFractionLength"/> bytes.</summary>
     private static void WriteFraction(Span<byte> text, int ticks)
@@ -126,12 +139,13 @@ internal static class Rfc3339
         if (text.IsEmpty)
             return;
         text[0] = (byte)'.';
-        WriteDigits(text, 1, text.Length - 1, text.Length == 4 ? ticks / TicksPerMillisecond : text.Length == 7 ? ticks / 10 : ticks * 100);
-    }
-
-    private static void WriteDigits(Span<byte> text, int index, int digits, int value)
-    {
-        for (var i = index + digits - 1; i >= index; i--)
+        var value = text.Length switch
+        {
+            MillisecondsLength => ticks / TicksPerMillisecond,
+            MicrosecondsLength => ticks / (int)TimeSpan.TicksPerMicrosecond,
+            _ => ticks * (int)TimeSpan.NanosecondsPerTick,
+        };
+        for (var i = text.Length - 1; i > 0; i--)
         {
             text[i] = (byte)('0' + (value % 10));
             value /= 10;

@@ -18,9 +18,11 @@ internal static class ClusterPreset
     public static NetworkOptions Apply(NetworkOptions options, Allowances allowances, IServiceProvider provider, NodeRegistration registration)
     {
         var requirements = new ClusterRequirements(options, allowances, provider.IsDevelopment);
-        requirements.Check(hasDurableGroups: registration.Components.Any(static component => component.Kind is not ("producer" or "consumer" or "cache") && !IsVolatile(component.Name))
-            || LiveSettings.FindAll(provider).Any() || provider.GetServices<CollectionInUse>().Any()
-            || provider.GetServices<GroupInUse>().Any(static group => group.NodeKey is null));
+        requirements.Check(HasDurableGroups(provider, registration));
+
+        // The application's clock is adopted only in development and tests.
+        var hasCustomClock = provider.Clock != options.TimeProvider && provider.Clock != TimeProvider.System;
+        var adoptsClock = hasCustomClock && (provider.IsDevelopment || IsFakeClock(provider.Clock.GetType()));
         return options with
         {
             Policy = options.Policy with
@@ -28,8 +30,7 @@ internal static class ClusterPreset
                 IsStrict = true,
                 RejectsEarlyReads = !allowances.HasFlag(Allowances.EarlyReads),
                 CopiesMutableValues = !allowances.HasFlag(Allowances.SharedValues),
-                ApplicationTime = provider.Clock != options.TimeProvider && provider.Clock != TimeProvider.System
-                    && (provider.IsDevelopment || IsFakeClock(provider.Clock.GetType())) ? provider.Clock : null,
+                ApplicationTime = adoptsClock ? provider.Clock : null,
                 PrepareGroup = CheckGroup,
             },
         };
@@ -48,8 +49,8 @@ internal static class ClusterPreset
     }
 
     /// <summary>
-    /// Reports that the cluster has been bootstrapped (<c>Anchor</c> is set) but its id is not configured. The setting cannot be required,
-    /// because the id exists only after the first deployment.
+    /// Returns a finding (an item of the node's health report) if the cluster has been bootstrapped (<c>Anchor</c> is set) but its id is not
+    /// configured. The setting cannot be required, because the id exists only after the first deployment.
     /// </summary>
     public static IEnumerable<Finding> FindMissingClusterId(Network node)
     {
@@ -63,6 +64,13 @@ internal static class ClusterPreset
 
     /// <summary>Whether a type is or extends <c>FakeTimeProvider</c>. The name is compared so that this package needs no testing package.</summary>
     public static bool IsFakeClock(Type? type) => type is not null && (type.Name == "FakeTimeProvider" || IsFakeClock(type.BaseType));
+
+    /// <summary>Whether the application or an integration uses a Raft group whose data must survive restarts. Streams and caches do not.</summary>
+    private static bool HasDurableGroups(IServiceProvider provider, NodeRegistration registration) =>
+        registration.Components.Any(static component => component.Kind is not ("producer" or "consumer" or "cache") && !IsVolatile(component.Name))
+        || LiveSettings.FindAll(provider).Any()
+        || provider.GetServices<CollectionInUse>().Any()
+        || provider.GetServices<GroupInUse>().Any(static group => group.NodeKey is null);
 
     // Rate limit counters are deliberately kept in memory and without a quorum.
     private static bool IsVolatile(string? group) => group == "rate-limits";

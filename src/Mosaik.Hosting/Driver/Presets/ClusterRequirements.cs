@@ -4,6 +4,7 @@ using Mosaik.Networking;
 namespace Mosaik.Hosting.Driver.Presets;
 
 /// <summary>Finds the settings without which a cluster would be open to attackers or could lose data.</summary>
+/// <remarks>Each requirement has an allowance: a flag that the operator can add to <c>Mosaik:Allow</c> to accept the risk.</remarks>
 internal sealed class ClusterRequirements(NetworkOptions options, Allowances allowances, bool isDevelopment)
 {
     private readonly string? _fileSystem = isDevelopment || options.DataDirectory is null ? null : FindFileSystem(options.DataDirectory);
@@ -35,10 +36,10 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
 
     private static string? FindFileSystem(string path)
     {
-        // The node creates a missing directory later, on the file system of the nearest existing parent.
         var directory = new DirectoryInfo(path);
-        if (directory.FullName is ['\\', '\\', not ('?' or '.'), ..])
+        if (directory.FullName is ['\\', '\\', not ('?' or '.'), ..]) // a UNC path, such as \\server\share
             return "smb";
+        // The node creates a missing directory later, on the file system of the nearest existing parent.
         while (directory is { Exists: false, Parent: { } parent })
             directory = parent;
         try
@@ -62,7 +63,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
 
         if (!hasDurableGroups)
             yield break;
-        if (isDevelopment && options.Backup?.StartsWith("file:", StringComparison.OrdinalIgnoreCase) == false)
+        if (isDevelopment && options.Backup is { } backupUrl && !backupUrl.StartsWith("file:", StringComparison.OrdinalIgnoreCase))
         {
             yield return (Allowances.DevelopmentBackup,
                 "Backup names a remote store in Development, so test data could enter the production backup. Move the setting to appsettings.Production.json");
@@ -72,7 +73,8 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
             yield return (Allowances.NoQuorum, "Replicas is missing, so a network partition could lose writes. Set the number of voters: usually 3, or 1 for a single process");
 
         // In Development, a replica with a Listen address may be the seed node of the other replicas.
-        if (options.Replicas != 1 && !CanFindPeers(options) && !(isDevelopment && options.BindAddresses.Count > 0))
+        var mayBeSeedNode = isDevelopment && options.BindAddresses.Count > 0;
+        if (options.Replicas != 1 && !CanFindPeers(options) && !mayBeSeedNode)
             yield return (Allowances.NoPeers, "Peers is missing, so the replicas cannot find each other. Set it to dns:NAME:7001, and set Mosaik:Listen to 0.0.0.0:7001");
         if (options.DataDirectory is null)
             yield return (Allowances.NoPersistence, "DataDirectory is missing, so restarts could lose all data. Give each replica a directory on its own volume");

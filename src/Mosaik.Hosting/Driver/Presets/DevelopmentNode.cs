@@ -12,6 +12,7 @@ using Mosaik.Networking;
 namespace Mosaik.Hosting.Driver.Presets;
 
 /// <summary>Supplies the settings that <c>AddMosaikCluster</c> does not require in the Development environment (docs/guides/hosting.md#development).</summary>
+/// <remarks>Without settings, the application runs as a sole node: one voter on loopback, with its data under the content root.</remarks>
 internal sealed partial class DevelopmentNode(IServiceProvider provider, string networkName) : IDisposable
 {
     private static readonly TimeSpan LoadTimeout = TimeSpan.FromSeconds(30), LoadPollInterval = TimeSpan.FromMilliseconds(10);
@@ -29,23 +30,26 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     /// <c>WebApplicationFactory</c> uses the Development environment and the project's content root, but tests must not share data with
     /// each other or with the developer's own node.
     /// </summary>
-    private bool IsTest => ClusterPreset.IsFakeClock(provider.Clock.GetType()) || AppDomain.CurrentDomain.GetAssemblies()
-        .Any(assembly => assembly != Assembly.GetEntryAssembly() && assembly.GetName().Name == _environment.ApplicationName && assembly.EntryPoint is not null);
+    private bool IsTest => ClusterPreset.IsFakeClock(provider.Clock.GetType()) || AppDomain.CurrentDomain.GetAssemblies().Any(assembly =>
+        assembly != Assembly.GetEntryAssembly() && assembly.GetName().Name == _environment.ApplicationName && assembly.EntryPoint is not null);
 
     public NetworkOptions AddDefaults(NetworkOptions options)
     {
-        if (options.Replicas is null && !ClusterRequirements.CanFindPeers(options))
+        var canFindPeers = ClusterRequirements.CanFindPeers(options);
+        if (options.Replicas is null && !canFindPeers)
         {
             ThrowIfDeployed();
             options = options with { Replicas = 1 };
         }
 
-        if (options is { Replicas: 1, BindAddresses: [], Relay.Urls: [], TransportFactory: null } && !ClusterRequirements.CanFindPeers(options))
+        if (options is { Replicas: 1, BindAddresses: [], Relay.Urls: [], TransportFactory: null } && !canFindPeers)
         {
+            if (options.Key is null)
+                _generatedKey = GroupKey.Generate().ToSecretText();
             options = options with
             {
                 BindAddresses = [new(IPAddress.Loopback, 0)],
-                Key = options.Key ?? (_generatedKey = GroupKey.Generate().ToSecretText()),
+                Key = options.Key ?? _generatedKey,
                 LoggerFactory = options.LoggerFactory is { } loggers ? new QuietLoggerFactory(loggers) : null,
                 Policy = options.Policy with { IsSoleNode = true },
             };
@@ -53,15 +57,16 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
 
         // Each replica of a project gets a directory named after its port. A replica without a fixed port gets a temporary directory.
         var port = options.BindAddresses is [var first, ..] ? first.Port : 0;
-        if (!IsTest && (port != 0 || !ClusterRequirements.CanFindPeers(options)) && (options.DataDirectory is null || options.Policy.IsSoleNode))
+        var hasStableName = port != 0 || !canFindPeers;
+        var needsLocalDirectory = options.DataDirectory is null || options.Policy.IsSoleNode; // for the data, or for the CLI's address file
+        if (!IsTest && hasStableName && needsLocalDirectory)
             _localDirectory = CreateLocalDirectory(port == 0 ? networkName : FormattableString.Invariant($"{networkName}-{port}"));
-        return options with { DataDirectory = options.DataDirectory ?? _localDirectory ?? (_temporaryDirectory = Directory.CreateTempSubdirectory("mosaik-").FullName) };
+        if (options.DataDirectory is null && _localDirectory is null)
+            _temporaryDirectory = Directory.CreateTempSubdirectory("mosaik-").FullName;
+        return options with { DataDirectory = options.DataDirectory ?? _localDirectory ?? _temporaryDirectory };
     }
 
-    /// <summary>
-    /// Writes the address file for the CLI, and logs the start. A single node also waits for its data, so that the first request can read
-    /// it.
-    /// </summary>
+    /// <summary>Writes the address file for the CLI, and logs the start. A sole node also waits until its data can be read.</summary>
     public async Task OnOpenedAsync(Network node, NetworkOptions options, CancellationToken cancellationToken)
     {
         if (_localDirectory is not null && node.Local.Address.EndPoints.FirstOrDefault() is { } address)
@@ -71,13 +76,16 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
             var content = new DevelopmentNodeFile(Environment.ProcessId, networkName, $"{node.Local.Id}@{address}", _generatedKey ?? "");
             await File.WriteAllTextAsync(file, content.Format(), CancellationToken.None).ConfigureAwait(false);
             Directory.CreateDirectory(_localDirectory);
-            File.Move(file, _addressFile = Path.Combine(_localDirectory, DevelopmentNodeFile.FileName), overwrite: true);
+            _addressFile = Path.Combine(_localDirectory, DevelopmentNodeFile.FileName);
+            File.Move(file, _addressFile, overwrite: true);
         }
 
         if (provider.GetService<IHostApplicationLifetime>() is { } lifetime)
             lifetime.ApplicationStarted.Register(() => LogStarted(_logger, networkName, options.DataDirectory, DescribeDashboard(lifetime)));
+        if (!options.Policy.IsSoleNode)
+            return;
         var startedAt = TimeProvider.System.GetTimestamp();
-        while (options.Policy.IsSoleNode && IsLoading(node) && TimeProvider.System.GetElapsedTime(startedAt) < LoadTimeout && !cancellationToken.IsCancellationRequested)
+        while (IsLoading(node) && TimeProvider.System.GetElapsedTime(startedAt) < LoadTimeout && !cancellationToken.IsCancellationRequested)
             await Task.Delay(LoadPollInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(false);
     }
 
@@ -97,8 +105,10 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
         }
     }
 
+    /// <summary>Whether a group that this node can bring online alone has not been online yet.</summary>
     private static bool IsLoading(Network node) => node.Groups.Drivers.Any(static group =>
-        group.Options is { Safety.VoterCount: 1, Role: not GroupRole.Learner, AllowBootstrap: true } && group.Status.Current is { OnlineTransitionCount: 0, Suspension: null });
+        group.Options is { Safety.VoterCount: 1, Role: not GroupRole.Learner, AllowBootstrap: true }
+        && group.Status.Current is { OnlineTransitionCount: 0, Suspension: null });
 
     [LoggerMessage(9300, LogLevel.Information, "Mosaik is running a development node of \"{Network}\" with its data in {Directory}{Dashboard}")]
     private static partial void LogStarted(ILogger logger, string network, string? directory, string dashboard);
@@ -113,8 +123,8 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     private void ThrowIfDeployed()
     {
         var configuration = provider.GetService<IConfiguration>();
-        if (Array.Find(PlatformVariables, name => configuration?[name] is [_, ..]) is not { } variable
-            || IsTest || Directory.EnumerateFiles(_environment.ContentRootPath, "*.*proj").Any())
+        var variable = Array.Find(PlatformVariables, name => !string.IsNullOrEmpty(configuration?[name]));
+        if (variable is null || IsTest || Directory.EnumerateFiles(_environment.ContentRootPath, "*.*proj").Any())
             return;
         throw new MosaikConfigurationException(
             "Mosaik:Replicas",
