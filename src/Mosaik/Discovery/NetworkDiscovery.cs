@@ -14,8 +14,8 @@ namespace Mosaik.Discovery;
 /// thread-safe handle, and reads never block.
 /// </summary>
 /// <remarks>
-/// <see cref="Catalog"/> holds the node's view of its peers. There is no central authority: each node signs its own
-/// peer entry.
+/// Each node signs and publishes a peer entry, which lists its addresses, tags (labels) and tickets (credentials, such as a JWT).
+/// <see cref="Catalog"/> holds the entries that this node has received. There is no central authority.
 /// </remarks>
 public sealed class NetworkDiscovery
 {
@@ -295,7 +295,8 @@ public sealed class NetworkDiscovery
         if (sample is not { } rtt || rtt <= TimeSpan.Zero)
             return _driver.State.GetRtt(peer);
         var nanoseconds = rtt.Ticks * TimeSpan.NanosecondsPerTick;
-        return (_driver.State.Rtts.TryGetValue(peer, out var estimate) ? estimate.WithSample(nanoseconds) : RttEstimate.FromFirstSample(nanoseconds)).Smoothed;
+        var hasEstimate = _driver.State.Rtts.TryGetValue(peer, out var estimate);
+        return (hasEstimate ? estimate.WithSample(nanoseconds) : RttEstimate.FromFirstSample(nanoseconds)).Smoothed;
     }
 
     private bool UpdateLocalEntry(Func<PeerEntry, DateTimeOffset, PeerEntry> change)

@@ -6,6 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery;
 
 // Operations that return a modified copy of the entry. Each change sets the version's update time to max(previous update time, now) + 1 ms.
+// They splice the encoded fields (protocol, network, version, address, tags, streams, groups, tickets), whose offsets are in _layout.
 public sealed partial class PeerEntry
 {
     /// <summary>Returns a copy of this entry with a different address. The version always advances.</summary>
@@ -114,8 +115,8 @@ public sealed partial class PeerEntry
         foreach (var item in items)
         {
             var id = getId(item);
-            // Add only absent ids, and remove only present ids. Like a binary search, Find returns ~insertionIndex for an absent id.
-            if (list.Find(bytes, id.AsSpan()) < 0 == isAdding)
+            var isPresent = list.Find(bytes, id.AsSpan()) >= 0;
+            if (isAdding ? !isPresent : isPresent)
                 (changes ??= []).Add(id);
         }
         if (changes is null)
@@ -128,7 +129,7 @@ public sealed partial class PeerEntry
         var copiedUpTo = list.Start;
         foreach (var id in changes)
         {
-            var index = list.Find(bytes, id.AsSpan());
+            var index = list.Find(bytes, id.AsSpan()); // a binary search, which returns ~insertionIndex for an absent id
             var offset = list.Start + ((isAdding ? ~index : index) * UniqueId.Length);
             writer.WriteRaw(bytes[copiedUpTo..offset]);
             if (isAdding)

@@ -5,7 +5,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-// Encodes and decodes the fields. Entries are always encoded in canonical form.
+// Encodes and decodes a peer entry, the record that a node publishes about itself. _bytes holds the entry in canonical postcard form (the
+// only valid encoding of its values), and _layout holds the field offsets. The bytes were validated, so the decoders ignore read results.
 public sealed partial class PeerEntry
 {
     private static PeerEntry Encode(string protocol, NetworkId network, PeerVersion version, EndpointAddress address, ReadOnlySpan<byte> encodedLists)

@@ -85,8 +85,9 @@ public sealed partial class PeerEntry
             ? $"there is no ticket for {rejectingValidator.GetType().Name}"
             : "the ticket " + string.Join("; another one ", reasons);
 
-        string ExplainRejection(Ticket ticket) => rejectingValidator.TryValidate(ticket.Data.Span, this, out var ticketExpiration) && ticketExpiration.Time is { } time
-            ? string.Create(CultureInfo.InvariantCulture, $"has expired at {time:u}")
-            : rejectingValidator.Explain(ticket.Data.Span, this) ?? $"is refused by {rejectingValidator.GetType().Name}";
+        string ExplainRejection(Ticket ticket) =>
+            rejectingValidator.TryValidate(ticket.Data.Span, this, out var ticketExpiration) && ticketExpiration.Time is { } time
+                ? string.Create(CultureInfo.InvariantCulture, $"has expired at {time:u}")
+                : rejectingValidator.Explain(ticket.Data.Span, this) ?? $"is refused by {rejectingValidator.GetType().Name}";
     }
 }

@@ -13,14 +13,14 @@ namespace Mosaik.Discovery.Protocol;
 /// actions listed in <see cref="Effects"/>.
 /// </summary>
 /// <remarks>
-/// <para>The core coordinates independent components: the peer catalog (<see cref="CatalogStore"/>), the scheduling of catalog exchanges,
-/// called syncs (<see cref="SyncTable"/>), keep-alives (<see cref="KeepAliveSchedule"/>), gossip announcements and joins
-/// (<see cref="AnnounceCore"/>), reconnection (<see cref="MissingPeers"/>), pings (<see cref="RttProber"/>, <see cref="RustPeerPings"/>)
-/// and duplicate id detection (<see cref="IdentityGuard"/>). A new or updated peer becomes a candidate for a sync, unless the application
-/// supplied its entry. A removed peer is either discarded or marked as missing for reconnection.</para>
+/// <para>Each node signs a peer entry that describes it, and collects the other nodes' entries in a catalog (<see cref="CatalogStore"/>).
+/// Entries spread in two ways. A node announces its own entry by gossip, after joining some peers as gossip neighbors
+/// (<see cref="AnnounceCore"/>). Two nodes also exchange their whole catalogs in a sync (<see cref="SyncTable"/>).</para>
+/// <para>Entries expire unless keep-alives renew them. A node that stops gracefully announces its departure. A peer that disappears without
+/// a departure is "missing", and this node tries to reconnect to it.</para>
 /// <para>The driver calls <see cref="GoOnline"/> once. After each input it performs and clears the effects, and it calls
-/// <see cref="HandleTimeout"/> no later than <see cref="GetNextTimeout"/>. Every input method that can produce effects must first call
-/// <see cref="BeginInput"/>.</para>
+/// <see cref="HandleTimeout"/> no later than <see cref="GetNextTimeout"/>. Input methods open a scope with <see cref="BeginInput"/>, which
+/// stores the time in <c>_now</c> and collects the effects when it is disposed.</para>
 /// <para>The core does not verify, sign or send anything. The driver verifies entries, runs syncs and pings, and reports their results.
 /// This node's own entry is stored in <c>LocalEntry</c>.</para>
 /// </remarks>
@@ -33,7 +33,7 @@ internal sealed partial class DiscoveryCore
     private readonly AnnounceCore? _announceCore;
     private readonly RttProber _rttProber;
     private readonly RustPeerPings _rustPings = new();
-    private readonly IdentityGuard _identityGuard;
+    private readonly IdentityGuard _identityGuard; // detects another process that uses this node's id
     private readonly WallClockJumpDetector _clockJumpDetector;
     private bool _isOnline;
     private bool _hasLeft;
@@ -44,12 +44,7 @@ internal sealed partial class DiscoveryCore
     private readonly Func<IEnumerable<PeerId>> _getSignedPeers;
     private readonly Func<List<PeerId>> _getJoinablePeers;
 
-    /// <summary>Creates the core of one node.</summary>
-    /// <param name="network">The network id.</param>
-    /// <param name="localId">The local node id.</param>
-    /// <param name="options">The discovery options.</param>
-    /// <param name="random">The random source.</param>
-    /// <param name="usesGossip">Whether the node uses gossip. If false, periodic syncs keep the node's entry from expiring on its peers.</param>
+    /// <summary>Creates the core of one node. Without gossip, periodic syncs keep the node's entry from expiring on its peers.</summary>
     public DiscoveryCore(NetworkId network, PeerId localId, DiscoveryOptions options, RandomSource random, bool usesGossip = false)
     {
         _options = options;
@@ -93,8 +88,7 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>Submits verified entries to the catalog, and returns one result per entry.</summary>
-    public UpsertResult[] Offer(
-        IReadOnlyList<SignedPeerEntry> entries, EntrySource source, DiscoveryTime now)
+    public UpsertResult[] Offer(IReadOnlyList<SignedPeerEntry> entries, EntrySource source, DiscoveryTime now)
     {
         using var input = BeginInput(now);
         var results = new UpsertResult[entries.Count];
@@ -114,14 +108,13 @@ internal sealed partial class DiscoveryCore
         {
             if (results[i] is not (UpsertResult.New or UpsertResult.Updated))
                 continue;
-            if (source.TriggersSync)
+            if (source != EntrySource.Application)
                 OnPeerLearned(entries[i].Id, now);
             if (results[i] == UpsertResult.New)
                 _announceCore?.ReannounceIfPartitionsMerged(entries[i].Version.Start, _catalog.SignedCount, now);
-            if (source.IsSync)
-                continue;
-            StopReconnectingIfReturned(entries[i].Id, isEntryFromPeerItself: false, now);
-            if (source.TriggersSync)
+            if (!source.IsSync)
+                StopReconnectingIfReturned(entries[i].Id, isEntryFromPeerItself: false, now);
+            if (source == EntrySource.Gossip)
                 _announceCore?.OnAnnouncementReceived(entries[i].Id);
         }
         if (_catalog.SignedCount > countBefore && source.IsSync)
@@ -153,7 +146,8 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>Applies a departure whose signature is valid.</summary>
-    public DepartureDecision ApplyDeparture(Departure departure, DiscoveryTime now) => ApplyDeparture(departure.PeerId, departure.LastVersion, departure.TimestampMs, now);
+    public DepartureDecision ApplyDeparture(Departure departure, DiscoveryTime now) =>
+        ApplyDeparture(departure.PeerId, departure.LastVersion, departure.TimestampMs, now);
 
     /// <summary>Applies the departure of the process that signed version <paramref name="lastVersion"/>.</summary>
     public DepartureDecision ApplyDeparture(PeerId peer, PeerVersion lastVersion, long timestampMs, DiscoveryTime now)
@@ -349,7 +343,8 @@ internal sealed partial class DiscoveryCore
     /// </summary>
     public void DetectClockJump(DiscoveryTime now)
     {
-        if (_clockJumpDetector.Detect(now) is var jump && jump != TimeSpan.Zero)
+        var jump = _clockJumpDetector.Detect(now);
+        if (jump != TimeSpan.Zero)
             OnClockJump(jump, now);
     }
 
@@ -360,7 +355,8 @@ internal sealed partial class DiscoveryCore
         ScanForMissingPeers(now);
         ProbeForDuplicateIfDue(now);
         _catalog.Purge(now.WallMs);
-        Effects.RenewVersion |= _isOnline && !_hasLeft && _keepAlives.TryAdvance(now.Monotonic);
+        if (_isOnline && !_hasLeft && _keepAlives.TryAdvance(now.Monotonic))
+            Effects.RenewVersion = true; // a keep-alive is a new version of the local entry
         _announceCore?.HandleTimeout(now, _getJoinablePeers);
     }
 

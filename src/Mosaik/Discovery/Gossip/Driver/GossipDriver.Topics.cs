@@ -6,7 +6,8 @@ using Lane = Mosaik.Discovery.Gossip.Driver.GossipInbox.Lane;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// This part of the driver manages topic subscriptions.
+// Manages topic subscriptions. Public methods post commands to the driver's event loop, where RunCoreStep calls the protocol state machine
+// and performs its I/O. Each subscriber gets a handle for sending and an event queue. A topic is left once all of these are disposed.
 internal sealed partial class GossipDriver
 {
     private readonly Dictionary<TopicId, TopicState> _topics = [];

@@ -43,10 +43,9 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         _logLimiter = new LogLimiter(context.TimeProvider);
         _tasks = new TaskSet(context.Scheduler);
         _startTimestamp = context.TimeProvider.GetTimestamp();
-        _core = new GossipCore(context.LocalId, EncodeAddress(context.Address), context.Options, context.Random, context.Options.EmulatesRust)
-        {
-            RttProvider = context.Options.EmulatesRust ? RttProvider.None : new RttProvider(peer => _peers.GetValueOrDefault(peer)?.SendingConnection?.Transport.Rtt),
-        };
+        var emulatesRust = context.Options.EmulatesRust; // only in simulations
+        var rtts = emulatesRust ? RttProvider.None : new RttProvider(peer => _peers.GetValueOrDefault(peer)?.SendingConnection?.Transport.Rtt);
+        _core = new GossipCore(context.LocalId, EncodeAddress(context.Address), context.Options, context.Random, emulatesRust) { RttProvider = rtts };
     }
 
     public GossipOptions Options => _context.Options;
@@ -58,11 +57,10 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
         var connection = inbound.Connection;
-        if (!await _inbox.PostAsync(Lane.Lifecycle, () => OnEstablished(connection, isOutbound: false), CancellationToken.None)
-                .ConfigureAwait(false))
-        {
+        var isPosted = await _inbox
+            .PostAsync(Lane.Lifecycle, () => OnEstablished(connection, isOutbound: false), CancellationToken.None).ConfigureAwait(false);
+        if (!isPosted)
             connection.Abort(CloseCode.None, "");
-        }
     }
 
     public void OnAddressChanged(EndpointAddress address)

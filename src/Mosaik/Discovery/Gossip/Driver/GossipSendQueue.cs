@@ -10,12 +10,8 @@ namespace Mosaik.Discovery.Gossip.Driver;
 /// <remarks>
 /// The sender dequeues all messages together, so that they share a write and packets. The first message after an idle period is sent
 /// immediately. Further broadcasts are batched until the interval elapses or the queue is half full. A membership message flushes the queue
-/// immediately.
+/// immediately. Only broadcast messages are "droppable". The queue can also hold finish markers, which make the sender close its streams.
 /// </remarks>
-/// <param name="capacity">The maximum number of messages.</param>
-/// <param name="interval">How long broadcasts are batched.</param>
-/// <param name="scheduler">Runs the sender's continuations.</param>
-/// <param name="timeProvider">The clock that measures the batching interval.</param>
 internal sealed class GossipSendQueue(int capacity, TimeSpan interval, TaskScheduler scheduler, TimeProvider timeProvider)
 {
     private readonly Lock _lock = new();

@@ -55,7 +55,8 @@ internal static class GossipCodec
     /// <summary>Returns the maximum content size, in bytes, for a broadcast that this node originates.</summary>
     public static int GetMaxContentLength(GossipScope scope, int maxMessageSize)
     {
-        var availableBytes = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // - 1 stays below the limit; only swarm-wide broadcasts have a hop count
+        var overhead = scope.IsSwarm ? BroadcastOverhead : BroadcastOverhead - 1; // a broadcast only to neighbors has no hop count
+        var availableBytes = maxMessageSize - 1 - overhead; // for the content and its length prefix, strictly below the limit
         var length = availableBytes - 1;
         while (length + GetVarintLength(length) > availableBytes)
             length--;

@@ -2,9 +2,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Handles shuffles, in which two nodes exchange samples of known peers to refresh their passive views (their standby peers).
+// Handles HyParView shuffles, which refresh the passive view (the known peers that can replace a neighbor in the active view). A node
+// periodically sends a sample of its peers on a random walk. The last node of the walk stores the sample and replies with its own sample.
 internal sealed partial class HyParViewCore
 {
+    private const int MessageTagBytes = 2, MaxTtlBytes = 3, ListCountBytes = 1;
+
     private void StartShuffle()
     {
         // The shuffle timer also expires these records of recent Neighbor and Disconnect exchanges.
@@ -29,7 +32,7 @@ internal sealed partial class HyParViewCore
     private void OnShuffle(PeerId sender, ShuffleMessage message)
     {
         if (message.Origin == localId && !emulatesIrohGossip)
-            return; // correct peers never forward a shuffle to its origin; only the simulator emulates Rust's iroh-gossip
+            return; // correct peers never forward a shuffle to its origin (simulations of the Rust library skip this check)
         var nodes = DropOversizedPeerData(sender, message.Nodes);
         var ttl = Math.Min(message.Ttl, options.ShuffleRandomWalkLength);
         if (ttl == 0 || _activeView.Count <= 1)
@@ -48,28 +51,27 @@ internal sealed partial class HyParViewCore
     {
         foreach (var node in DropOversizedPeerData(sender, message.Nodes))
             AddPassive(node.Id, node.Data);
-        RefillActiveView(null);
+        RefillActiveView(excludedPeer: null);
     }
 
     private void SendShuffle(PeerId recipient, PeerId origin, List<GossipPeerInfo> nodes, int ttl) =>
-        effects.Send(recipient, new ShuffleMessage(origin, TrimToFrame(nodes, fixedSize: 2 + PeerId.Length + 3), (ushort)ttl));
+        effects.Send(recipient, new ShuffleMessage(origin, TrimToFrame(nodes, MessageTagBytes + PeerId.Length + MaxTtlBytes), (ushort)ttl));
 
     private void SendShuffleReply(PeerId recipient, int count)
     {
         List<PeerId> peers = [.. _passiveView.Sample(random, count)];
         if (peers.Count < count)
             peers.AddRange(_activeView.Sample(random, count - peers.Count));
-        effects.Send(recipient, new ShuffleReplyMessage(TrimToFrame([.. peers.Select(GetPeerInfo)], fixedSize: 2)));
+        effects.Send(recipient, new ShuffleReplyMessage(TrimToFrame([.. peers.Select(GetPeerInfo)], MessageTagBytes)));
     }
 
     /// <summary>
     /// Trims a peer list to fit in one frame. Peer data (addresses) is dropped before whole peers are. Trimming starts at the front of the
-    /// list, because the last item of a shuffle describes its originator. <paramref name="fixedSize"/> is the size of the other fields: two
-    /// tag bytes and, in a Shuffle, the origin's id and up to three bytes of TTL.
+    /// list, because the last item of a shuffle describes its originator.
     /// </summary>
-    private List<GossipPeerInfo> TrimToFrame(List<GossipPeerInfo> nodes, int fixedSize)
+    private List<GossipPeerInfo> TrimToFrame(List<GossipPeerInfo> nodes, int otherFieldBytes)
     {
-        var availableBytes = options.MaxMessageSize - 1 - fixedSize - 1; // the last 1 is the list's one-byte count prefix
+        var availableBytes = options.MaxMessageSize - 1 - otherFieldBytes - ListCountBytes; // a message must be smaller than the limit
         var nodeCount = Math.Min(nodes.Count, availableBytes / GossipPeerInfo.MinimumSize);
         if (nodeCount < nodes.Count)
             nodes.RemoveRange(0, nodes.Count - nodeCount);
@@ -78,12 +80,11 @@ internal sealed partial class HyParViewCore
         {
             if (nodes[i].Data is not { } data)
                 continue;
-            availableBytes -= data.Length + 2; // the length prefix needs at most two bytes, because peer data is limited to 1024 bytes
-            if (availableBytes < 0)
-            {
-                availableBytes += data.Length + 2;
+            var dataBytes = data.Length + 2; // the length prefix needs at most two bytes, because peer data is limited to 1024 bytes
+            if (dataBytes <= availableBytes)
+                availableBytes -= dataBytes;
+            else
                 nodes[i] = nodes[i] with { Data = null };
-            }
         }
 
         return nodes;

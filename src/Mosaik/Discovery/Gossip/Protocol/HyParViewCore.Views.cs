@@ -2,8 +2,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Updates the active view (the connected neighbors) and the passive view (the standby peers). MarkForCleanup only schedules a check of
-// whether a peer's state is still needed. Simulations set emulatesIrohGossip to behave exactly like the Rust library iroh-gossip.
+// Moves peers between HyParView's active view (the connected neighbors) and passive view (possible replacements).
+//
+// Two nodes become neighbors in a handshake, whose request and reply are both Neighbor messages. A peer is in _pendingPeers from when this
+// node sends it a Neighbor message until the peer sends one back. If this node's message was a reply, the peer is also in _repliedTo.
+//
+// MarkForCleanup has a peer's state, such as its addresses (peer data), discarded after the current input if it is no longer needed.
+// Simulations set emulatesIrohGossip to behave exactly like the Rust library iroh-gossip.
 internal sealed partial class HyParViewCore
 {
     /// <summary>The number of peers that are suggested to a dropped neighbor, so that it can find a replacement.</summary>
@@ -109,13 +114,17 @@ internal sealed partial class HyParViewCore
             SendDisconnect(peer, isAlive: true);
         else
             effects.DisconnectPeer(peer);
-        var movesToPassiveView = reason is RemovalReason.Evicted or RemovalReason.Disconnected
-            || (reason == RemovalReason.ConnectionClosed && _livePassivePeers.Remove(peer));
-        if (!movesToPassiveView)
-            return;
-        AddPassive(peer, _peerData.GetValueOrDefault(peer));
-        if (reason != RemovalReason.ConnectionClosed)
-            _livePassivePeers.Add(peer); // keep the peer in the passive view when its connection closes
+
+        // Keep the peer as a replacement if it is known to be alive. An item in _livePassivePeers excuses one closed connection.
+        if (reason is RemovalReason.Evicted or RemovalReason.Disconnected)
+        {
+            AddPassive(peer, _peerData.GetValueOrDefault(peer));
+            _livePassivePeers.Add(peer);
+        }
+        else if (reason == RemovalReason.ConnectionClosed && _livePassivePeers.Remove(peer))
+        {
+            AddPassive(peer, _peerData.GetValueOrDefault(peer));
+        }
     }
 
     /// <summary>

@@ -32,8 +32,8 @@ internal sealed partial class HyParViewCore(
     private readonly int _maxPeerDataLength = PeerData.GetMaxLength(options.MaxMessageSize);
     private readonly List<PeerId> _activeView = [];
     private readonly List<PeerId> _passiveView = [];
-    private readonly HashSet<PeerId> _pendingPeers = [];
-    private readonly HashSet<PeerId> _livePassivePeers = [];
+    private readonly HashSet<PeerId> _pendingPeers = []; // were sent a Neighbor message (request or reply) and have not sent one since
+    private readonly HashSet<PeerId> _livePassivePeers = []; // known to be alive, so they stay passive when their connection closes
     private readonly HashSet<PeerId> _refusingPeers = []; // refused a neighbor request since the last shuffle
     private readonly HashSet<PeerId> _repliedTo = []; // the subset of the pending peers that was sent a reply, not a request
     private readonly HashSet<PeerId> _repliedTwiceTo = []; // were sent a second reply since the last shuffle
@@ -52,10 +52,8 @@ internal sealed partial class HyParViewCore(
 
     public IReadOnlyList<PeerId> PassiveView => _passiveView;
 
-    /// <summary>Peers that were sent a Neighbor message (a request or a reply) and have not sent one since.</summary>
     public IReadOnlyCollection<PeerId> PendingPeers => _pendingPeers;
 
-    /// <summary>Passive peers known to be alive, which stay in the view when their connection closes.</summary>
     public IReadOnlyCollection<PeerId> LivePassivePeers => _livePassivePeers;
 
     public IReadOnlyCollection<PeerId> PeersWithData => _peerData.Keys;
@@ -102,9 +100,9 @@ internal sealed partial class HyParViewCore(
         }
 
         if (message is ForwardJoinMessage or ShuffleMessage)
-            DisconnectIfNotNeighbor(sender);
+            DisconnectIfNotNeighbor(sender); // only neighbors may send these messages, so any other sender gets a Disconnect message
         if (!_activeView.Contains(sender))
-            effects.DisconnectPeer(sender);
+            effects.DisconnectPeer(sender); // releases the transport connection
         CompleteStep();
     }
 
@@ -124,7 +122,7 @@ internal sealed partial class HyParViewCore(
                     _repliedTo.Remove(peer);
                     MarkForCleanup(peer);
                     _passiveView.Remove(peer);
-                    RefillActiveView(null);
+                    RefillActiveView(excludedPeer: null);
                 }
 
                 break;
@@ -208,13 +206,11 @@ internal sealed partial class HyParViewCore(
         // Discard the state of peers that are no longer active, passive or pending.
         foreach (var peer in _cleanupCandidates)
         {
-            if (!_passiveView.Contains(peer))
-            {
-                _livePassivePeers.Remove(peer);
-                _refusingPeers.Remove(peer);
-            }
-
-            if (!_passiveView.Contains(peer) && !_activeView.Contains(peer) && !_pendingPeers.Contains(peer))
+            if (_passiveView.Contains(peer))
+                continue;
+            _livePassivePeers.Remove(peer);
+            _refusingPeers.Remove(peer);
+            if (!_activeView.Contains(peer) && !_pendingPeers.Contains(peer))
                 _peerData.Remove(peer);
         }
 

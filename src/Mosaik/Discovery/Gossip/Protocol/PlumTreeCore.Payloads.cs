@@ -5,6 +5,9 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 // Receives, caches and requests payloads. Eager neighbors form the broadcast tree and are sent full payloads. Lazy neighbors are sent only
 // payload ids (IHave). Graft makes a link eager, and Prune makes it lazy. A payload's "round" is its hop count. A payload with swarm scope
 // is forwarded to the whole topic; any other payload is only for the sender's neighbors.
+//
+// A payload that was advertised by IHave but has not arrived is "missing", and its advertisers are its "sources". A timer requests it from
+// one source after another. A duplicate payload reveals a redundant link, which is pruned.
 internal sealed partial class PlumTreeCore
 {
     private void OnBroadcast(PeerId sender, BroadcastMessage message, TimeSpan now)
@@ -74,8 +77,8 @@ internal sealed partial class PlumTreeCore
     }
 
     /// <summary>
-    /// Tracks the payload with the smallest id in the current pruning window. Only duplicates of that payload trigger Prune, because
-    /// pruning for several concurrent payloads could split the tree.
+    /// Chooses the only payload whose duplicates may trigger Prune, because pruning for several concurrent payloads could split the tree.
+    /// The smallest id wins, so that all nodes choose the same payload. The choice expires after <see cref="PruningWindow"/>.
     /// </summary>
     private void UpdatePruningPayload(MessageId id, TimeSpan now)
     {

@@ -14,8 +14,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 internal sealed class RecentPayloads
 {
     private const int MinCapacity = 16;
-    private const int EndOfChain = -1;
-    private const int Vacant = -2;
+    private const int EndOfChain = -1, Vacant = -2; // special values of Entry.NextInChain, which is otherwise a slot index
 
     private Entry[] _ring = [];
     private int[] _buckets = []; // the 1-based slot index of each chain's first entry, or 0 if the chain is empty
@@ -38,7 +37,8 @@ internal sealed class RecentPayloads
     {
         var slot = FindSlot(id);
         var isCached = slot >= 0 && _ring[slot].IsCached;
-        (content, round) = isCached ? (_ring[slot].Content, _ring[slot].Round) : default;
+        content = isCached ? _ring[slot].Content : default;
+        round = isCached ? _ring[slot].Round : default;
         return isCached;
     }
 
@@ -87,8 +87,12 @@ internal sealed class RecentPayloads
             DropPayload(ref entry);
         }
 
-        for (SkipVacant(); _oldestPosition < _nextPosition && now - _ring[GetSlot(_oldestPosition)].AddedAt >= idAge; SkipVacant())
+        SkipVacant();
+        while (_oldestPosition < _nextPosition && now - _ring[GetSlot(_oldestPosition)].AddedAt >= idAge)
+        {
             Remove(GetSlot(_oldestPosition++));
+            SkipVacant();
+        }
     }
 
     private int GetSlot(long position) => (int)(position % _ring.Length);

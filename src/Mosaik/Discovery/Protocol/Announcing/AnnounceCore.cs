@@ -7,6 +7,7 @@ namespace Mosaik.Discovery.Protocol.Announcing;
 /// <summary>
 /// A state machine without I/O that decides when to announce (broadcast) this node's peer entry, and which peers to join. Joining a peer
 /// means asking it to become a gossip neighbor. A node without neighbors is isolated.
+/// A peer entry is a node's signed description of itself. A catalog sync exchanges all known entries directly with one peer.
 /// </summary>
 /// <remarks>
 /// <para>Each new version of the entry is announced immediately. The entry is also announced again for each new neighbor, at most once per
@@ -82,12 +83,21 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public bool IsOversized { get; private set; }
 
     /// <summary>The time at which <see cref="HandleTimeout"/> must be called next, or null if no timer is pending.</summary>
-    public TimeSpan? NextDueAt => _hasLeft ? null
-        : IsIsolated ? (_isSubscribed ? NextJoinAt : null)
-        : _pendingJoins.Count > 0 && !(_reannounceAt < _joinAttemptDeadline) ? _joinAttemptDeadline
-        : _reannounceAt;
+    public TimeSpan? NextDueAt
+    {
+        get
+        {
+            if (_hasLeft)
+                return null;
+            if (IsIsolated)
+                return _isSubscribed ? NextJoinAt : null;
+            return _pendingJoins.Count == 0 ? _reannounceAt : Min(_reannounceAt ?? TimeSpan.MaxValue, _joinAttemptDeadline);
+        }
+    }
 
     private TimeSpan NextJoinAt => _queuedJoins.Count > 0 ? Min(_nextRoundAt, _joinAttemptDeadline) : _nextRoundAt;
+
+    private bool CanJoin => _isSubscribed && !_hasLeft;
 
     /// <summary>
     /// Starts joining peers after the gossip topic was subscribed or resubscribed. Gossip then reports any existing neighbors as new.
@@ -110,10 +120,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             Announce(now);
     }
 
-    /// <summary>Handles a new gossip neighbor.</summary>
-    /// <param name="id">The neighbor.</param>
-    /// <param name="isKnown">Whether the catalog has an unexpired signed entry for it.</param>
-    /// <param name="now">The current time.</param>
+    /// <summary>Handles a new gossip neighbor. <paramref name="isKnown"/> means that this node has its unexpired signed entry.</summary>
     public void OnNeighborUp(PeerId id, bool isKnown, DiscoveryTime now)
     {
         // A node that was isolated needs a catalog sync, because gossip does not replay missed announcements.
@@ -155,7 +162,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// </summary>
     public void JoinIfIsolated(PeerId id, DiscoveryTime now)
     {
-        if (!_isSubscribed || _hasLeft || !IsIsolated)
+        if (!CanJoin || !IsIsolated)
             return;
         // Peers over the limit remain candidates for the next round.
         if (_selectedPeers.Count < MaxJoinsBetweenRounds && _selectedPeers.Add(id))
@@ -183,7 +190,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _pendingJoins.Remove(id); // the peer is reachable, so its join must not be canceled
         if (IsIsolated)
             JoinIfIsolated(id, now);
-        else if (wasUnreachable && _isSubscribed && !_hasLeft && !_neighbors.Contains(id))
+        else if (wasUnreachable && CanAddNeighbor(id))
             Effects.Joins.Add(id);
     }
 
@@ -193,11 +200,10 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// </summary>
     public void OnRustPeerSynced(PeerId id, DiscoveryTime now)
     {
-        if (!_isSubscribed || _hasLeft || IsIsolated || _neighbors.Contains(id) || Effects.Joins.Contains(id)
-            || _neighbors.Count >= options.Gossip.ActiveViewCapacity || now.Monotonic < _joinAttemptDeadline)
-        {
+        if (!CanAddNeighbor(id) || Effects.Joins.Contains(id))
             return;
-        }
+        if (_neighbors.Count >= options.Gossip.ActiveViewCapacity || now.Monotonic < _joinAttemptDeadline)
+            return;
         Effects.Joins.Add(id);
         _joinAttemptDeadline = now.Monotonic + JoinAttemptTimeout;
     }
@@ -216,7 +222,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             return; // the announcement may still be in flight
         var timeSincePropagation = now.Monotonic - at - PropagationTime;
         if (peerStartMs > Saturating.Subtract(now.WallMs, (long)timeSincePropagation.TotalMilliseconds))
-            return;
+            return; // the peer started after the announcement had spread, so it is a new node and no sign of a partition
         _uninformedPeerCount++;
         if (ReannounceDivisor * _uninformedPeerCount > peers && !IsIsolated && !IsOversized)
             RequestNewVersion();
@@ -235,14 +241,14 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// </summary>
     public void OnMissingPeerFound(PeerId id)
     {
-        if (_isSubscribed && !_hasLeft && !IsIsolated && !_neighbors.Contains(id))
+        if (CanAddNeighbor(id))
             Effects.Joins.Add(id);
     }
 
     /// <summary>Joins peers that the application has specified, regardless of the current neighbors.</summary>
     public void OnDialRequested(IEnumerable<PeerId> peers)
     {
-        if (!_isSubscribed || _hasLeft)
+        if (!CanJoin)
             return;
         foreach (var id in peers)
         {
@@ -278,7 +284,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             ReannounceIfDue(now);
             CancelTimedOutJoins(now.Monotonic);
         }
-        else if (_isSubscribed && !_hasLeft && now.Monotonic >= _nextRoundAt)
+        else if (CanJoin && now.Monotonic >= _nextRoundAt)
         {
             StartJoinRound(now.Monotonic, getJoinablePeers());
         }
@@ -287,6 +293,8 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             JoinQueuedPeers(now.Monotonic);
         }
     }
+
+    private bool CanAddNeighbor(PeerId id) => CanJoin && !IsIsolated && !_neighbors.Contains(id);
 
     /// <summary>Announces the entry for new neighbors once the coalescing window has ended.</summary>
     private void ReannounceIfDue(DiscoveryTime now)

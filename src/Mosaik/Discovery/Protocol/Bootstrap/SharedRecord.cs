@@ -6,7 +6,7 @@ namespace Mosaik.Discovery.Protocol.Bootstrap;
 
 /// <summary>
 /// The Mainline DHT record in which the nodes of a network find bootstrap peers (docs/protocol/discovery.md#in-the-mainline-dht). It is a
-/// DNS message that lists up to 12 nodes and their addresses.
+/// DNS message with up to 12 entries. Each entry is a TXT record, named <c>PEER-ID.ZONE</c>, with one node's addresses and peer count.
 /// </summary>
 /// <remarks>
 /// Anyone who knows the network name can sign the record. A writer replaces its own entry and copies the others with a reduced TTL. If the
@@ -41,12 +41,13 @@ internal sealed class SharedRecord
 
     /// <summary>Whether the record has no space for another entry, even an entry with only one address.</summary>
     public bool IsFull(IReadOnlyList<RecordEntry> entries) =>
-        entries.Count >= MaxEntries || Write(entries, 0).Length + SingleAddressEntryLength > MaxLength;
+        entries.Count >= MaxEntries || Write(entries, maxARecords: 0).Length + SingleAddressEntryLength > MaxLength;
 
     /// <summary>Parses a record. Returns null if it is malformed.</summary>
     public IReadOnlyList<RecordEntry>? Read(ReadOnlySpan<byte> message)
     {
         var reader = new DnsReader(message);
+        // The DNS header: id and flags (ignored), question count, answer count, and two more counts (ignored).
         if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questionCount) || questionCount != 0
             || !reader.TryReadUInt16(out var answerCount) || !reader.TryReadUInt32(out _))
             return null;
@@ -55,8 +56,9 @@ internal sealed class SharedRecord
         {
             if (!reader.TryReadRecord(out var record))
                 return null;
-            if (record.Type == DnsType.Txt && record.Class == DnsType.Internet && entries.Count < MaxParsedEntries && ParsePeerId(record.Name) is { } peer
-                && !entries.Exists(e => e.Peer == peer))
+            if (record.Type != DnsType.Txt || record.Class != DnsType.Internet || entries.Count >= MaxParsedEntries)
+                continue;
+            if (ParsePeerId(record.Name) is { } peer && !entries.Exists(e => e.Peer == peer))
                 entries.Add(new RecordEntry(peer, record.TimeToLive, message.Slice(record.DataStart, record.DataLength).ToArray()));
         }
 
@@ -71,10 +73,6 @@ internal sealed class SharedRecord
     }
 
     /// <summary>Returns the other nodes' unexpired entries, with their TTLs reduced by the time since the last write.</summary>
-    /// <param name="entries">The entries.</param>
-    /// <param name="localId">This node, whose entry is left out.</param>
-    /// <param name="nowMicroseconds">The local wall-clock time.</param>
-    /// <param name="writtenAtMicroseconds">The time of the last write in microseconds, by the writer's clock.</param>
     public static List<RecordEntry> ReduceTimeToLive(IEnumerable<RecordEntry> entries, PeerId localId, long nowMicroseconds, long writtenAtMicroseconds)
     {
         var elapsedSeconds = (uint)Math.Clamp((nowMicroseconds / 1e6) - (writtenAtMicroseconds / 1e6), 0, MaxAgingSeconds); // the timestamp is untrusted
@@ -142,9 +140,8 @@ internal sealed class SharedRecord
     private PeerId? ParsePeerId(string name)
     {
         var dot = name.IndexOf('.', StringComparison.Ordinal);
-        return dot > 0 && name.AsSpan(dot + 1).SequenceEqual(_zone) && Base58.Decode(name[..dot]) is { } bytes
-            && PeerId.TryFromRaw(bytes, out var peer)
-            ? peer
-            : null;
+        if (dot <= 0 || !name.AsSpan(dot + 1).SequenceEqual(_zone))
+            return null;
+        return Base58.Decode(name[..dot]) is { } bytes && PeerId.TryFromRaw(bytes, out var peer) ? peer : null;
     }
 }

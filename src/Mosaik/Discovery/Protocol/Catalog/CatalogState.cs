@@ -94,8 +94,7 @@ internal sealed record CatalogState
     /// <summary>
     /// Checks whether the catalog would accept an entry, without verifying its signature. Returns the reason for rejection, or null.
     /// </summary>
-    public UpsertResult? Precheck(in ParsedPeerEntry entry, long nowMs) =>
-        UpsertRules.Precheck(
+    public UpsertResult? Precheck(in ParsedPeerEntry entry, long nowMs) => UpsertRules.Precheck(
         entry.NetworkId == Network,
         entry.Id == LocalId,
         entry.Version,

@@ -13,9 +13,9 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// </summary>
 /// <remarks>
 /// <para>The class reads no clock and never blocks. Every operation appends to <see cref="Changes"/>, and <see cref="Publish"/> creates an
-/// immutable snapshot in constant time.</para> <para>An expired entry is purged before any other operation on its peer, so each peer's
-/// changes always follow the order added, updated, removed.</para> <para>Signatures are not checked here, because every signed entry
-/// instance has already been verified.</para>
+/// immutable snapshot in constant time. Signatures have already been verified.</para>
+/// <para>An entry is "fresh" until it expires. An expired entry is purged before any other operation on its peer, so each peer's changes
+/// follow the order added, updated, removed. A tombstone keeps delayed copies of a removed entry from being added again.</para>
 /// </remarks>
 internal sealed class CatalogStore
 {
@@ -39,7 +39,7 @@ internal sealed class CatalogStore
     private readonly ReceiveOrderList _unsignedByReceiveTime = new();
     private readonly HashSet<CatalogSlot> _slots = new(new CatalogSlot.IdComparer()); // includes removed peers that are still in the expiry heap
     private readonly HashSet<CatalogSlot>.AlternateLookup<PeerId> _slotById;
-    private readonly HashSet<PeerId> _slowPeers = [];
+    private readonly HashSet<PeerId> _slowPeers = []; // peers whose round-trip time exceeds MaxRtt
     private readonly int _maxEntries;
     private bool _isDirty;
 
@@ -65,9 +65,7 @@ internal sealed class CatalogStore
     /// <summary>A lower bound for all expiry times, or <see cref="long.MaxValue"/> if there are none.</summary>
     public long EarliestExpiryMs => _expiries.EarliestMs;
 
-    /// <summary>
-    /// The total number of signed entries that were removed because the peer left, or because the entry expired or was evicted.
-    /// </summary>
+    /// <summary>The total number of signed entries that were removed by a departure, expiry or eviction.</summary>
     public long RemovedSignedCount { get; private set; }
 
     public int SignedCount => _signedEntries.Count;
@@ -263,7 +261,8 @@ internal sealed class CatalogStore
     public void CheckInvariants()
     {
         var entryCount = _signedEntries.Count + _unsignedEntries.Count;
-        Invariant.Holds(!_isDirty && Changes.Count == 0 && State.SignedEntries.Count == _signedEntries.Count && State.UnsignedEntries.Count == _unsignedEntries.Count);
+        Invariant.Holds(!_isDirty && Changes.Count == 0);
+        Invariant.Holds(State.SignedEntries.Count == _signedEntries.Count && State.UnsignedEntries.Count == _unsignedEntries.Count);
         Invariant.Holds(_signedEntries.Count <= _maxEntries && _unsignedEntries.Count <= _maxEntries && entryCount <= _slots.Count);
         Invariant.Holds(_slowPeers.Count <= _rtts.Count && _rtts.Count <= entryCount && _expiryOverrides.Count <= _signedEntries.Count);
         Invariant.Holds(entryCount == 0 || EarliestExpiryMs != long.MaxValue, "every entry is watched for its expiry");
@@ -309,6 +308,7 @@ internal sealed class CatalogStore
     {
         if (nowMs <= GetExpiryMs(slot))
             return false;
+        // An entry dated in the future expires while its timestamp still looks valid, so only a tombstone keeps it from returning.
         if (slot.Signed is { } signed && _expiryPolicy.IsFutureDated(slot, signed))
             _tombstones.Add(slot.Id, Tombstone.FromExpiry(signed.Version, Saturating.Add(signed.Version.Update, _options.PurgeAfterMs)), nowMs);
         RemoveEntry(slot, isExpired: slot.Signed is not null);
@@ -364,9 +364,7 @@ internal sealed class CatalogStore
     {
         if (_options.MaxRtt is not { } max)
             return;
-        var isSlow = Contains(id)
-            && _rtts.TryGetValue(id, out var estimate) && estimate.Smoothed > max;
-        if (isSlow)
+        if (Contains(id) && _rtts.TryGetValue(id, out var estimate) && estimate.Smoothed > max)
             _slowPeers.Add(id);
         else
             _slowPeers.Remove(id);

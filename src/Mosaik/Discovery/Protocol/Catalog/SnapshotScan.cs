@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>Scans a received catalog snapshot for the entries that need signature verification.</summary>
+/// <summary>Scans a received catalog snapshot (all signed peer entries that the sender knows) for entries that need verification.</summary>
 /// <remarks>
 /// An entry that is byte-identical to the stored entry is skipped without parsing, hashing or verification. Other entries are parsed and
 /// checked against the current catalog. The candidates reference the receive buffer, and are valid only until that buffer is reused.
@@ -90,7 +90,10 @@ internal sealed class SnapshotScan
         {
             UnchangedCount++;
             if (id == sender)
-                (SenderNetwork, SenderVersion) = (SenderNetwork ?? storedEntry.NetworkId, storedEntry.Version);
+            {
+                SenderNetwork ??= storedEntry.NetworkId;
+                SenderVersion = storedEntry.Version;
+            }
             return reader.TryReadRaw(storedEntry.Bytes.Length - (reader.Position - start), out _);
         }
         if (!PeerEntryLayout.TryReadRest(ref reader, ref layout) || !reader.TryReadRaw(Signature.Length, out _))
@@ -98,9 +101,7 @@ internal sealed class SnapshotScan
         var entry = new ParsedPeerEntry(payload[start..reader.Position], layout);
         if (id == sender && (SenderNetwork is null || entry.NetworkId != state.Network))
             (SenderNetwork, SenderVersion) = (entry.NetworkId, entry.Version); // if the sender is listed twice, prefer a mismatching network id
-        var rejection = entry.Bytes.Length > ParsedPeerEntry.MaxLength
-            ? UpsertResult.Invalid
-            : state.Precheck(entry, nowMs);
+        var rejection = entry.Bytes.Length > ParsedPeerEntry.MaxLength ? UpsertResult.Invalid : state.Precheck(entry, nowMs);
         if (rejection is null || (rejection == UpsertResult.Self && !isOwnVersion(layout.Version)))
             Candidates.Add(entry);
         else

@@ -55,10 +55,14 @@ internal sealed class IdentityGuard(DiscoveryOptions options)
     public bool TryBeginProbe(PeerVersion? foreignVersion, TimeSpan now)
     {
         if (foreignVersion is { } version && version.IsNewerThan(_newestForeignVersion))
-            (_newestForeignVersion, _isProbeDue) = (version, true);
+        {
+            _newestForeignVersion = version;
+            _isProbeDue = true;
+        }
         if (_isProbing || (_probedAt is { } probedAt && now - probedAt < ProbeInterval))
             return false;
-        (_isProbing, _isProbeDue) = (true, false);
+        _isProbing = true;
+        _isProbeDue = false;
         return true;
     }
 
@@ -77,8 +81,10 @@ internal sealed class IdentityGuard(DiscoveryOptions options)
             return new IdentityDecision(responder.StartedFirst ? null : versionToSupersede, TryBeginReport(now), IsResolved: false);
         if (versionToSupersede is null || isResolved)
             return new IdentityDecision(versionToSupersede, ShouldReport: false, isResolved);
+
+        // Nobody responded, but the foreign entry hides this node's entry. Supersede it, unless that keeps happening.
         if (_supersedeCount >= MaxSupersedes)
-            return new IdentityDecision(null, TryBeginReport(now), IsResolved: false);
+            return new IdentityDecision(VersionToSupersede: null, TryBeginReport(now), IsResolved: false);
         if (_supersededAt is { } lastTime && now - lastTime < options.AnnounceInterval)
             return default; // retried when the entry is received again
         _supersedeCount++;

@@ -8,8 +8,9 @@ namespace Mosaik.Discovery.Protocol.Entries;
 /// <summary>The field offsets of an encoded peer entry, which allow checking the entry without decoding it into objects.</summary>
 /// <remarks>
 /// <para>Format: protocol (string) ‖ network (32 bytes) ‖ version (2 zigzag varints) ‖ peer id (32 bytes) ‖ addresses ‖ tags ‖ streams ‖
-/// groups ‖ tickets.</para> <para>An entry is parsed twice. A lenient pass finds its extent and checks only lengths, counts and variant
-/// tags. A strict pass checks the canonical form before the signature is verified. Offsets are relative to the entry's first byte.</para>
+/// groups ‖ tickets. Offsets are relative to the entry's first byte.</para>
+/// <para>An entry is parsed twice. A lenient pass finds its extent and checks only lengths, counts and variant tags. Before the signature is
+/// verified, a strict pass (<c>reader.IsCanonical</c>) also requires the canonical form, in which ids are sorted and unique.</para>
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerEntryLayout
@@ -138,7 +139,7 @@ internal readonly record struct PeerEntryLayout
     internal readonly record struct IdSpan(int Start, int Count)
     {
         /// <summary>The offset of the varint count that precedes the ids.</summary>
-        public int CountStart => Start - Math.Max(1, (32 - BitOperations.LeadingZeroCount((uint)Count) + 6) / 7); // canonical varints are minimal
+        public int CountStart => Start - ((BitOperations.Log2((uint)Count) / 7) + 1); // a varint holds 7 bits per byte
 
         /// <summary>Returns the bytes of one id.</summary>
         public ReadOnlySpan<byte> Slice(ReadOnlySpan<byte> entry, int index) =>

@@ -32,13 +32,14 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     public string? CoverageProblem { get; init; }
 
     /// <summary>Whether the node has not synced with any peer yet, and still waits for configured peers that may be running.</summary>
-    public bool IsAwaitingFirstSync => TimeSinceFirstSync is null && PeerCoverage == PeerCoverage.Incomplete && (HasNetworkMismatch || Uptime < IsolationTimeout);
+    public bool IsAwaitingFirstSync =>
+        TimeSinceFirstSync is null && PeerCoverage == PeerCoverage.Incomplete && (HasNetworkMismatch || Uptime < IsolationTimeout);
 
     /// <summary>
     /// Returns how long a component has been able to connect to its peers. This is the shorter of <paramref name="age"/> (the time since
     /// the component was opened) and <see cref="TimeSinceFirstSync"/>.
     /// </summary>
-    public TimeSpan GetTimeSpentJoining(TimeSpan age) => TimeSinceFirstSync < age ? TimeSinceFirstSync.Value : age;
+    public TimeSpan GetTimeSpentJoining(TimeSpan age) => TimeSinceFirstSync is { } sinceSync && sinceSync < age ? sinceSync : age;
 
     /// <summary>
     /// Whether this node can assume that it has discovered all running replicas. The check includes a grace period, because replicas that
@@ -47,7 +48,9 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     /// </summary>
     /// <param name="age">How long the calling component has been open.</param>
     public bool HasFoundAllReplicas(TimeSpan age) =>
-        HasMultiVoterQuorum || (PeerCoverage == PeerCoverage.Complete && GetTimeSpentJoining(age) >= JoinTimeout) || (PeerCoverage == PeerCoverage.Searching && GetTimeSpentJoining(age) >= IsolationTimeout);
+        HasMultiVoterQuorum
+        || (PeerCoverage == PeerCoverage.Complete && GetTimeSpentJoining(age) >= JoinTimeout)
+        || (PeerCoverage == PeerCoverage.Searching && GetTimeSpentJoining(age) >= IsolationTimeout);
 
     /// <summary>
     /// Evaluates the initial readiness of a component that needs no quorum. Such a component still waits for the other replicas, because it

@@ -62,6 +62,7 @@ internal sealed class SlotRecord
     public EndpointAddress? Read(ReadOnlySpan<byte> message)
     {
         var reader = new DnsReader(message);
+        // The DNS header: id and flags (ignored), question count, answer count, and two more counts (ignored).
         if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questionCount) || questionCount != 0
             || !reader.TryReadUInt16(out var answerCount) || !reader.TryReadUInt32(out _))
             return null;
@@ -71,15 +72,16 @@ internal sealed class SlotRecord
         {
             if (!reader.TryReadRecord(out var record))
                 return null;
-            if (record.Type != DnsType.Txt || record.Class != DnsType.Internet
-                || !DnsTxtStrings.TryRead(message.Slice(record.DataStart, record.DataLength), out var txtStrings) || txtStrings.Length == 0)
+            if (record.Type != DnsType.Txt || record.Class != DnsType.Internet)
+                continue;
+            if (!DnsTxtStrings.TryRead(message.Slice(record.DataStart, record.DataLength), out var txtStrings) || txtStrings.Length == 0)
                 continue;
             if (record.Name == $"{IdLabel}.{_zone}" && Base58.Decode(txtStrings[0]) is { } bytes && PeerId.TryFromRaw(bytes, out var id))
                 node ??= id;
             else if (record.Name == $"{RelayLabel}.{_zone}" && RelayUrl.IsCanonical(txtStrings[0]))
                 addresses.Add(new TransportAddress.Relay(txtStrings[0]));
             else if (record.Name == $"{AddressLabel}.{_zone}" && IPEndPoint.TryParse(txtStrings[0], out var endPoint) && endPoint.Port != 0
-                && !txtStrings[0].Contains('%', StringComparison.Ordinal))
+                && !txtStrings[0].Contains('%', StringComparison.Ordinal)) // an IPv6 scope id is meaningless on another host
                 addresses.Add(new TransportAddress.Ip(endPoint));
         }
 
@@ -92,7 +94,7 @@ internal sealed class SlotRecord
         [
             (IdLabel, Base58.Encode(node.AsSpan())),
             .. addresses.Select(static a => (a is TransportAddress.Relay ? RelayLabel : AddressLabel, string.Create(CultureInfo.InvariantCulture, $"{a}")))
-                .OrderBy(static t => t.Item1 == AddressLabel),
+                .OrderBy(static t => t.Item1 == AddressLabel), // relays first
         ];
         var writer = new DnsWriter();
         writer.WriteHeader(ResponseFlag, 0, txtStrings.Length, 0);

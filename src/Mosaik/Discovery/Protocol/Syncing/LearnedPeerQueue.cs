@@ -4,8 +4,8 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// Queues catalog syncs with peers that this node has learned about from other nodes. Peers are dequeued in random order, and a token
-/// bucket limits the rate.
+/// Queues catalog syncs (exchanges of all known peer entries) with peers that this node has learned about from other nodes. Peers are
+/// dequeued in random order, and a token bucket limits the rate.
 /// </summary>
 /// <remarks>
 /// <para>Normally gossip distributes peer entries, and syncs only recover what gossip has missed. In that case, only a random sample of
@@ -45,8 +45,9 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     /// <summary>The approximate number of entries that a sync transfers.</summary>
     public int CatalogSize { get; set; }
 
-    private TimeSpan DelayedUntil =>
-        _firstQueuedAt.GetValueOrDefault() + (_wasDrained ? FinalSyncDelay : CatalogSize > EntriesPerToken ? _longDelay : ShortDelay);
+    private TimeSpan InitialDelay => CatalogSize > EntriesPerToken ? _longDelay : ShortDelay;
+
+    private TimeSpan DelayedUntil => _firstQueuedAt.GetValueOrDefault() + (_wasDrained ? FinalSyncDelay : InitialDelay);
 
     public bool IsEmpty => _queue.Count == 0;
 

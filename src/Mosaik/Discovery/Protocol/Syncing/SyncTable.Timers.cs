@@ -3,8 +3,12 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-// This part of the table manages the per-peer timers for catalog syncs. A retry follows a failure, a resync follows a lost connection, a
-// refresh is a periodic sync, and a recheck tests whether a bootstrap or missing peer needs another sync.
+// The per-peer timers for catalog syncs, in which two nodes exchange all peer entries that they know. A timer's meaning depends on the phase:
+// - Failed: retry after a backoff.
+// - AwaitingGossip: the peer's entry has not arrived by gossip, so sync after all.
+// - Synced: sync again after a lost connection (resync), periodically if gossip is not used (refresh), or if a bootstrap peer has left the
+//   catalog or a peer that disappeared is still missing (recheck).
+// Timers are never removed. Instead, a peer's TimerGeneration changes, and timers of older generations are ignored.
 internal sealed partial class SyncTable
 {
     /// <summary>How long to wait for a new neighbor's announcement before syncing with it.</summary>
@@ -104,14 +108,13 @@ internal sealed partial class SyncTable
         Schedule(id, peer, now + TimeSpan.FromSeconds(backoffSeconds * (0.8 + (0.4 * random.NextDouble()))));
     }
 
-    /// <summary>Schedules a check of whether a bootstrap peer is still in the catalog, or a missing peer is still missing.</summary>
+    /// <summary>Schedules a recheck. Even a successful sync can leave the peer out of the catalog, if clock skew invalidates its entry.</summary>
     private void ScheduleRecheck(PeerId id, PeerSyncState peer, TimeSpan now) => Schedule(id, peer, now + RecheckInterval);
 
     /// <summary>Schedules a periodic sync. Jitter makes it unlikely that two peers sync with each other at the same time.</summary>
     private void ScheduleRefresh(PeerId id, PeerSyncState peer, TimeSpan dueAt) =>
         Schedule(id, peer, dueAt + (_refreshInterval.GetValueOrDefault() * (0.2 * random.NextDouble())));
 
-    /// <summary>Sets a timer for a peer. The timer is ignored if the peer's generation has changed by the time it fires.</summary>
     private void Schedule(PeerId id, PeerSyncState peer, TimeSpan dueAt) => _timers.Enqueue((id, peer.TimerGeneration), dueAt);
 
     private void RunDueTimers(TimeSpan now, Predicate<PeerId> hasUnexpiredEntry)
@@ -124,7 +127,7 @@ internal sealed partial class SyncTable
             if (peer.Phase == SyncPhase.Synced)
                 RecheckSynced(timer.Id, peer, now, hasUnexpiredEntry);
             else if (peer.Phase == SyncPhase.AwaitingGossip)
-                EnqueueOrSkip(timer.Id, peer, SyncReason.Neighbor, now, TimeSpan.Zero); // no acceptable entry arrived by gossip
+                EnqueueOrSkip(timer.Id, peer, SyncReason.Neighbor, now, retryPeriod: TimeSpan.Zero);
             else if (hasUnexpiredEntry(timer.Id) || peer.IsRetriedWithoutEntry(now))
                 Enqueue(timer.Id, peer);
             else if (!peer.IsBootstrap)

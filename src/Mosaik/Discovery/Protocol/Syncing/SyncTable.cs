@@ -4,30 +4,22 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// Schedules catalog syncs, in which this node and a peer exchange snapshots of their peer catalogs. The table keeps a state machine per
-/// peer, queues background syncs, and lets explicit requests share running syncs.
+/// Decides when this node runs a sync: a direct exchange of catalogs (all known peer entries) with one peer. The class does no I/O. The
+/// driver starts the syncs that <see cref="CollectDue"/> returns, and calls <see cref="OnSendingSnapshot"/> and <see cref="OnFinished"/>.
 /// </summary>
 /// <remarks>
-/// <para>A newly observed peer starts as Queued, becomes Syncing when the concurrency limits allow, and then becomes Synced or Failed. A
-/// failed peer is queued again after a backoff. A peer's state is removed when the peer leaves or its entry expires.</para>
-/// <para>At most 8 background syncs run concurrently, and at most one per peer. Bootstrap peers, peers that the application specified, and
-/// gossip neighbors have priority. A sync with a new neighbor is delayed briefly, because the neighbor's announcement may make it
-/// unnecessary.</para>
-/// <para>Syncs with peers that were learned from other nodes are rate limited (<see cref="LearnedPeerQueue"/>), to avoid a burst when many
-/// nodes start together. As long as gossip distributes this node's entry, only two such syncs run at a time and only a sample of the
-/// learned peers is synced. The traffic per node therefore does not grow with the network.</para>
-/// <para>Including explicit requests, at most two outbound syncs run per peer. A request can share a sync only until the sync sends its
-/// snapshot, which guarantees that the snapshot includes the requester's changes.</para>
-/// <para>A bootstrap peer is synced again after a lost connection, because it may have restarted with an empty catalog and no peers to
-/// contact. Its old entry is still valid on other nodes, so nothing else would trigger a sync. A 5 s minimum interval and the failure
-/// backoff limit the cost of a flapping connection. A bootstrap peer that responds but is not in the catalog is synced every 30 s. Its
-/// entry may have been rejected because of clock skew, in which case this node would not notice if it left.</para>
-/// <para>Missing peers (<see cref="MissingPeers"/>) are retried with the same backoff, at most 4 at a time. A peer that responds but stays
-/// missing because of clock skew is synced every 30 s.</para>
-/// <para>If gossip does not distribute this node's entry, periodic syncs keep the entry from expiring on the peers. Each peer needs one
-/// inbound or outbound sync per refresh interval. At most 4 of these syncs run at a time.</para>
-/// <para>The class does no I/O. The discovery driver runs the syncs and calls <see cref="OnSendingSnapshot"/> and
-/// <see cref="OnFinished"/>.</para>
+/// <para>A peer moves from Queued to Syncing, and then to Synced or Failed. A failed peer is queued again after a backoff. A new gossip
+/// neighbor first waits in AwaitingGossip, because its entry may arrive without a sync. Background syncs come from four queues:</para>
+/// <list type="number">
+/// <item>Priority: bootstrap peers, peers that the application specified, and gossip neighbors. A bootstrap peer is synced again after a
+/// lost connection, because it may have restarted with an empty catalog and no peers to contact.</item>
+/// <item>Refresh: if gossip does not distribute this node's entry, periodic syncs keep the entry from expiring on the peers.</item>
+/// <item>Reconnect: missing peers, which have disappeared without a leave notification.</item>
+/// <item>Learned: peers that other nodes have reported. With gossip, only a random sample is synced and the others are "skipped", so that
+/// the traffic per node does not grow with the network.</item>
+/// </list>
+/// <para>An explicit <see cref="Request"/> bypasses the queues. It can share a running sync only until that sync sends its snapshot of the
+/// catalog, which guarantees that the snapshot includes the requester's changes.</para>
 /// </remarks>
 internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshInterval)
 {
@@ -139,16 +131,16 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     /// <summary>Discards the state of a peer that has left or expired.</summary>
     public void RemovePeer(PeerId id)
     {
-        if (_skippedPeers.Remove(id))
+        if (_skippedPeers.Remove(id) || !_peers.TryGetValue(id, out var peer))
             return;
-        if (_peers.TryGetValue(id, out var peer) && !peer.IsBootstrap)
-            _peers.Remove(id);
-        else if (peer is not null)
+        if (!peer.IsBootstrap)
         {
-            peer.IsMissing = false;
-            if (peer.Phase == SyncPhase.Synced)
-                Enqueue(id, peer); // bootstrap peers are always retried
+            _peers.Remove(id);
+            return;
         }
+        peer.IsMissing = false;
+        if (peer.Phase == SyncPhase.Synced)
+            Enqueue(id, peer); // bootstrap peers are always retried
     }
 
     /// <summary>Records that a sync found new peers, which suggests that more may exist.</summary>
@@ -174,9 +166,6 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     }
 
     /// <summary>Collects the syncs to start now. Call it after every input and timeout.</summary>
-    /// <param name="now">Monotonic time.</param>
-    /// <param name="hasUnexpiredEntry">Returns true if the catalog has an unexpired entry for a peer.</param>
-    /// <param name="starts">Receives the syncs.</param>
     public void CollectDue(TimeSpan now, Predicate<PeerId> hasUnexpiredEntry, List<SyncStart> starts)
     {
         RunDueTimers(now, hasUnexpiredEntry);
@@ -232,13 +221,12 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
             MarkSynced(sync.Peer, now);
         else if (outcome == SyncOutcome.Deferred)
             Defer(sync.Peer, now);
-        else if (sync.IsBackground && _peers.TryGetValue(sync.Peer, out var peer)
-            && peer.Phase == SyncPhase.Syncing)
-        {
+        else if (sync.IsBackground && _peers.TryGetValue(sync.Peer, out var peer) && peer.Phase == SyncPhase.Syncing)
             RecordFailure(sync.Peer, peer, outcome, now);
-        }
         if (outcome == SyncOutcome.Succeeded && sync is { Kind: SyncKind.Learned, FoundNewPeers: false })
             OnNoNewPeersFound();
+
+        // Queue the sync that QueueResync postponed while this sync was running.
         if (!sync.IsBackground || !_peers.TryGetValue(sync.Peer, out var peerState) || !peerState.NeedsAnotherSync)
             return;
         peerState.NeedsAnotherSync = false;
@@ -285,8 +273,10 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     /// <summary>Returns a peer's state, or null if it is unknown. Creates the state of a skipped peer on demand.</summary>
     private PeerSyncState? Find(PeerId id)
     {
-        if (_peers.TryGetValue(id, out var peer) || !_skippedPeers.Remove(id))
+        if (_peers.TryGetValue(id, out var peer))
             return peer;
+        if (!_skippedPeers.Remove(id))
+            return null;
         _peers[id] = peer = new PeerSyncState();
         Skip(peer);
         return peer;

@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Backups.Driver;
 /// </summary>
 internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 {
-    private static readonly TimeSpan CheckDelay = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan CheckDelay = TimeSpan.FromSeconds(60), RetryDelay = TimeSpan.FromSeconds(10);
 
     private volatile Sample? _overdueSample;
     private Sample? _nextSample;
@@ -35,8 +35,8 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     }
 
     /// <summary>
-    /// Schedules a check that the backup includes an entry of a history (the log since a bootstrap, restore or recovery). The backup stores
-    /// each history as an epoch. Called on the event loop.
+    /// Schedules a check that the backup includes the log entry at <paramref name="index"/>. The history identifies the Raft log, because
+    /// each bootstrap, restore or recovery starts a new log, with its own section of the backup (an epoch). Called on the event loop.
     /// </summary>
     public void ScheduleCheck(GroupHistory history, ulong index)
     {
@@ -48,7 +48,8 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         if (_isCheckRunning || _nextSample is not { } sample)
             return;
-        (_isCheckRunning, _nextSample) = (true, null);
+        _isCheckRunning = true;
+        _nextSample = null;
         group.StartBackgroundTask(() => CheckAsync(sample));
     }
 
@@ -63,8 +64,9 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
             }
             catch (BackupException error)
             {
-                group.LogFailure(ProbeError = error);
-                await reader.Client.DelayAsync(CheckDelay / 6, group.StopToken).ConfigureAwait(false);
+                ProbeError = error;
+                group.LogFailure(error);
+                await reader.Client.DelayAsync(RetryDelay, group.StopToken).ConfigureAwait(false);
             }
         }
         while (ProbeError is not null);
@@ -74,8 +76,10 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         do
         {
-            await reader.Client.DelayAsync(_overdueSample is null ? CheckDelay : CheckDelay / 6, group.StopToken).ConfigureAwait(false);
-            _overdueSample = group.History?.Id != sample.History.Id || await IsBackedUpAsync(sample).ConfigureAwait(false) ? null : sample;
+            await reader.Client.DelayAsync(_overdueSample is null ? CheckDelay : RetryDelay, group.StopToken).ConfigureAwait(false);
+            var isFromCurrentLog = group.History?.Id == sample.History.Id;
+            var isMissing = isFromCurrentLog && !await IsBackedUpAsync(sample).ConfigureAwait(false);
+            _overdueSample = isMissing ? sample : null;
         }
         while (_overdueSample is not null);
         await group.Context.Loop.PostAsync(() =>
@@ -90,8 +94,10 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
         try
         {
             var backupIndex = await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false);
-            return backupIndex.FindEpoch(sample.History) is { } epoch
-                && (await reader.FindEpochEndAsync(backupIndex, epoch.Name, group.StopToken).ConfigureAwait(false))?.Chain.EndIndex >= sample.Index;
+            if (backupIndex.FindEpoch(sample.History) is not { } epoch)
+                return false;
+            var epochEnd = await reader.FindEpochEndAsync(backupIndex, epoch.Name, group.StopToken).ConfigureAwait(false);
+            return epochEnd is { } end && end.Chain.EndIndex >= sample.Index;
         }
         catch (BackupException error)
         {

@@ -39,13 +39,15 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
         SendAsync(name, body, Store.TryCreateAsync, cancellationToken);
 
     /// <summary>Reads an object. The body is null if the object is missing or damaged.</summary>
-    public async Task<(bool Exists, ObjectBody? Body)> ReadAsync(string name, CancellationToken cancellationToken) =>
-        await RunWithRetriesAsync(deadline => Store.ReadAsync(name, deadline.Token), ReadTimeout, null, cancellationToken).ConfigureAwait(false) is { } storedObject
-            ? (true, Codec.Decode(name, storedObject))
-            : (false, null);
+    public async Task<(bool Exists, ObjectBody? Body)> ReadAsync(string name, CancellationToken cancellationToken)
+    {
+        var storedObject = await RunWithRetriesAsync(
+            deadline => Store.ReadAsync(name, deadline.Token), ReadTimeout, stallTimeout: null, cancellationToken).ConfigureAwait(false);
+        return storedObject is not null ? (true, Codec.Decode(name, storedObject)) : (false, null);
+    }
 
     public Task<List<string>> ListAsync(string prefix, CancellationToken cancellationToken) =>
-        ListAsync(prefix, static item => item.Name, static (_, _) => false, cancellationToken);
+        ListAsync(prefix, parse: static item => item.Name, isLast: static (_, _) => false, cancellationToken);
 
     /// <summary>
     /// Lists the objects that <paramref name="parse"/> accepts. Stops when <paramref name="isLast"/>, given an item and the count so far,
@@ -60,7 +62,7 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
             await foreach (var storedObject in Store.ListAsync(prefix, deadline.Token).ConfigureAwait(false))
             {
                 deadline.Token.ThrowIfCancellationRequested();
-                deadline.StartStep();
+                deadline.StartStep(); // each listed object restarts the stall timeout
                 if (parse(storedObject) is not { } item)
                     continue;
                 items.Add(item);
@@ -70,10 +72,10 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
 
             return items;
         },
-        ListingTimeout, RequestTimeout, cancellationToken);
+        ListingTimeout, stallTimeout: RequestTimeout, cancellationToken);
 
-    public Task DeleteAsync(string name, CancellationToken cancellationToken) =>
-        RunWithRetriesAsync(deadline => ReturnTrueAfterAsync(Store.DeleteAsync(name, deadline.Token)), RequestTimeout, null, cancellationToken);
+    public Task DeleteAsync(string name, CancellationToken cancellationToken) => RunWithRetriesAsync(
+        deadline => ReturnTrueAfterAsync(Store.DeleteAsync(name, deadline.Token)), RequestTimeout, stallTimeout: null, cancellationToken);
 
     public async Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         await new Signal(Scheduler, Time).WaitAsync(delay, cancellationToken).ConfigureAwait(false);
@@ -86,7 +88,8 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
         return true;
     }
 
-    private async Task SendAsync(string name, ReadOnlyMemory<byte> body, Func<string, ReadOnlyMemory<byte>, CancellationToken, Task> send, CancellationToken cancellationToken)
+    private async Task SendAsync(
+        string name, ReadOnlyMemory<byte> body, Func<string, ReadOnlyMemory<byte>, CancellationToken, Task> send, CancellationToken cancellationToken)
     {
         var buffer = ArrayPool<byte>.Shared.Rent(body.Length + ObjectCodec.MaxOverhead);
         var content = buffer.AsMemory(0, Codec.Encode(name, body.Span, buffer, Random));
@@ -97,7 +100,7 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
                 attemptCount++;
                 return ReturnTrueAfterAsync(send(name, content, deadline.Token));
             },
-            RequestTimeout + TimeSpan.FromSeconds(content.Length / MinBytesPerSecond), null, cancellationToken).ConfigureAwait(false);
+            RequestTimeout + TimeSpan.FromSeconds(content.Length / MinBytesPerSecond), stallTimeout: null, cancellationToken).ConfigureAwait(false);
 
         // An attempt that has timed out may still be reading the buffer.
         if (attemptCount == 1)
@@ -106,7 +109,8 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
 
     private async Task<T> RunWithRetriesAsync<T>(Func<Deadline, Task<T>> request, TimeSpan timeout, TimeSpan? stallTimeout, CancellationToken cancellationToken)
     {
-        for (var (attempt, delay) = (1, FirstRetryDelay); ; (attempt, delay) = (attempt + 1, TimeMath.Min(2 * delay, MaxRetryDelay)))
+        var delay = FirstRetryDelay;
+        for (var attempt = 1; ; attempt++)
         {
             using (var deadline = new Deadline(Time, timeout, "A request to the backup store", null, stallTimeout, cancellationToken))
             {
@@ -120,14 +124,15 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
                     cancellationToken.ThrowIfCancellationRequested();
 
                     // The store's own message may contain a signed URL, so only the inner exception carries that message.
-                    var failure = new BackupException(
-                        BackupProblem.Unreachable, deadline.IsExpired ? "the backup store does not respond" : $"the backup store fails with {error.GetType().Name}", error);
-                    if (attempt >= MinAttemptsBeforeFailing && ShouldRetry?.Invoke(failure) != true)
+                    var reason = deadline.IsExpired ? "the backup store does not respond" : $"the backup store fails with {error.GetType().Name}";
+                    var failure = new BackupException(BackupProblem.Unreachable, reason, error);
+                    if (attempt >= MinAttemptsBeforeFailing && (ShouldRetry is null || !ShouldRetry(failure)))
                         throw failure;
                 }
             }
 
             await DelayAsync(delay * (0.5 + (Random.NextDouble() / 2)), cancellationToken).ConfigureAwait(false);
+            delay = TimeMath.Min(2 * delay, MaxRetryDelay);
         }
     }
 }

@@ -2,7 +2,9 @@ using Mosaik.Groups.Backups.Protocol;
 
 namespace Mosaik.Groups.Backups.Driver;
 
-// Describes and verifies all restore points in a store. A group's backup has one epoch (section) for each independent Raft log.
+// Reports, for each group in a backup store, the time ranges that can be restored and any damage. A restore point is a snapshot plus the
+// log entries up to some time, so each snapshot covers the range from its own time to the end of the log that follows it. A group starts a
+// new Raft log at each bootstrap, restore or recovery. The snapshots and entries of one such log form an epoch.
 internal sealed partial class BackupReader
 {
     /// <summary>Lists the restore points of all groups. The method reads only names and metadata, so it does not detect damaged data.</summary>
@@ -16,8 +18,11 @@ internal sealed partial class BackupReader
         List<BackedUpGroup> groups = [];
         var names = await client.ListAsync(BackupNames.IndexRootPrefix, cancellationToken).ConfigureAwait(false);
         if (await ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is null && names.Count > 0)
-            throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists: false), null);
-        foreach (var directory in names.Select(static name => name.Split('/')).Where(static parts => parts.Length > 3).Select(static parts => parts[1]).Distinct(StringComparer.Ordinal))
+            throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists: false), lastUsableTime: null);
+
+        // The names have the form index/GROUP-DIRECTORY/EPOCH/OBJECT.
+        var directories = names.Select(static name => name.Split('/')).Where(static parts => parts.Length > 3).Select(static parts => parts[1]);
+        foreach (var directory in directories.Distinct(StringComparer.Ordinal))
         {
             // Retry once, because a concurrent upload or deletion can look like corruption.
             var group = await DescribeAsync(directory, verifyData, cancellationToken).ConfigureAwait(false);
@@ -29,26 +34,36 @@ internal sealed partial class BackupReader
 
     private async Task<BackedUpGroup> DescribeAsync(string directory, bool verifyData, CancellationToken cancellationToken)
     {
-        var backupListing = await ReadIndexAsync(directory, maxTime: -1, cancellationToken).ConfigureAwait(false); // -1 tolerates damaged epochs
-        var group = backupListing.Epochs is [.., var latestEpoch] ? new BackedUpGroup(directory, latestEpoch.Record.Name, latestEpoch.Record.Label) : new BackedUpGroup(directory, directory, "");
-        await RunCheckAsync(() => PlanAsync(directory, long.MaxValue, cancellationToken)).ConfigureAwait(false);
+        const long BeforeAllSnapshots = -1; // no epoch is needed for this time, so a damaged epoch does not fail the read
+        var backupListing = await ReadIndexAsync(directory, maxTime: BeforeAllSnapshots, cancellationToken).ConfigureAwait(false);
+        var group = backupListing.Epochs is [.., var latestEpoch]
+            ? new BackedUpGroup(directory, latestEpoch.Record.Name, latestEpoch.Record.Label)
+            : new BackedUpGroup(directory, directory, "");
+
+        // Check a restore of the latest state first, and then each snapshot with its log.
+        await RecordProblemAsync(() => PlanAsync(directory, maxTime: long.MaxValue, cancellationToken)).ConfigureAwait(false);
         foreach (var epoch in backupListing.Snapshots.GroupBy(static snapshot => snapshot.Epoch))
         {
-            var logs = await ListLogsAsync(epoch.Key, 0, cancellationToken).ConfigureAwait(false);
+            var logs = await ListLogsAsync(epoch.Key, afterIndex: 0, cancellationToken).ConfigureAwait(false);
             group.Bytes += logs.Sum(static log => log.Bytes);
             var previousEndIndex = 0UL;
             foreach (var snapshot in epoch)
             {
-                var (continuesRange, startTime) = (previousEndIndex >= snapshot.Index, DateTimeOffset.FromUnixTimeMilliseconds(snapshot.Time));
+                var continuesRange = previousEndIndex >= snapshot.Index; // the previous snapshot's log reaches this snapshot
+                var startTime = DateTimeOffset.FromUnixTimeMilliseconds(snapshot.Time);
                 DateTimeOffset? endTime = null;
-                previousEndIndex = 0;
-                var problem = await RunCheckAsync(async () =>
+                previousEndIndex = 0; // stays 0 if the check fails, so that the next snapshot starts a new range
+                var problem = await RecordProblemAsync(async () =>
                 {
-                    var (point, last, missingLogError) = await PlanFromSnapshotAsync(backupListing, snapshot, logs, cancellationToken).ConfigureAwait(false);
+                    var (point, endIndex, missingLogError) =
+                        await PlanFromSnapshotAsync(backupListing, snapshot, logs, cancellationToken).ConfigureAwait(false);
                     group.Bytes += point.Snapshot?.Manifest.TotalBytes ?? 0;
                     if (verifyData)
                         await ReadAllAsync(point, cancellationToken).ConfigureAwait(false);
-                    (previousEndIndex, endTime) = missingLogError is null ? (last, DateTimeOffset.FromUnixTimeMilliseconds(point.Time)) : throw missingLogError;
+                    if (missingLogError is not null)
+                        throw missingLogError;
+                    endTime = DateTimeOffset.FromUnixTimeMilliseconds(point.Time);
+                    previousEndIndex = endIndex;
                 }).ConfigureAwait(false);
                 AddRange(group.Ranges, startTime, endTime ?? problem?.LastUsableTime, continuesRange);
             }
@@ -56,7 +71,7 @@ internal sealed partial class BackupReader
 
         return group;
 
-        async Task<BackupException?> RunCheckAsync(Func<Task> check)
+        async Task<BackupException?> RecordProblemAsync(Func<Task> check)
         {
             try
             {
@@ -76,13 +91,19 @@ internal sealed partial class BackupReader
     /// Adds the time range that a snapshot can restore. Earlier ranges are cut off at <paramref name="startTime"/>, because a restore always
     /// uses the latest snapshot before the requested time, even if that snapshot is corrupted.
     /// </summary>
-    private static void AddRange(List<(DateTimeOffset From, DateTimeOffset To)> ranges, DateTimeOffset startTime, DateTimeOffset? endTime, bool continuesRange)
+    private static void AddRange(
+        List<(DateTimeOffset From, DateTimeOffset To)> ranges, DateTimeOffset startTime, DateTimeOffset? endTime, bool continuesRange)
     {
-        continuesRange &= ranges.RemoveAll(range => range.From >= startTime) == 0;
-        if (ranges is [.., var last] && (continuesRange || last.To >= startTime))
-            ranges[^1] = (last.From, continuesRange && endTime >= startTime ? endTime.Value : startTime.AddMilliseconds(-1));
-        if (!continuesRange && endTime >= startTime)
-            ranges.Add((startTime, endTime.Value));
+        var removedCount = ranges.RemoveAll(range => range.From >= startTime);
+        var extendsLastRange = continuesRange && removedCount == 0;
+        if (ranges is [.., var last] && (extendsLastRange || last.To >= startTime))
+            ranges[^1] = (last.From, startTime.AddMilliseconds(-1));
+        if (endTime is not { } end || end < startTime)
+            return; // the snapshot is unusable
+        if (!extendsLastRange)
+            ranges.Add((startTime, end));
+        else if (ranges.Count > 0)
+            ranges[^1] = (ranges[^1].From, end);
     }
 
     public async Task ReadAllAsync(RestorePoint point, CancellationToken cancellationToken)

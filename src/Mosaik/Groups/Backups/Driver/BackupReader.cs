@@ -4,10 +4,14 @@ using Mosaik.Groups.Backups.Protocol;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Finds and reads restore points (docs/protocol/continuous-backup.md#restoring). Read-only and thread-safe. Times are Unix milliseconds. A
-/// group's backup consists of epochs, each written by one history (the Raft log since a bootstrap, restore or recovery). A
-/// <see cref="BackupIndex"/> lists the epochs and their snapshots.
+/// Reads a group's backup from an object store (docs/protocol/continuous-backup.md#restoring). Thread-safe. Times are Unix milliseconds.
 /// </summary>
+/// <remarks>
+/// <para>A backup holds snapshots (chunks plus a manifest) and log objects (batches of Raft entries). A restore first plans a restore point:
+/// the last snapshot up to the requested time, and the gapless chain of log objects after it. It then reads the chunks and the entries.</para>
+/// <para>Each bootstrap, restore or recovery starts an independent Raft log, called a history. Each history writes its own numbered section
+/// of the backup, called an epoch. A <see cref="BackupIndex"/> lists the epochs and their snapshots.</para>
+/// </remarks>
 internal sealed partial class BackupReader(BackupClient client)
 {
     private const int MaxParallelReads = 4;
@@ -25,15 +29,16 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>Returns the cluster that the backup belongs to, or null if the store has no backup.</summary>
     public async Task<BackupOwner?> ReadOwnerAsync(CancellationToken cancellationToken)
     {
-        // List the cluster markers first. They are written after the owner object, so any marker proves that the owner object must exist.
+        // Cluster ids that were added later are stored as empty marker objects. List the markers first: they are written after the owner
+        // object, so any marker proves that the owner object must exist.
         var markers = await client.ListAsync(BackupNames.ClustersPrefix, cancellationToken).ConfigureAwait(false);
         var (exists, body) = await client.ReadAsync(BackupNames.OwnerObject, cancellationToken).ConfigureAwait(false);
         if (!exists && markers.Count == 0)
             return null;
-        var ids = markers.Select(static name => Guid.TryParse(name.AsSpan(BackupNames.ClustersPrefix.Length), out var id) ? id : default(Guid?)).OfType<Guid>();
-        return (body is null ? null : BackupOwner.Decode(body.Bytes.Span)) is { } owner
-            ? owner with { ClusterIds = [.. owner.ClusterIds.Union(ids)] }
-            : throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists), null);
+        if (body is null || BackupOwner.Decode(body.Bytes.Span) is not { } owner)
+            throw BackupException.Damaged(DescribeDamage(BackupNames.OwnerObject, exists), lastUsableTime: null);
+        var addedIds = markers.Select(static name => Guid.TryParse(name.AsSpan(BackupNames.ClustersPrefix.Length), out var id) ? id : default(Guid?));
+        return owner with { ClusterIds = [.. owner.ClusterIds.Union(addedIds.OfType<Guid>())] };
     }
 
     public async Task<BackupIndex> ReadIndexAsync(string directory, CancellationToken cancellationToken) =>
@@ -42,9 +47,10 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>Lists the log objects back to the one that ends at or before <paramref name="afterIndex"/>, and orders them by their last index.</summary>
     public async Task<List<LogObjectName>> ListLogsAsync(EpochName epoch, ulong afterIndex, CancellationToken cancellationToken)
     {
-        var logs = await client.ListAsync(epoch.LogPrefix, static item => LogObjectName.Parse(item.Name, item.Bytes), (log, _) => log.LastIndex <= afterIndex, cancellationToken)
-            .ConfigureAwait(false);
-        logs.Reverse();
+        var logs = await client.ListAsync(
+            epoch.LogPrefix, parse: static item => LogObjectName.Parse(item.Name, item.Bytes),
+            isLast: (log, _) => log.LastIndex <= afterIndex, cancellationToken).ConfigureAwait(false);
+        logs.Reverse(); // the store lists the newest object first
         return logs;
     }
 
@@ -76,36 +82,43 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>Reads the entries that follow <see cref="ReadStateChunksAsync"/>, in order and without duplicates.</summary>
     public async IAsyncEnumerable<List<LogEntry>> ReadEntriesAsync(RestorePoint point, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await foreach (var chunk in ReadChunksAsync(point, containsLogEntries: true, ObjectBodyBuffer.ReadEntries, cancellationToken).ConfigureAwait(false))
+        // If the state machine cannot save snapshots, the snapshot's chunks hold the start of the log.
+        var entryChunks = ReadChunksAsync(point, containsLogEntries: true, ObjectBodyBuffer.ReadEntries, cancellationToken);
+        await foreach (var chunk in entryChunks.ConfigureAwait(false))
             yield return chunk.ConvertAll(static item => item.Entry);
-        var (nextIndex, term) = ((point.Snapshot?.Name.Index ?? 0) + 1, point.Snapshot?.Manifest.Term);
+        var nextIndex = (point.Snapshot?.Name.Index ?? 0) + 1;
+        var term = point.Snapshot?.Manifest.Term; // of the entry before nextIndex
         var objects = point.Logs.Select(log => (log, log.Format(point.Epoch.Name)));
         await foreach (var (log, exists, body) in ReadAheadAsync(objects, cancellationToken).ConfigureAwait(false))
         {
-            if (body is null || ObjectBodyBuffer.ReadEntries(body.Bytes.Span) is not { } storedItems || (ulong)storedItems.Count != log.LastIndex - log.FirstIndex + 1)
-                throw BackupException.Damaged(DescribeDamage(log.Format(point.Epoch.Name), exists), point.Index.GetUsableTimeBefore(log.FirstTime));
+            var name = log.Format(point.Epoch.Name);
+            var expectedCount = log.LastIndex - log.FirstIndex + 1;
+            if (body is null || ObjectBodyBuffer.ReadEntries(body.Bytes.Span) is not { } storedItems || (ulong)storedItems.Count != expectedCount)
+                throw BackupException.Damaged(DescribeDamage(name, exists), point.Index.GetUsableTimeBefore(log.FirstTime));
 
-            // Clusters that run on copies of the same volumes share a history id, so only Raft's log matching distinguishes their entries.
-            var overlap = (int)(nextIndex - log.FirstIndex);
-            if (term != (overlap == 0 ? ObjectBodyBuffer.ReadPreviousTerm(body.Bytes.Span) : storedItems[overlap - 1].Entry.Term))
-                throw BackupException.Damaged($"the backup object {log.Format(point.Epoch.Name)} continues another log", point.Index.GetUsableTimeBefore(log.FirstTime));
+            // Compare the term of the preceding entry, as Raft does. A cluster on copied disks may have written other entries to this epoch.
+            var overlap = (int)(nextIndex - log.FirstIndex); // the number of entries that earlier objects have already supplied
+            var precedingTerm = overlap == 0 ? ObjectBodyBuffer.ReadPreviousTerm(body.Bytes.Span) : storedItems[overlap - 1].Entry.Term;
+            if (term != precedingTerm)
+                throw BackupException.Damaged($"the backup object {name} continues another log", point.Index.GetUsableTimeBefore(log.FirstTime));
             List<LogEntry> entries = [.. storedItems.Skip(overlap).TakeWhile(item => item.Time <= point.Time).Select(static item => item.Entry)];
-            (nextIndex, term) = (nextIndex + (ulong)entries.Count, storedItems[^1].Entry.Term);
+            nextIndex += (ulong)entries.Count;
+            term = storedItems[^1].Entry.Term;
             yield return entries;
             if (nextIndex <= log.LastIndex)
-                yield break;
+                yield break; // the remaining entries are newer than the restore point
         }
     }
 
     /// <summary>Whether a snapshot has an intact manifest and all of its chunks. The method does not read the chunks.</summary>
     public async Task<bool> HasAllChunksAsync(SnapshotName snapshot, CancellationToken cancellationToken)
     {
-        var (_, body) = await client.ReadAsync(snapshot.ManifestName, cancellationToken).ConfigureAwait(false);
-        if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
+        if (await ReadManifestAsync(snapshot, cancellationToken).ConfigureAwait(false) is not { } manifest)
             return false;
         var expectedNames = Enumerable.Range(0, manifest.ChunkCount).Select(snapshot.GetChunkName).ToHashSet(StringComparer.Ordinal);
         var foundNames = await client.ListAsync(
-            snapshot.Epoch.ChunkPrefix, item => expectedNames.Contains(item.Name) ? item.Name : null, (_, count) => count == expectedNames.Count, cancellationToken).ConfigureAwait(false);
+            snapshot.Epoch.ChunkPrefix, parse: item => expectedNames.Contains(item.Name) ? item.Name : null,
+            isLast: (_, count) => count == expectedNames.Count, cancellationToken).ConfigureAwait(false);
         return foundNames.Count == expectedNames.Count;
     }
 
@@ -115,9 +128,11 @@ internal sealed partial class BackupReader(BackupClient client)
         // The restored cluster may have started more epochs since, so any epoch before the last restore can belong to the original cluster.
         // Restores that an operator has confirmed are not considered.
         var lastRestore = index.Epochs.FindLastIndex(other => other.Name.Number <= epoch.Name.Number && other.Record.History.IsUnconfirmedRestore);
-        foreach (var replacedEpoch in index.Epochs.Take(lastRestore))
+        var replacedAt = Math.Max(epoch.Record.CreatedAt, epoch.Record.History.StartedAt);
+        foreach (var replacedEpoch in index.Epochs.Take(lastRestore)) // empty if no restore was found
         {
-            if (await FindLastWriteTimeAsync(index, replacedEpoch, cancellationToken).ConfigureAwait(false) <= Math.Max(epoch.Record.CreatedAt, epoch.Record.History.StartedAt) + SecondWriterThresholdMs)
+            var lastWriteTime = await FindLastWriteTimeAsync(index, replacedEpoch, cancellationToken).ConfigureAwait(false);
+            if (lastWriteTime <= replacedAt + SecondWriterThresholdMs)
                 continue;
             throw new BackupException(
                 BackupProblem.Conflict,
@@ -128,15 +143,19 @@ internal sealed partial class BackupReader(BackupClient client)
 
     private static string DescribeDamage(string name, bool exists) => $"the backup object {name} is {(exists ? "damaged" : "missing")}";
 
+    private async Task<SnapshotManifest?> ReadManifestAsync(SnapshotName snapshot, CancellationToken cancellationToken)
+    {
+        var (_, body) = await client.ReadAsync(snapshot.ManifestName, cancellationToken).ConfigureAwait(false);
+        return body is null ? null : SnapshotManifest.Decode(body.Bytes.Span);
+    }
+
     private async Task<long> FindLastWriteTimeAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
     {
-        var newestLogs = await ListLogsAsync(epoch.Name, ulong.MaxValue, cancellationToken).ConfigureAwait(false);
+        var newestLogs = await ListLogsAsync(epoch.Name, afterIndex: ulong.MaxValue, cancellationToken).ConfigureAwait(false); // at most one
         return Math.Max(newestLogs is [var log] ? log.LastTime : 0, index.FindLatestSnapshot(epoch.Name)?.Time ?? 0);
     }
 
-    /// <summary>
-    /// Reads a group's index. A damaged epoch record is an error only if a restore to <paramref name="maxTime"/> (-1 for none) needs it.
-    /// </summary>
+    /// <summary>Reads a group's index. A damaged epoch record is an error only if a restore to <paramref name="maxTime"/> needs it.</summary>
     private async Task<BackupIndex> ReadIndexAsync(string directory, long maxTime, CancellationToken cancellationToken)
     {
         var index = new BackupIndex(directory, await client.ListAsync(BackupNames.GetIndexPrefix(directory), cancellationToken).ConfigureAwait(false));
@@ -146,7 +165,10 @@ internal sealed partial class BackupReader(BackupClient client)
             if (body is not null && EpochRecord.Decode(body.Bytes.Span) is { } record)
                 index.AddEpoch(number, record);
             else if (index.FindBaseSnapshot(maxTime)?.Epoch.Number == number)
-                throw BackupException.Damaged(DescribeDamage(BackupNames.GetEpochRecordName(directory, number), exists), index.GetUsableTimeBefore(index.Snapshots.First(s => s.Epoch.Number == number).Time));
+            {
+                var usableTime = index.GetUsableTimeBefore(index.Snapshots.First(s => s.Epoch.Number == number).Time);
+                throw BackupException.Damaged(DescribeDamage(BackupNames.GetEpochRecordName(directory, number), exists), usableTime);
+            }
         }
 
         return index;
@@ -157,59 +179,85 @@ internal sealed partial class BackupReader(BackupClient client)
         var index = await ReadIndexAsync(directory, maxTime, cancellationToken).ConfigureAwait(false);
         if (index.EpochNumbers.Count == 0)
             return null;
-        var lastWriteTime = index.Epochs is [.., var latestEpoch] ? await FindLastWriteTimeAsync(index, latestEpoch, cancellationToken).ConfigureAwait(false) : 0;
+        var lastWriteTime = 0L;
+        if (index.Epochs is [.., var latestEpoch])
+            lastWriteTime = await FindLastWriteTimeAsync(index, latestEpoch, cancellationToken).ConfigureAwait(false);
         if (index.FindBaseSnapshot(maxTime) is not { } snapshot)
             return PlanEmptyStart(index, maxTime) with { LastWriteTime = lastWriteTime };
+
+        // Do not silently fall back to this snapshot if a later epoch has lost its snapshot. IsLinked proves that one existed: the flag
+        // means that all earlier entries were restorable when the log object was written.
         foreach (var laterEpoch in index.Epochs.Where(epoch => epoch.Name.Number > snapshot.Epoch.Number && epoch.Record.CreatedAt <= maxTime))
         {
-            var logs = await ListLogsAsync(laterEpoch.Name, 0, cancellationToken).ConfigureAwait(false);
-            // A linked log object was written when all earlier entries were restorable, so a snapshot must precede it.
-            if (logs.Exists(log => log.IsLinked && log.FirstTime <= maxTime && !index.Snapshots.Any(s => s.Epoch == laterEpoch.Name && s.Index < log.FirstIndex)))
-                throw BackupException.Damaged($"a snapshot below {laterEpoch.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(laterEpoch.Record.CreatedAt));
+            var logs = await ListLogsAsync(laterEpoch.Name, afterIndex: 0, cancellationToken).ConfigureAwait(false);
+            var linkedLogs = logs.Where(log => log.IsLinked && log.FirstTime <= maxTime);
+            if (linkedLogs.All(log => index.Snapshots.Any(s => s.Epoch == laterEpoch.Name && s.Index < log.FirstIndex)))
+                continue;
+            throw BackupException.Damaged(
+                $"a snapshot below {laterEpoch.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(laterEpoch.Record.CreatedAt));
         }
 
+        // Follow the log as far as it is gapless, and then cut the result off at maxTime.
         var storedLogs = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
-        var (point, end, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedLogs, cancellationToken).ConfigureAwait(false);
+        var (point, endIndex, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedLogs, cancellationToken).ConfigureAwait(false);
         await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
         if (missingLogError is not null && maxTime > point.Time)
             throw missingLogError;
         LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => log.FirstTime <= maxTime)];
-        var isInGap = maxTime > point.Time && end < (index.FindNextInEpoch(snapshot)?.Index ?? storedLogs.LastOrDefault()?.LastIndex);
+        var expectedEndIndex = index.FindNextInEpoch(snapshot)?.Index ?? storedLogs.LastOrDefault()?.LastIndex ?? endIndex;
+        var isInGap = maxTime > point.Time && endIndex < expectedEndIndex;
         var time = Math.Min(maxTime, requiredLogs.Select(static log => log.LastTime).Append(snapshot.Time).Max());
         return point with { Time = time, Logs = requiredLogs, PrecedesGap = isInGap, LastWriteTime = lastWriteTime };
     }
 
+    /// <summary>Handles a time before all snapshots. Throws unless the backup proves that the group was still empty at that time.</summary>
     private static RestorePoint PlanEmptyStart(BackupIndex index, long maxTime)
     {
-        if (index is { HasRetentionFloor: false, Epochs: [{ Name.Number: 1, Record.History: { CreatedAt: > 0 } history } first, ..] }
-            && (history.AwaitsFirstWrite || maxTime < history.FirstWriteAt + MaxLagMs))
-            return new RestorePoint(index, first, Math.Min(maxTime, first.Record.CreatedAt));
+        var hasExpiredData = index.HasRetentionFloor;
+        if (!hasExpiredData && index.Epochs is [{ Name.Number: 1 } firstEpoch, ..])
+        {
+            var history = firstEpoch.Record.History;
+            var tracksFirstWrite = history.CreatedAt > 0; // false for a group that an older release created
+            if (tracksFirstWrite && (history.AwaitsFirstWrite || maxTime < history.FirstWriteAt + MaxLagMs))
+                return new RestorePoint(index, firstEpoch, Math.Min(maxTime, firstEpoch.Record.CreatedAt));
+        }
+
+        var prefix = BackupNames.GetIndexPrefix(index.GroupDirectory);
         throw index.Snapshots is [var oldest, ..]
             ? new BackupException(BackupProblem.Mismatch, $"the oldest restore point is {BackupLocation.FormatTime(oldest.Time)}; choose a later time")
-            : BackupException.Damaged($"the first snapshot is missing or was never completed (to start empty, delete the objects below {BackupNames.GetIndexPrefix(index.GroupDirectory)})", null);
+            : BackupException.Damaged(
+                $"the first snapshot is missing or was never completed (to start empty, delete the objects below {prefix})", lastUsableTime: null);
     }
 
-    /// <summary>
-    /// Returns the latest restore point that is based on a snapshot, its log index, and an error if later entries are missing.
-    /// </summary>
+    /// <summary>Returns the latest restore point based on a snapshot, its log index, and an error if later entries were lost.</summary>
     private async Task<(RestorePoint Point, ulong EndIndex, BackupException? MissingLogError)> PlanFromSnapshotAsync(
         BackupIndex index, SnapshotName snapshot, List<LogObjectName> logs, CancellationToken cancellationToken)
     {
         var (exists, body) = await client.ReadAsync(snapshot.ManifestName, cancellationToken).ConfigureAwait(false);
         if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
             throw BackupException.Damaged(DescribeDamage(snapshot.ManifestName, exists), index.GetUsableTimeBefore(snapshot.Time));
+        var recordName = BackupNames.GetEpochRecordName(index.GroupDirectory, snapshot.Epoch.Number);
         var epoch = index.Epochs.Find(epoch => epoch.Name == snapshot.Epoch)
-            ?? throw BackupException.Damaged($"the backup object {BackupNames.GetEpochRecordName(index.GroupDirectory, snapshot.Epoch.Number)} is missing or damaged", null);
-        var next = index.FindNextInEpoch(snapshot);
-        var chain = new LogChain(snapshot, logs, next);
-        var hasMissingLog = chain.HasMissingObject || (chain.EndIndex < next?.Index
-            && (await client.ReadAsync(next.ManifestName, cancellationToken).ConfigureAwait(false)).Body is { } nextManifestBody
-            && chain.EndIndex < SnapshotManifest.Decode(nextManifestBody.Bytes.Span)?.PreviousEndIndex);
-        var missingLogError = hasMissingLog ? BackupException.Damaged($"the backup object after entry {new LogIndex(chain.EndIndex)} below {snapshot.Epoch.LogPrefix} is missing", chain.EndTime) : null;
-        return (new RestorePoint(index, epoch, chain.EndTime) { Snapshot = (snapshot, manifest), Logs = chain.Logs }, chain.EndIndex, missingLogError);
+            ?? throw BackupException.Damaged($"the backup object {recordName} is missing or damaged", lastUsableTime: null);
+        var nextSnapshot = index.FindNextInEpoch(snapshot);
+        var chain = new LogChain(snapshot, logs, nextSnapshot);
+        var hasMissingLog = chain.HasMissingObject;
+        if (!hasMissingLog && nextSnapshot is not null && chain.EndIndex < nextSnapshot.Index)
+        {
+            // A gap is damage only if its entries were ever uploaded. The next manifest records how far the upload had come.
+            var nextManifest = await ReadManifestAsync(nextSnapshot, cancellationToken).ConfigureAwait(false);
+            hasMissingLog = nextManifest is not null && chain.EndIndex < nextManifest.PreviousEndIndex;
+        }
+
+        var point = new RestorePoint(index, epoch, chain.EndTime) { Snapshot = (snapshot, manifest), Logs = chain.Logs };
+        if (!hasMissingLog)
+            return (point, chain.EndIndex, MissingLogError: null);
+        var problem = $"the backup object after entry {new LogIndex(chain.EndIndex)} below {snapshot.Epoch.LogPrefix} is missing";
+        return (point, chain.EndIndex, BackupException.Damaged(problem, chain.EndTime));
     }
 
-    private async IAsyncEnumerable<T> ReadChunksAsync<T>(RestorePoint point, bool containsLogEntries, Parser<T> parse, [EnumeratorCancellation] CancellationToken cancellationToken)
+    private async IAsyncEnumerable<T> ReadChunksAsync<T>(
+        RestorePoint point, bool containsLogEntries, Parser<T> parse, [EnumeratorCancellation] CancellationToken cancellationToken)
         where T : class
     {
         if (point.Snapshot is not var (snapshot, manifest) || manifest.ContainsLogEntries != containsLogEntries)

@@ -17,7 +17,7 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
     private readonly string _root = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
 
     // The store has its own threads, so that a hung backup volume cannot delay the write-ahead logs.
-    private readonly DiskWorkers _workers = new(scheduler, null);
+    private readonly DiskWorkers _workers = new(scheduler, latency: null);
     private readonly Lock _createLock = new();
     private int _pendingRequestCount;
     private bool _hasRemovedAbandonedFiles;
@@ -67,9 +67,15 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
         {
             var file = new FileInfo(GetPath(name));
             file.Delete();
-            for (var directory = file.Directory; directory?.FullName.Length > _root.Length && !directory.EnumerateFileSystemInfos().Any(); directory = directory.Parent)
+            // Also delete the parent directories below the root that have become empty.
+            var directory = file.Directory;
+            while (directory is not null && directory.FullName.Length > _root.Length && !directory.EnumerateFileSystemInfos().Any())
+            {
                 directory.Delete();
-            return file;
+                directory = directory.Parent;
+            }
+
+            return file; // unused, but IgnoreMissing needs a result
         }),
         cancellationToken);
 
@@ -99,9 +105,11 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
             .OrderBy(static entry => entry.Name, StringComparer.Ordinal),
     ];
 
+    /// <summary>Writes atomically by renaming a temporary file. Returns true or throws. Each SystemDisk stands for one directory.</summary>
     private bool Write(string name, ReadOnlySpan<byte> content)
     {
-        var (staging, temporaryName) = (new SystemDisk(GetPath("tmp")), Path.GetRandomFileName());
+        var staging = new SystemDisk(GetPath("tmp"));
+        var temporaryName = Path.GetRandomFileName();
         try
         {
             using (var file = staging.CreateFile(temporaryName))

@@ -5,8 +5,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Claims the backup store for this cluster, and deletes expired restore points. Assigns an epoch (a numbered section of the backup) to
-/// each history of a group (its Raft log since a bootstrap, restore or recovery).
+/// Reserves a place in the backup store (the destination) before a leader uploads, and deletes expired data. Two create-if-absent objects
+/// keep writers apart. The owner object assigns the whole store to one cluster. An epoch record assigns an epoch (a numbered section of a
+/// group's backup) to one history (the independent Raft log that a bootstrap, restore or recovery starts).
 /// </summary>
 internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 {
@@ -22,10 +23,12 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         var index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         if (index.CanStartEpoch(history, group.IsStateless))
         {
-            var record = new EpochRecord(history, group.NodeBackup.UnixTimeMs, group.Name, group.Context.Definition.Description, group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero);
+            var restoreDigest = group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero;
+            var record = new EpochRecord(history, group.NodeBackup.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest);
+            var recordName = BackupNames.GetEpochRecordName(group.GroupDirectory, index.EpochNumbers.LastOrDefault(0UL) + 1);
             // An empty object lets readers find the directory by the group's name.
-            await _metadataClient.WriteAsync(group.NamePrefix + group.GroupDirectory, default, stopToken).ConfigureAwait(false);
-            await _metadataClient.CreateIfAbsentAsync(BackupNames.GetEpochRecordName(group.GroupDirectory, index.EpochNumbers.LastOrDefault(0UL) + 1), record.Encode(), stopToken).ConfigureAwait(false);
+            await _metadataClient.WriteAsync(group.NamePrefix + group.GroupDirectory, body: default, stopToken).ConfigureAwait(false);
+            await _metadataClient.CreateIfAbsentAsync(recordName, record.Encode(), stopToken).ConfigureAwait(false);
             index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         }
 
@@ -35,10 +38,12 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 
     public async Task ApplyRetentionAsync(BackupIndex index, CancellationToken stopToken)
     {
-        var oldestRequiredSnapshot = index.FindBaseSnapshot(group.NodeBackup.UnixTimeMs - (long)group.NodeBackup.Settings.Retention.TotalMilliseconds);
-        if (oldestRequiredSnapshot is not null && (oldestRequiredSnapshot.Epoch, oldestRequiredSnapshot.Index) != (index.Snapshots[0].Epoch, index.Snapshots[0].Index))
+        var cutoffTime = group.NodeBackup.UnixTimeMs - (long)group.NodeBackup.Settings.Retention.TotalMilliseconds;
+        var oldestToKeep = index.FindBaseSnapshot(cutoffTime);
+        if (oldestToKeep is not null && (oldestToKeep.Epoch, oldestToKeep.Index) != (index.Snapshots[0].Epoch, index.Snapshots[0].Index))
         {
-            await _metadataClient.WriteAsync(oldestRequiredSnapshot.OldestRestorePointMarkerName, default, stopToken).ConfigureAwait(false);
+            // Before deleting, write a marker that makes all readers treat everything before this snapshot as expired.
+            await _metadataClient.WriteAsync(oldestToKeep.OldestRestorePointMarkerName, body: default, stopToken).ConfigureAwait(false);
             index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
         }
 
@@ -55,18 +60,20 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 
     private async Task ClaimDestinationAsync(CancellationToken stopToken)
     {
-        var (node, network) = (group.Context.NodeContext, (UniqueId)group.Context.NetworkId);
+        var node = group.Context.NodeContext;
+        var network = (UniqueId)group.Context.NetworkId;
         var owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         var ids = node.Cluster.GetLocalIds();
         if (ids.Count == 0)
             throw new BackupException(BackupProblem.Unreachable, "this node does not know its cluster id yet");
         if (owner is null)
         {
-            await _metadataClient.CreateIfAbsentAsync(BackupNames.OwnerObject, new BackupOwner(UniqueId.Random(node.Random), network, group.NodeBackup.UnixTimeMs, ids).Encode(), stopToken).ConfigureAwait(false);
+            var newOwner = new BackupOwner(UniqueId.Random(node.Random), network, group.NodeBackup.UnixTimeMs, ids);
+            await _metadataClient.CreateIfAbsentAsync(BackupNames.OwnerObject, newOwner.Encode(), stopToken).ConfigureAwait(false);
             owner = await reader.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         }
 
-        if (owner?.Matches(network, ids) != true)
+        if (owner is null || !owner.Matches(network, ids))
             throw new BackupException(BackupProblem.Conflict, "the destination holds the backup of another cluster; set Mosaik:Backup to an empty destination");
 
         // Also record the cluster ids that the owner object lacks, because a restore must accept each id as the ClusterId setting.

@@ -10,6 +10,11 @@ namespace Mosaik.Groups.Backups.Driver;
 /// Connects one group to the node's backup: a leader uploads, a follower audits (checks that committed writes reach the store), and a
 /// member without data restores. The methods run on the group's event loop unless they are asynchronous or marked as thread-safe.
 /// </summary>
+/// <remarks>
+/// Each bootstrap, restore or recovery starts an independent Raft log, called a history, which is backed up separately. The
+/// <see cref="HistoryGate"/> knows which history the local log belongs to. Each term of leadership has its own <see cref="Uploader"/>. A
+/// closed uploader accepts no more entries but still sends its buffer, so it can overlap with the next uploader.
+/// </remarks>
 internal sealed class GroupBackup : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopSource = new();
@@ -21,7 +26,10 @@ internal sealed class GroupBackup : IAsyncDisposable
 
     public GroupBackup(NodeBackup nodeBackup, GroupContext context, RaftCoreComponents components)
     {
-        (NodeBackup, Context, Components, StopToken) = (nodeBackup, context, components, _stopSource.Token);
+        NodeBackup = nodeBackup;
+        Context = context;
+        Components = components;
+        StopToken = _stopSource.Token;
         _tasks = new TaskSet(context.Scheduler);
         _audit = nodeBackup.Destination is { } destination ? new BackupAudit(this, destination) : null;
         Restore = new GroupRestore(this, new RestorePlanner(this));
@@ -43,7 +51,7 @@ internal sealed class GroupBackup : IAsyncDisposable
 
     public RaftCore? Raft { get; private set; }
 
-    /// <summary>The history (the Raft log since the last bootstrap, restore or recovery) to back up, or null if there is none yet.</summary>
+    /// <summary>The history to back up, or null if there is none yet.</summary>
     public GroupHistory? History { get; private set; }
 
     public bool HasLeader { get; private set; }
@@ -62,28 +70,31 @@ internal sealed class GroupBackup : IAsyncDisposable
 
     public string GroupDirectory => BackupNames.GetGroupDirectory(Context.Definition.IdWithoutSafety);
 
-    // Lets readers find the backup by the group's name, from which both ids are derived.
+    // Lets readers find the backup by the group's name. HostedId and Family are both derived from that name.
     public string NamePrefix => BackupNames.GetNamePrefix(Context.HostedId ?? Context.Definition.Family);
 
     public string Name => Context.Metadata.Name ?? Context.Definition.Description;
 
-    public string Layout => Context.Layouts?.Record.Text ?? "";
+    public string Layout => Context.Layouts?.Record.Text ?? ""; // the schema of the group's serialized types
 
     /// <summary>Whether the group only elects a leader. Its backup keeps the terms, which applications use as fencing tokens.</summary>
     public bool IsStateless => Context.ApplyWatchdog.StateMachineType == typeof(NoOp);
 
     /// <summary>Returns the reason why a group is never backed up, or null if the group is backed up.</summary>
-    public static string? GetExclusionReason(GroupContext context) =>
-        !context.RequiresQuorum ? "it has no quorum (Safety.Available)"
-        : context.Options.ListsRunningProcesses ? "it only lists running processes, and needs no backup"
-        : context.Options.IsStored == false && context.NodeContext.DataDirectory is not null ? "its option IsStored is false"
-        : null;
+    public static string? GetExclusionReason(GroupContext context) => context switch
+    {
+        { RequiresQuorum: false } => "it has no quorum (Safety.Available)",
+        { Options.ListsRunningProcesses: true } => "it only lists running processes, and needs no backup",
+        { Options.IsStored: false, NodeContext.DataDirectory: not null } => "its option IsStored is false",
+        _ => null,
+    };
 
     /// <summary>Switches to the Raft core of a new or restarted member.</summary>
     public void Attach(RaftCore raft)
     {
         _uploader?.Close();
-        (Raft, History) = (raft, null);
+        Raft = raft;
+        History = null;
         Restore.Reset();
         if (_audit is not null)
             raft.ObserveCommits((firstIndex, lastIndex) => OnCommitting(raft, _audit, firstIndex, lastIndex));
@@ -100,19 +111,22 @@ internal sealed class GroupBackup : IAsyncDisposable
         if (raft.IsOnline)
             Rollback.OnOnline();
 
-        // The gate isolates members with different histories, and its claim is the history that this member announces. A history without
-        // writes may still lose a race to bootstrap, so it must not write to the destination yet.
-        var history = gate.Claim.History is { } claimedHistory && (gate.Claim.HasWrites || !claimedHistory.RecoveryTerm.IsZero || IsStateless) && !IsMigrationPending() ? claimedHistory : null;
+        var history = FindHistoryToBackUp(gate);
         if (history is not null && History?.Id != history.Id)
-            _audit?.ScheduleCheck(history, 1);
+            _audit?.ScheduleCheck(history, index: 1);
         History = history;
 
-        // When an operator resolves a split brain, the list of histories that this history supersedes changes. Restart the uploader, which
-        // may now start the next epoch (a history's own section of the backup).
         var isLeader = raft.Role == RaftRole.Leader;
-        if (_uploader is { IsClosed: false } currentUploader && !(isLeader && currentUploader.Term == raft.Term && currentUploader.History.SupersededIds == history?.SupersededIds))
+        if (_uploader is { IsClosed: false } currentUploader)
+        {
+            // SupersededIds changes when an operator resolves a split brain. A new uploader may then take over the discarded side's backup.
+            if (isLeader && currentUploader.Term == raft.Term && currentUploader.History.SupersededIds == history?.SupersededIds)
+                return;
             currentUploader.Close();
-        if (history is null || !isLeader || _uploader is { IsClosed: false } || !raft.IsOnline || raft.Committed.Term != raft.Term || _hasFinalFlushStarted)
+        }
+
+        var isEstablishedLeader = isLeader && raft.IsOnline && raft.Committed.Term == raft.Term;
+        if (history is null || !isEstablishedLeader || _hasFinalFlushStarted)
             return;
         _previousUploader?.Cancel();
         var newUploader = new Uploader(this, destination.Client, raft, gate, history);
@@ -135,7 +149,7 @@ internal sealed class GroupBackup : IAsyncDisposable
             var error = uploader.Error;
             return status with
             {
-                Lag = Context.Now - uploader.BehindSince ?? TimeSpan.Zero,
+                Lag = (Context.Now - uploader.BehindSince) ?? TimeSpan.Zero,
                 LastUploadAt = LastUploadTime is > 0 and var time ? DateTimeOffset.FromUnixTimeMilliseconds(time) : null,
                 Error = error?.Message,
                 CheckError = uploader.RepeatedMaintenanceError?.Message,
@@ -157,11 +171,14 @@ internal sealed class GroupBackup : IAsyncDisposable
         {
             uploaders = [.. new[] { _previousUploader, _uploader }.OfType<Uploader>()];
             _uploader?.Close();
-            return _hasFinalFlushStarted = true;
+            _hasFinalFlushStarted = true;
+            return true;
         }).ConfigureAwait(false);
-        using var deadline = new Deadline(Context.TimeProvider, Context.NodeContext.VoteHandoverTimeout, "Completing a backup", null, null, Context.NodeContext.Termination);
-        await Task.WhenAll(uploaders.Select(static uploader => uploader.Completion)).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (uploaders is [.., { BehindSince: { } behindSince } and ({ Error: not null } or { Completion.IsCompleted: false })])
+        var node = Context.NodeContext;
+        using var deadline = new Deadline(Context.TimeProvider, node.VoteHandoverTimeout, "Completing a backup", null, null, node.Termination);
+        await Task.WhenAll(uploaders.Select(static uploader => uploader.Completion))
+            .WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (uploaders is [.., { BehindSince: { } behindSince } latest] && (latest.Error is not null || !latest.Completion.IsCompleted))
             BackupLog.Incomplete(Context.Logger, Context.GroupId, Context.Now - behindSince);
     }
 
@@ -199,6 +216,17 @@ internal sealed class GroupBackup : IAsyncDisposable
         _stopSource.Dispose();
     }
 
+    private GroupHistory? FindHistoryToBackUp(HistoryGate gate)
+    {
+        var localLog = gate.Claim;
+        if (localLog.History is not { } history)
+            return null;
+
+        // A newly bootstrapped history without writes may still lose against a concurrent bootstrap, so it must not occupy the store yet.
+        var isUnusedBootstrap = !localLog.HasWrites && history.RecoveryTerm.IsZero && !IsStateless;
+        return isUnusedBootstrap || IsMigrationPending() ? null : history;
+    }
+
     private void OnCommitting(RaftCore raft, BackupAudit audit, ulong firstIndex, ulong lastIndex)
     {
         // A recovery starts another history in a new term, and commits entries before EndStep can close the uploader.
@@ -208,8 +236,11 @@ internal sealed class GroupBackup : IAsyncDisposable
             return;
         }
 
-        for (var index = lastIndex; index >= firstIndex && audit.CanScheduleCheck && History is { } history && Components.Log.TryGet(new LogIndex(index), out var entry); index--)
+        // This member is not uploading, so it gives the newest writes to the audit.
+        for (var index = lastIndex; index >= firstIndex && audit.CanScheduleCheck; index--)
         {
+            if (History is not { } history || !Components.Log.TryGet(new LogIndex(index), out var entry))
+                return;
             if (UploadCore.IsWrite(Components.Machine, entry.Bytes.Span))
                 audit.ScheduleCheck(history, index);
         }

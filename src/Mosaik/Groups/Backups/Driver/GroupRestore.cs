@@ -8,16 +8,20 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Looks up the backup of a group that has no data, and loads a restore point into the member. The downloads run in the background, and
-/// all other methods run on the group's event loop.
+/// Restores a Raft group that has no data from its backup. Downloads run in the background, and all else runs on the group's event loop.
 /// </summary>
+/// <remarks>
+/// First, <see cref="GetDecision"/> looks for a restore point (a snapshot plus later log entries). One voter then calls <see cref="Start()"/>
+/// to load the point into its state machine. Finally, <see cref="CompleteIfLoaded"/> starts a new Raft log (a "history") from that state.
+/// A rollback, in which an operator returns a running group to an earlier time, supplies its own point and uses the last two steps.
+/// </remarks>
 internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner planner)
 {
     private static readonly TimeSpan LookupInterval = TimeSpan.FromSeconds(2);
     private static readonly BackupLookupResult PendingDecision = new(ShouldRestore: false, "this node is checking whether it has a backup");
 
-    private BackupLookupResult? _decision = PendingDecision;
-    private TimeSpan _nextLookupAt;
+    private BackupLookupResult? _decision = PendingDecision; // null lets the group start empty
+    private TimeSpan _nextLookupAt; // MaxValue while a lookup runs, and after a lookup has succeeded
     private (RestoredState State, RestorePoint Point)? _loadResult;
     private ExceptionDispatchInfo? _failure;
 
@@ -26,7 +30,7 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     /// <summary>Set while the member loads a restore point. The member is disconnected meanwhile, so no leader can change its state.</summary>
     public GroupSuspension? Suspension { get; private set; }
 
-    /// <inheritdoc cref="RestorePlan.DeviationReason"/>
+    /// <summary>Why the restored state differs from the state that the <c>RestoreFrom</c> setting requests, or null.</summary>
     public string? DeviationReason { get; private set; }
 
     /// <summary>Why the group can neither be restored nor start empty, or null.</summary>
@@ -70,16 +74,13 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         var voters = new VoterSet([new GroupMember(context.LocalId, context.Incarnation)], components.Settings.DesiredVoters);
         var state = new RestoredState(components.Machine, components.Sync?.SnapshotStore, voters, components.Settings.MaxLevel);
         Suspension = LoadingSuspension;
-        context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout);
-        // A rollback (point-in-time restore of a running group) is abandoned on failure if the other voters are still serving.
-        var retriesIndefinitely = !groupBackup.Rollback.AbandonsOnDownloadFailure;
-        groupBackup.StartBackgroundTask(() => LoadAsync(new BackupReader(reader.Client with { ShouldRetry = retriesIndefinitely ? LogAndRetry : null }), point, state));
+        context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout); // a layout is the schema of the serialized types
+        // A rollback is abandoned on failure if the other voters are still serving. Any other restore retries indefinitely.
+        var client = reader.Client with { ShouldRetry = groupBackup.Rollback.AbandonsOnDownloadFailure ? null : LogAndRetry };
+        groupBackup.StartBackgroundTask(() => LoadAsync(new BackupReader(client), point, state));
     }
 
-    /// <summary>
-    /// Once the restore point is loaded, starts a new history (an independent Raft log) from it through <paramref name="gate"/>. Runs in
-    /// each event loop iteration.
-    /// </summary>
+    /// <summary>Once the point is loaded, has <paramref name="gate"/> replace the local log. Runs in each event loop iteration.</summary>
     /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
     public void CompleteIfLoaded(HistoryGate gate, RaftEffects effects)
     {
@@ -87,7 +88,7 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         {
             groupBackup.Rollback.Abandon(_failure.SourceException);
             (_failure, Suspension) = (null, null);
-            gate.Discard(groupBackup.Context.Now, effects);
+            gate.Discard(groupBackup.Context.Now, effects); // restarts the member without the partly loaded data
         }
 
         if (_failure is not null)
@@ -117,17 +118,21 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         {
             if (error.IsTransient)
                 groupBackup.LogFailure(error);
-            blockedReason = error.IsTransient ? $"this node cannot check whether it has a backup, because {error.Message}; see log event 9200" : error.Message;
+            blockedReason = error.IsTransient
+                ? $"this node cannot check whether it has a backup, because {error.Message}; see log event 9200"
+                : error.Message;
         }
 
         await groupBackup.Context.Loop.PostAsync(() =>
         {
             blockedReason ??= groupBackup.Context.Layouts?.FindBackupConflict(plan?.Source?.Point.Snapshot?.Manifest.Layout);
+            // Wait if blocked. Otherwise start empty (null) if the plan has nothing to restore, or else restore.
             _decision = blockedReason is not null ? new BackupLookupResult(ShouldRestore: false, blockedReason) : plan?.Source is null ? null : BackupLookupResult.Restore;
             _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : groupBackup.Context.Now + LookupInterval;
 
-            // A node that only joins a running group also looks up the backup, but restores nothing.
-            DeviationReason = plan?.Source is null || Suspension is not null ? plan?.DeviationReason : null;
+            // A node that only joins a running group also finds a point, but does not load it and so has no deviation to report.
+            var isPointUnused = plan?.Source is not null && Suspension is null;
+            DeviationReason = isPointUnused ? null : plan?.DeviationReason;
         }).ConfigureAwait(false);
         return plan;
     }

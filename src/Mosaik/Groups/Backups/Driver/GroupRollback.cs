@@ -12,6 +12,9 @@ namespace Mosaik.Groups.Backups.Driver;
 /// loads the point, while the other voters keep serving. This starts a new history (an independent Raft log), which replaces the history of
 /// the other members. Synchronous methods run on the group's event loop. <c>group</c> is the group's backup driver.
 /// </summary>
+/// <remarks>
+/// The steps are <see cref="PlanAsync"/>, <see cref="Start"/>, <see cref="StartDownload"/>, and <see cref="Complete"/> or <see cref="Abandon"/>.
+/// </remarks>
 internal sealed partial class GroupRollback(GroupBackup group)
 {
     private Request? _request;
@@ -39,23 +42,33 @@ internal sealed partial class GroupRollback(GroupBackup group)
     public async Task<RollbackPlan> PlanAsync(RaftStatus status, DateTimeOffset time, CancellationToken cancellationToken)
     {
         if (IsExcluded || group.IsStateless)
-            return new RollbackPlan(null, "it coordinates the running processes or holds their keys");
+            return new RollbackPlan(Point: null, "it coordinates the running processes or holds their keys");
         if (status.IsSealed)
-            return new RollbackPlan(null, "a migration has made it read-only");
+            return new RollbackPlan(Point: null, "a migration has made it read-only");
         if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true })
-            return new RollbackPlan(null, "it has never been written");
-        var (reader, uploadStatus, age) = (GetReader(), group.PopulateStatus(new GroupBackupStatus(default, "")), group.Context.TimeProvider.GetUtcNow() - time);
+            return new RollbackPlan(Point: null, "it has never been written");
+        var reader = GetReader();
+        var upload = group.PopulateStatus(new GroupBackupStatus(default, "")); // the id and the name are not needed
+        var age = group.Context.TimeProvider.GetUtcNow() - time;
         Require(age >= TimeSpan.Zero, "the time is in the future; check its time zone");
         Require(group.Components.Machine.CanReset, "its state machine needs a factory or IResettable to be restored while it runs");
-        Require(uploadStatus.Error is null && uploadStatus.Lag <= age, uploadStatus.ExclusionReason ?? uploadStatus.Error ?? "the backup has not reached that time yet; try again");
+        var hasReachedTime = upload is { Error: null, Lag: { } lag } && lag <= age;
+        Require(hasReachedTime, upload.ExclusionReason ?? upload.Error ?? "the backup has not reached that time yet; try again");
+
         var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
-        Require(status.History is { } history && point?.Index.FindEpoch(history) is not null, "the backup does not contain its current history yet; try again");
-        Require(point?.Snapshot is not null || !IsMigrationTarget, "the time precedes its migration; choose a later time, or use Mosaik:RestoreFrom");
+        var isHistoryBackedUp = status.History is { } history && point?.Index.FindEpoch(history) is not null;
+        Require(isHistoryBackedUp, "the backup does not contain its current history yet; try again");
+        var restoresEmptyState = point?.Snapshot is null;
+        Require(!restoresEmptyState || !IsMigrationTarget, "the time precedes its migration; choose a later time, or use Mosaik:RestoreFrom");
 
         // A mistyped year must not restore every group to the empty state before its first write.
-        if (point?.Snapshot is null && await reader.ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is { } owner)
-            Require(time.ToUnixTimeMilliseconds() >= owner.CreatedAt, $"the time precedes the start of the backup at {BackupLocation.FormatTime(owner.CreatedAt)}; choose a later time");
-        var conflict = group.Context.Layouts?.FindBackupConflict(point?.Snapshot?.Manifest.Layout);
+        if (restoresEmptyState && await reader.ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is { } owner)
+        {
+            var start = BackupLocation.FormatTime(owner.CreatedAt);
+            Require(time.ToUnixTimeMilliseconds() >= owner.CreatedAt, $"the time precedes the start of the backup at {start}; choose a later time");
+        }
+
+        var conflict = group.Context.Layouts?.FindBackupConflict(point?.Snapshot?.Manifest.Layout); // compares the serialization schemas
         return conflict is null ? new RollbackPlan(point, null) : throw new BackupException(BackupProblem.Mismatch, conflict);
     }
 
@@ -87,12 +100,15 @@ internal sealed partial class GroupRollback(GroupBackup group)
     {
         if (_request is not { } request)
             return restoredHistory;
-        (_request, _awaitsQuorum, UndoTime) = (null, true, 0);
+        _request = null;
+        _awaitsQuorum = true;
+        UndoTime = 0;
         request.Result.TrySetResult(null);
 
-        // The new log starts at index StartedAt * 1000 (milliseconds to microseconds). Keep that index a second's worth above the current
-        // index, which an earlier restore on a node with a faster clock may have advanced.
-        return restoredHistory with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restoredHistory.StartedAt, (long)(request.LastLogPosition.Index.Value / 1000) + 1000) };
+        // Log indexes must keep growing, and a restored log uses its start time in microseconds as its first index. So read the old log's
+        // last index as a time, and start at least a second later. That time can be in the future after a restore with a faster clock.
+        var lastIndexAsUnixMs = (long)(request.LastLogPosition.Index.Value / 1000);
+        return restoredHistory with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restoredHistory.StartedAt, lastIndexAsUnixMs + 1000) };
     }
 
     /// <summary>
@@ -101,8 +117,10 @@ internal sealed partial class GroupRollback(GroupBackup group)
     /// </summary>
     public void OnOnline()
     {
-        if (_awaitsQuorum)
-            (_awaitsQuorum, UndoTime) = (false, group.NodeBackup.UnixTimeMs - 1);
+        if (!_awaitsQuorum)
+            return;
+        _awaitsQuorum = false;
+        UndoTime = group.NodeBackup.UnixTimeMs - 1;
     }
 
     public void Abandon(Exception cause)

@@ -50,16 +50,18 @@ internal sealed class NodeBackup : IDisposable
     /// <summary>Describes the groups in which this node can vote. The other groups are backed up by the services that own them.</summary>
     public BackupStatus GetStatus(IEnumerable<GroupDriver> drivers) => new(
         Settings.Backup?.ToString(), Settings.Retention, Settings.Codec.IsEncrypting,
-        [.. drivers.Where(driver => Destination is not null && driver.Status.Current.Core.CanVote).Select(GetGroupStatus).OrderBy(static group => group.Name, StringComparer.Ordinal)]);
+        [.. drivers.Where(driver => Destination is not null && driver.Status.Current.Core.CanVote)
+            .Select(GetGroupStatus).OrderBy(static group => group.Name, StringComparer.Ordinal)]);
 
     /// <summary>Reports findings (problems for the status report), and records the lag of each group, until the node stops.</summary>
     public async Task MonitorAsync(FindingSources findings, CancellationToken stopToken)
     {
         using var registration = findings.Register(GetFindings);
         GuardedGauge lagGauge = Context.Meter.CreateGauge<long>("mosaik.groups.backup.lag", "ms", "Age of the oldest committed write that the backup lacks.");
-        var timer = new Signal(Context.Scheduler, Context.TimeProvider);
-        using var stopRegistration = stopToken.Register(timer.Set);
-        while (!await timer.WaitAsync(Destination is null ? Timeout.InfiniteTimeSpan : MetricInterval, CancellationToken.None).ConfigureAwait(false))
+        var stopSignal = new Signal(Context.Scheduler, Context.TimeProvider);
+        using var stopRegistration = stopToken.Register(stopSignal.Set);
+        var interval = Destination is null ? Timeout.InfiniteTimeSpan : MetricInterval;
+        while (!await stopSignal.WaitAsync(interval, CancellationToken.None).ConfigureAwait(false))
         {
             foreach (var driver in lagGauge.Enabled ? _groups.Drivers.Where(static driver => driver.Backup is not null) : [])
                 lagGauge.Record((long)(GetGroupStatus(driver).Lag?.TotalMilliseconds ?? 0), driver.Context.Metrics.Labels);
@@ -71,7 +73,7 @@ internal sealed class NodeBackup : IDisposable
         var drivers = _groups.Drivers;
         return BackupFindings.Create(
             GetStatus(drivers).Groups,
-            blockedGroups: drivers.Select(static driver => (GetName(driver), driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : null)),
+            blockedGroups: drivers.Select(static driver => (GetName(driver), FindBlockedReason(driver))),
             deviatingGroups: drivers.Select(driver => (GetName(driver), FindDeviationReason(driver))));
     }
 
@@ -89,12 +91,21 @@ internal sealed class NodeBackup : IDisposable
         return driver.Backup?.PopulateStatus(status) ?? status with { ExclusionReason = GroupBackup.GetExclusionReason(driver.Context) };
     }
 
+    private static string? FindBlockedReason(GroupDriver driver) =>
+        driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : null;
+
     // Returns why a group does not have the state that the RestoreFrom setting requests, or null.
-    private string? FindDeviationReason(GroupDriver driver) => driver.Backup?.Restore.DeviationReason
-        ?? (driver.Status.Current.Core is { IsLeader: true, History: { } history } && history.StartedAt < Settings.RestoreFrom?.Time?.ToUnixTimeMilliseconds()
-            && !history.IsUnconfirmedRestore
-            ? "the replicas still have their data, which the setting never replaces"
-            : null);
+    private string? FindDeviationReason(GroupDriver driver)
+    {
+        if (driver.Backup?.Restore.DeviationReason is { } reason)
+            return reason;
+        if (driver.Status.Current.Core is not { IsLeader: true, History: { } history } || Settings.RestoreFrom?.Time is not { } requestedTime)
+            return null;
+
+        // The history describes the current Raft log. A restore would have started a new log after the requested time.
+        var hasOriginalLog = history.StartedAt < requestedTime.ToUnixTimeMilliseconds() && !history.IsUnconfirmedRestore;
+        return hasOriginalLog ? "the replicas still have their data, which the setting never replaces" : null;
+    }
 
     private BackupReader? Open(BackupLocation? location, string option)
     {

@@ -4,6 +4,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>Decides how a group starts if no member has its data (docs/protocol/continuous-backup.md#starting-without-data).</summary>
+/// <remarks>
+/// Two optional stores matter, and they may be the same: the destination (<c>Mosaik:Backup</c>), to which this cluster uploads, and the source
+/// (<c>Mosaik:RestoreFrom</c>). The group is restored from the source, or starts empty if there is none. It must not start if its uploads
+/// would go to a destination that is occupied by data that it has not restored.
+/// </remarks>
 internal sealed class RestorePlanner(GroupBackup groupBackup)
 {
     /// <summary>Returns the point to restore, or a plan without a point if the group may start empty.</summary>
@@ -15,46 +20,60 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         // A store's owner record identifies the network and the cluster that write to the store.
         var owner = destination is null ? null : await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         if (owner is not null && owner.Network != (UniqueId)groupBackup.Context.NetworkId)
-            throw CreateMismatchException("Mosaik:Backup holds the backup of a network with another name; give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
+        {
+            throw CreateMismatchException("Mosaik:Backup holds the backup of a network with another name; "
+                + "give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
+        }
+
+        // Case 1: no restore is requested.
         if (groupBackup.NodeBackup is not { Source: { } source, Settings.RestoreFrom: { } restoreFrom })
         {
-            if (IsDestinationOccupied(owner, index))
+            if (HasGroupData(index) || IsAnotherCluster(owner))
             {
-                var alternative = IsDestinationOccupied(owner, index: null) ? "choose an empty destination" : $"delete the objects below {BackupNames.GetIndexPrefix(groupBackup.GroupDirectory)}";
-                throw CreateMismatchException($"Mosaik:Backup holds a backup that this cluster has not restored; set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
+                var prefix = BackupNames.GetIndexPrefix(groupBackup.GroupDirectory);
+                var alternative = IsAnotherCluster(owner) ? "choose an empty destination" : $"delete the objects below {prefix}";
+                throw CreateMismatchException("Mosaik:Backup holds a backup that this cluster has not restored; "
+                    + $"set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
             }
 
             await ThrowIfDefinitionChangedAsync(destination, stopToken).ConfigureAwait(false);
-            return new RestorePlan(null, null);
+            return new RestorePlan(Source: null, DeviationReason: null);
         }
 
-        // Applying RestoreFrom a second time would roll back everything that the cluster has written since the first time.
+        // Case 2: this restore was applied before. Repeating it would lose all later writes, so restore the destination's latest state.
         if (destination is not null && owner is not null && index?.HasAppliedRestore(restoreFrom) == true)
         {
             AdoptCluster(owner);
-            var requestsLatestState = restoreFrom.Digest == groupBackup.NodeBackup.Settings.Backup?.Digest;
-            var latestPlan = await CreatePlanAsync(destination, null, stopToken).ConfigureAwait(false);
-            return requestsLatestState ? latestPlan : latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
+            var latestPlan = await CreatePlanAsync(destination, time: null, stopToken).ConfigureAwait(false);
+            if (restoreFrom.Digest == groupBackup.NodeBackup.Settings.Backup?.Digest)
+                return latestPlan; // both settings are equal, so this is the requested state
+            return latestPlan with { DeviationReason = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
         }
 
+        // Case 3: restore from the source.
         var sourceOwner = await source.ReadOwnerAsync(stopToken).ConfigureAwait(false)
             ?? throw CreateMismatchException("Mosaik:RestoreFrom holds no backup; correct the URL, or remove the setting to start empty");
-        if (sourceOwner.Id == owner?.Id)
-            AdoptCluster(owner);
-        else if (IsDestinationOccupied(owner, index))
-            throw CreateMismatchException("Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
+        if (owner is not null && sourceOwner.Id == owner.Id)
+            AdoptCluster(owner); // the source and the destination hold the same backup
+        else if (HasGroupData(index) || IsAnotherCluster(owner))
+            throw CreateMismatchException(
+                "Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
         var plan = await CreatePlanAsync(source, restoreFrom.Time, stopToken).ConfigureAwait(false);
 
         // A mistyped year must not restore every group to the empty state before its first write.
-        return plan.Source?.Point.Snapshot is null && restoreFrom.Time?.ToUnixTimeMilliseconds() < sourceOwner.CreatedAt
-            ? throw CreateMismatchException($"the time in Mosaik:RestoreFrom precedes the start of the backup at {BackupLocation.FormatTime(sourceOwner.CreatedAt)}; choose a later time")
-            : plan;
+        var precedesBackup = restoreFrom.Time is { } time && time.ToUnixTimeMilliseconds() < sourceOwner.CreatedAt;
+        if (!precedesBackup || plan.Source?.Point.Snapshot is not null)
+            return plan;
+        var start = BackupLocation.FormatTime(sourceOwner.CreatedAt);
+        throw CreateMismatchException($"the time in Mosaik:RestoreFrom precedes the start of the backup at {start}; choose a later time");
     }
 
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
 
-    private bool IsDestinationOccupied(BackupOwner? owner, BackupIndex? index) => (index?.Snapshots.Count > 0 && !groupBackup.IsStateless)
-        || owner?.Matches((UniqueId)groupBackup.Context.NetworkId, groupBackup.Context.NodeContext.Cluster.GetKnownIds()) == false;
+    private bool HasGroupData(BackupIndex? index) => index is { Snapshots.Count: > 0 } && !groupBackup.IsStateless;
+
+    private bool IsAnotherCluster(BackupOwner? owner) =>
+        owner is not null && !owner.Matches((UniqueId)groupBackup.Context.NetworkId, groupBackup.Context.NodeContext.Cluster.GetKnownIds());
 
     /// <summary>Adopts the ids of the cluster that wrote the backup, so that this cluster may write to the same destination.</summary>
     private void AdoptCluster(BackupOwner owner)
@@ -83,7 +102,9 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         foreach (var name in await reader.Client.ListAsync(groupBackup.NamePrefix, stopToken).ConfigureAwait(false))
         {
             var directory = name[groupBackup.NamePrefix.Length..];
-            if (!groupBackup.NodeBackup.IsOpen(directory) && await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
+            if (groupBackup.NodeBackup.IsOpen(directory))
+                continue;
+            if (await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
             {
                 throw CreateMismatchException(
                     $"the backup contains it as \"{WireNames.FormatForDisplay(otherEpoch.Record.Label)}\", with other types, another key or other options; use that definition "

@@ -20,49 +20,65 @@ internal sealed partial class Uploader
     {
         var retentionInterval = TimeMath.Min(RetentionInterval, _groupBackup.NodeBackup.Settings.Retention / 4);
         var reader = new BackupReader(_reader.Client with { ShouldRetry = null });
-        var (checkedIndex, nextRetentionAt) = (0UL, TimeSpan.Zero);
+        var checkedIndex = 0UL;
+        var nextRetentionAt = TimeSpan.Zero;
         while (true)
         {
             await reader.Client.DelayAsync(TimeMath.Min(CheckInterval, retentionInterval), stopToken).ConfigureAwait(false);
-            var (restorableIndex, isRetentionDue) = (WithLockedCore(static core => core.RestorableIndex), Now >= nextRetentionAt);
-            if (_isClosed || (restorableIndex == checkedIndex && !isRetentionDue && _lastMaintenanceError is null))
+            var restorableIndex = WithLockedCore(static core => core.RestorableIndex); // the last log index that the store should have, or 0
+            var isRetentionDue = Now >= nextRetentionAt;
+            var needsCheck = restorableIndex != checkedIndex || isRetentionDue || _lastMaintenanceError is not null;
+            if (_isClosed || !needsCheck)
                 continue;
             try
             {
                 await CheckDestinationAsync(reader, epoch, restorableIndex, isRetentionDue, stopToken).ConfigureAwait(false);
-                (checkedIndex, nextRetentionAt) = (restorableIndex, isRetentionDue ? Now + retentionInterval : nextRetentionAt);
+                checkedIndex = restorableIndex;
+                if (isRetentionDue)
+                    nextRetentionAt = Now + retentionInterval;
                 RepeatedMaintenanceError = _lastMaintenanceError = null;
             }
             catch (BackupException error)
             {
                 RepeatedMaintenanceError = _lastMaintenanceError is null ? null : error;
-                _groupBackup.LogFailure(_lastMaintenanceError = error);
+                _lastMaintenanceError = error;
+                _groupBackup.LogFailure(error);
             }
         }
     }
 
-    private async Task CheckDestinationAsync(BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool isRetentionDue, CancellationToken stopToken)
+    private async Task CheckDestinationAsync(
+        BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool isRetentionDue, CancellationToken stopToken)
     {
+        // Look up this history's epoch again, and then its end: the latest snapshot and the gapless chain of log objects after it.
         var writer = new EpochWriter(_groupBackup, reader);
         var (backupIndex, epoch) = await writer.ClaimAsync(History, stopToken).ConfigureAwait(false);
         var epochEnd = await reader.FindEpochEndAsync(backupIndex, expectedEpoch, stopToken).ConfigureAwait(false);
-        var isIntact = restorableIndex == 0
-            || (epochEnd is var (snapshot, chain) && chain.EndIndex >= restorableIndex && await VerifyLastEntryAsync(reader.Client, snapshot, chain, stopToken).ConfigureAwait(false));
+        var isIntact = restorableIndex == 0; // nothing can be missing before the first upload
+        if (epochEnd is var (snapshot, chain))
+        {
+            if (restorableIndex > 0 && chain.EndIndex >= restorableIndex)
+                isIntact = await VerifyLastEntryAsync(reader.Client, snapshot, chain, stopToken).ConfigureAwait(false);
 
-        // Listing the chunks can take many requests, so the chunks are checked only as often as retention runs.
-        if (isIntact && isRetentionDue && epochEnd?.Snapshot is { } latestSnapshot && !await reader.HasAllChunksAsync(latestSnapshot, stopToken).ConfigureAwait(false))
-            (_groupBackup.DamagedSnapshot, isIntact) = (latestSnapshot, false);
+            // Listing the chunks can take many requests, so the chunks are checked only as often as retention runs.
+            if (isIntact && isRetentionDue && !await reader.HasAllChunksAsync(snapshot, stopToken).ConfigureAwait(false))
+            {
+                _groupBackup.DamagedSnapshot = snapshot;
+                isIntact = false;
+            }
+        }
+
         if (epoch.Name != expectedEpoch || !isIntact)
         {
             Cancel(); // the next uploader starts from what the store really has
             throw new BackupException(BackupProblem.Damaged, "objects in the destination are missing or damaged, so their data is uploaded again");
         }
 
-        if (backupIndex.Epochs[^1] is var latestEpoch && latestEpoch != epoch)
+        var latestEpoch = backupIndex.Epochs[^1];
+        if (latestEpoch != epoch)
         {
-            throw new BackupException(
-                BackupProblem.Conflict,
-                $"a restored copy of this cluster writes to the same destination; give the copy another Mosaik:Backup, and delete the objects below {latestEpoch.Name.IndexPrefix}");
+            throw new BackupException(BackupProblem.Conflict, "a restored copy of this cluster writes to the same destination; "
+                + $"give the copy another Mosaik:Backup, and delete the objects below {latestEpoch.Name.IndexPrefix}");
         }
 
         await reader.CheckForSecondWriterAsync(backupIndex, epoch, stopToken).ConfigureAwait(false);
@@ -78,23 +94,33 @@ internal sealed partial class Uploader
     /// <exception cref="BackupException">The store has an entry that this leader has not committed.</exception>
     private async Task<bool> VerifyLastEntryAsync(BackupClient client, SnapshotName snapshot, LogChain chain, CancellationToken stopToken)
     {
-        var body = (await client.ReadAsync(chain.Logs is [.., var log] ? log.Format(snapshot.Epoch) : snapshot.ManifestName, stopToken).ConfigureAwait(false)).Body?.Bytes ?? default;
-        LogEntry? lastEntry = chain.Logs.Count > 0
-            ? ObjectBodyBuffer.ReadEntries(body.Span) is [.., var last] ? last.Entry : null
-            : SnapshotManifest.Decode(body.Span) is { } manifest ? new LogEntry(manifest.Term, default) : null;
-        if (lastEntry is not { } storedEntry)
+        var objectName = chain.Logs is [.., var log] ? log.Format(snapshot.Epoch) : snapshot.ManifestName;
+        var body = (await client.ReadAsync(objectName, stopToken).ConfigureAwait(false)).Body?.Bytes ?? default;
+        LogEntry storedEntry;
+        if (chain.Logs.Count > 0 && ObjectBodyBuffer.ReadEntries(body.Span) is [.., var last])
+            storedEntry = last.Entry;
+        else if (chain.Logs.Count == 0 && SnapshotManifest.Decode(body.Span) is { } manifest)
+            storedEntry = new LogEntry(manifest.Term, default); // a snapshot records only the term of its last entry
+        else
             return false;
 
         // The result is kept, because compaction will remove the local entry that proves the difference.
-        await RunOnLoopAsync(() => _hasDiverged |= chain.EndIndex > _raft.Committed.Index.Value
-            || (_groupBackup.Components.Log.TryGet(new LogIndex(chain.EndIndex), out var localEntry)
-                && (localEntry.Term != storedEntry.Term || !(storedEntry.Bytes.IsEmpty || localEntry.Bytes.Span.SequenceEqual(storedEntry.Bytes.Span))))).ConfigureAwait(false);
+        await RunOnLoopAsync(() => _hasDiverged |= ConflictsWithLocalLog(chain.EndIndex, storedEntry)).ConfigureAwait(false);
         if (!_hasDiverged)
             return true;
 
-        // A former leader finds the uploads of its successor, which include all of the former leader's writes.
+        // A closed uploader belongs to a former leader. It finds its successor's uploads, which include all its own writes, so it just exits.
         throw _isClosed ? new OperationCanceledException() : new BackupException(
             BackupProblem.Conflict,
             "the destination has writes that this cluster lacks, as happens when volumes are copied or rolled back; set Mosaik:Backup to an empty destination");
+    }
+
+    private bool ConflictsWithLocalLog(ulong index, LogEntry storedEntry)
+    {
+        if (index > _raft.Committed.Index.Value)
+            return true;
+        if (!_groupBackup.Components.Log.TryGet(new LogIndex(index), out var localEntry))
+            return false;
+        return localEntry.Term != storedEntry.Term || (!storedEntry.Bytes.IsEmpty && !localEntry.Bytes.Span.SequenceEqual(storedEntry.Bytes.Span));
     }
 }

@@ -8,11 +8,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Drives the <see cref="UploadCore"/> for one term of leadership. The group's event loop only copies entries into the core, and never
-/// waits for the store. When the term ends, the uploader sends its remaining writes and exits. The entries are "linked" if they continue
-/// the stored backup without a gap; otherwise a snapshot is needed. A history is the Raft log since a bootstrap, restore or recovery, and
-/// an epoch is the part of the backup that one history has written.
+/// Uploads a Raft leader's committed entries and snapshots to the backup store, for one term. The group's event loop only copies entries
+/// into a buffer (<see cref="UploadCore"/>), and never waits for the store.
 /// </summary>
+/// <remarks>
+/// <para>Each bootstrap, restore or recovery starts an independent Raft log (a history), which has its own section of the backup (an epoch).
+/// A background task opens that epoch, resumes where the previous leader stopped, and uploads. After the term it drains the buffer.</para>
+/// <para>The buffer is "linked" if it continues the stored backup without a gap. If the store ends at index 90 and the buffer starts at 101,
+/// the buffer is not linked, and a snapshot must cover the gap.</para>
+/// </remarks>
 internal sealed partial class Uploader
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(5), FirstRetryDelay = TimeSpan.FromMilliseconds(100);
@@ -33,12 +37,16 @@ internal sealed partial class Uploader
     private volatile BackupException? _error;
     private volatile SnapshotFailure? _snapshotFailure;
     private volatile bool _isClosed, _isCanceled;
-    private (long Time, string? Layout) _lastSnapshot;
+    private (long Time, string? Layout) _lastSnapshot; // Layout is the schema of the serialized types; null forces a new snapshot
 
     /// <summary>Starts the uploader. Called on the loop of a leader.</summary>
     public Uploader(GroupBackup group, BackupClient client, RaftCore raft, HistoryGate historyGate, GroupHistory history)
     {
-        (_groupBackup, _raft, _historyGate, History, Term) = (group, raft, historyGate, history, raft.Term);
+        _groupBackup = group;
+        _raft = raft;
+        _historyGate = historyGate;
+        History = history;
+        Term = raft.Term;
         _reader = new BackupReader(client with { ShouldRetry = HandleFailure });
         _wakeSignal = new Signal(client.Scheduler, client.Time);
         _core = new UploadCore(group.NodeBackup.Settings.Limits, group.Components.Machine, raft.Committed.Index.Value, Now, group.NodeBackup.UnixTimeMs);
@@ -65,8 +73,11 @@ internal sealed partial class Uploader
 
     private TimeSpan Now => _groupBackup.Context.Now;
 
-    /// <summary>Whether the local log, which the gate's claim describes, still belongs to the uploaded history. Read only on the loop.</summary>
-    private bool IsHistoryCurrent => _groupBackup.Raft == _raft && _historyGate.Claim.Id == History.Id && _raft is { State: RaftState.Running, IsUnloaded: false };
+    private NodeBackup NodeBackup => _groupBackup.NodeBackup;
+
+    /// <summary>Whether the member is still running with the Raft log that is being uploaded. Read only on the loop.</summary>
+    private bool IsHistoryCurrent =>
+        _groupBackup.Raft == _raft && _historyGate.Claim.Id == History.Id && _raft is { State: RaftState.Running, IsUnloaded: false };
 
     /// <summary>Copies entries that are being committed. Called on the loop.</summary>
     public void Capture(ulong firstIndex, ulong lastIndex)
@@ -78,14 +89,20 @@ internal sealed partial class Uploader
             if (_isClosed)
                 return;
             var previousState = (_core.NextDeadline, _core.IsLinked);
-            _core.Capture(_groupBackup.Components.Log, firstIndex, lastIndex, Now, _groupBackup.NodeBackup.UnixTimeMs);
+            _core.Capture(_groupBackup.Components.Log, firstIndex, lastIndex, Now, NodeBackup.UnixTimeMs);
             EnforceBudget();
-            (mustWake, changedBytes) = (previousState != (_core.NextDeadline, _core.IsLinked), _core.BytesSinceSnapshot);
+            mustWake = previousState != (_core.NextDeadline, _core.IsLinked);
+            changedBytes = _core.BytesSinceSnapshot;
         }
 
         // An open snapshot retains the values that later writes replace. Abandon it before a slow store doubles the memory use.
-        if (_snapshot is { } snapshot && Math.Min(changedBytes, _groupBackup.Components.Machine.LargeState?.StateBytes ?? changedBytes) > _groupBackup.Context.NodeContext.Memory.MaxRetainedLogBytes)
-            snapshot.Release();
+        if (_snapshot is { } snapshot)
+        {
+            var retainedBytes = Math.Min(changedBytes, _groupBackup.Components.Machine.LargeState?.StateBytes ?? changedBytes);
+            if (retainedBytes > _groupBackup.Context.NodeContext.Memory.MaxRetainedLogBytes)
+                snapshot.Release();
+        }
+
         if (mustWake)
             _wakeSignal.Set();
     }
@@ -116,7 +133,7 @@ internal sealed partial class Uploader
         }
         catch (Exception error) when (error is OperationCanceledException || (error is BackupException && _isClosed))
         {
-            // The group has stopped, or HandleFailure has logged the error and left the remaining writes to the next leader.
+            // The group has stopped, or the error has been logged and the remaining writes are left to the next leader.
         }
         catch (Exception error)
         {
@@ -130,7 +147,7 @@ internal sealed partial class Uploader
         await backgroundTasks.WhenEmptyAsync().ConfigureAwait(false);
         lock (_lock)
         {
-            _groupBackup.NodeBackup.AddBufferedBytes(-_budgetedBytes);
+            NodeBackup.AddBufferedBytes(-_budgetedBytes);
             _budgetedBytes = 0;
         }
 
@@ -150,8 +167,9 @@ internal sealed partial class Uploader
             }
             catch (BackupException error)
             {
-                // The first attempts are not reported, because the nodes of a new cluster are still exchanging their cluster ids.
-                if ((delay > 4 * FirstRetryDelay || _isCanceled) && !HandleFailure(error))
+                // The first three failures are not reported, because the nodes of a new cluster are still exchanging their cluster ids.
+                var retriesSilently = delay <= 4 * FirstRetryDelay && !_isCanceled;
+                if (!retriesSilently && !HandleFailure(error))
                     throw;
             }
 
@@ -165,15 +183,19 @@ internal sealed partial class Uploader
     /// </summary>
     private async Task ResumeAsync(BackupIndex index, EpochName epoch, CancellationToken stopToken)
     {
-        if (await _reader.FindEpochEndAsync(index, epoch, stopToken).ConfigureAwait(false) is not var (snapshot, chain)
-            || (await _reader.Client.ReadAsync(snapshot.ManifestName, stopToken).ConfigureAwait(false)).Body is not { } body
-            || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest
-            || !await VerifyLastEntryAsync(_reader.Client, snapshot, chain, stopToken).ConfigureAwait(false))
+        // Each early return leaves the buffer unlinked, so that the upload starts with a snapshot.
+        if (await _reader.FindEpochEndAsync(index, epoch, stopToken).ConfigureAwait(false) is not var (snapshot, chain))
+            return;
+        var (_, body) = await _reader.Client.ReadAsync(snapshot.ManifestName, stopToken).ConfigureAwait(false);
+        if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
+            return;
+        if (!await VerifyLastEntryAsync(_reader.Client, snapshot, chain, stopToken).ConfigureAwait(false))
             return;
 
-        // A null layout (data schema) forces a snapshot, so the latest restore point will need neither the previous key nor a lost chunk.
-        _lastSnapshot = (snapshot.Time, body.UsesCurrentKey && snapshot != _groupBackup.DamagedSnapshot ? manifest.Layout : null);
-        await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, chain, _groupBackup.Components.Log, Now))).ConfigureAwait(false);
+        var mustReplaceSnapshot = !body.UsesCurrentKey || snapshot == _groupBackup.DamagedSnapshot;
+        _lastSnapshot = (snapshot.Time, mustReplaceSnapshot ? null : manifest.Layout);
+        await RunOnLoopAsync(() => WithLockedCore(core => core.Resume(snapshot, manifest.TotalBytes, chain, _groupBackup.Components.Log, Now)))
+            .ConfigureAwait(false);
     }
 
     private async Task UploadAsync(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
@@ -193,20 +215,33 @@ internal sealed partial class Uploader
             }
 
             var deadline = WithLockedCore(static core => core.NextDeadline);
-            await _wakeSignal.WaitAsync(deadline == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : TimeMath.Max(deadline - Now, TimeSpan.Zero), stopToken).ConfigureAwait(false);
+            var timeout = deadline == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : TimeMath.Max(deadline - Now, TimeSpan.Zero);
+            await _wakeSignal.WaitAsync(timeout, stopToken).ConfigureAwait(false);
         }
     }
 
-    // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
-    private bool IsSnapshotDue(UploadCore core) => core.IsLogCostlierThanSnapshot || _lastSnapshot.Layout is null || _snapshotFailure is not null
-        || (core.HasLogAfterSnapshot && (_lastSnapshot.Layout != _groupBackup.Layout || _groupBackup.NodeBackup.UnixTimeMs - _lastSnapshot.Time > _groupBackup.NodeBackup.Settings.Retention.TotalMilliseconds / 4));
+    private bool IsSnapshotDue(UploadCore core)
+    {
+        if (core.IsLogCostlierThanSnapshot || _lastSnapshot.Layout is null || _snapshotFailure is not null)
+            return true;
+
+        // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
+        var maxAgeMs = NodeBackup.Settings.Retention.TotalMilliseconds / 4;
+        return core.HasLogAfterSnapshot && (_lastSnapshot.Layout != _groupBackup.Layout || NodeBackup.UnixTimeMs - _lastSnapshot.Time > maxAgeMs);
+    }
 
     private void BeginSnapshot(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
     {
-        var (commitPosition, config) = (_raft.Committed, _raft.CommittedConfigEntry?.Entry);
-        var (previousRestorableIndex, time) = WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, _groupBackup.NodeBackup.UnixTimeMs)));
-        var manifest = new SnapshotManifest(commitPosition.Term, config?.Level ?? 1, config?.IsSealed == true, _groupBackup.Components.Sync?.SnapshotStore is null, _groupBackup.Layout, previousRestorableIndex);
-        var upload = _snapshot = new SnapshotUpload(_groupBackup, new SnapshotName(epoch, commitPosition.Index.Value, time, _groupBackup.Context.Random.NextUInt64()), manifest, () => IsHistoryCurrent);
+        var commitPosition = _raft.Committed;
+        var config = _raft.CommittedConfigEntry?.Entry;
+        var (previousRestorableIndex, time) =
+            WithLockedCore(core => (core.RestorableIndex, core.BeginSnapshot(commitPosition.Index.Value, Now, NodeBackup.UnixTimeMs)));
+        var manifest = new SnapshotManifest(
+            commitPosition.Term, FeatureLevel: config?.Level ?? 1, IsSealed: config?.IsSealed ?? false,
+            ContainsLogEntries: _groupBackup.Components.Sync?.SnapshotStore is null, _groupBackup.Layout, previousRestorableIndex);
+        var name = new SnapshotName(epoch, commitPosition.Index.Value, time, Nonce: _groupBackup.Context.Random.NextUInt64());
+        var upload = new SnapshotUpload(_groupBackup, name, manifest, () => IsHistoryCurrent);
+        _snapshot = upload;
         backgroundTasks.Start(() => _groupBackup.RunUntilStoppedAsync(() => UploadSnapshotAsync(upload, stopToken)));
     }
 
@@ -238,14 +273,18 @@ internal sealed partial class Uploader
         WithLockedCore(updateCore);
         if (WithLockedCore(static core => core.IsLinked))
             _error = null;
-        _groupBackup.LastUploadTime = _groupBackup.NodeBackup.UnixTimeMs;
+        _groupBackup.LastUploadTime = NodeBackup.UnixTimeMs;
     }
 
     /// <summary>Logs a failure, and returns whether to retry. A former leader stops retrying if a successor can upload its writes.</summary>
     private bool HandleFailure(BackupException error)
     {
-        _groupBackup.LogFailure(_error = error);
-        return !_isCanceled && (!_isClosed || !_groupBackup.HasLeader || (_groupBackup.IsStopping && error.IsTransient));
+        _error = error;
+        _groupBackup.LogFailure(error);
+        if (_isCanceled)
+            return false;
+        var hasSuccessor = _isClosed && _groupBackup.HasLeader;
+        return !hasSuccessor || (_groupBackup.IsStopping && error.IsTransient); // in a shutdown, the successor may be stopping too
     }
 
     private bool HandleSnapshotFailure(BackupException error)
@@ -281,12 +320,16 @@ internal sealed partial class Uploader
         }
     }
 
+    // Charges the buffer's growth to the node's memory budget. If the node exceeds the budget and this group exceeds its reserved share,
+    // the buffer is dropped, and a second iteration returns the freed bytes to the budget.
     private void EnforceBudget()
     {
-        while (_core.BufferedBytes - _budgetedBytes is var growth and not 0)
+        while (_core.BufferedBytes != _budgetedBytes)
         {
+            var growth = _core.BufferedBytes - _budgetedBytes;
             _budgetedBytes += growth;
-            if (_groupBackup.NodeBackup.AddBufferedBytes(growth) > _groupBackup.NodeBackup.MaxBufferedBytes && growth > 0 && _core.BufferedBytes > _groupBackup.NodeBackup.Settings.Limits.ReservedBytesPerGroup)
+            if (_groupBackup.NodeBackup.AddBufferedBytes(growth) > _groupBackup.NodeBackup.MaxBufferedBytes
+                && growth > 0 && _core.BufferedBytes > _groupBackup.NodeBackup.Settings.Limits.ReservedBytesPerGroup)
                 _core.DropBufferedEntries(Now);
         }
     }

@@ -6,6 +6,10 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// The epochs and snapshots in the backup of one group, and the rules for choosing among them (docs/protocol/continuous-backup.md#epochs).
 /// An epoch is the part that one history (the Raft log since a bootstrap, restore or recovery) has written. Times are Unix milliseconds.
 /// </summary>
+/// <remarks>
+/// The index is parsed from object names. Below <c>index/GROUP/EPOCH/</c>, the object <c>history</c> is the epoch's record,
+/// <c>state-INDEX-TIME-HISTORY-NONCE</c> is a snapshot, and <c>floor-INDEX</c> is a retention floor: everything before it has expired.
+/// </remarks>
 internal sealed class BackupIndex
 {
     private readonly List<SnapshotName> _snapshots = [];
@@ -15,17 +19,25 @@ internal sealed class BackupIndex
     {
         GroupDirectory = directory;
         List<(string Name, (ulong Epoch, ulong Index) Position, SnapshotName? Snapshot)> objects = [];
-        (ulong, ulong) retentionFloor = default;
+        (ulong Epoch, ulong Index) retentionFloor = default;
         foreach (var name in names)
         {
             if (name.Split('/', '-') is not [_, _, var number, var kind, .. var fields] || BackupNames.ParseNumber(number) is not { } epoch)
                 continue;
-            var logIndex = (fields is [var indexText, ..] ? BackupNames.ParseNumber(indexText) : null) ?? ulong.MaxValue;
+            var parsedIndex = fields is [var indexText, ..] ? BackupNames.ParseNumber(indexText) : null;
+            var logIndex = parsedIndex ?? ulong.MaxValue; // an epoch's record has no index, and expires only with the whole epoch
+            SnapshotName? snapshot = null;
             if (kind == "floor" && logIndex != ulong.MaxValue)
-                (retentionFloor, HasRetentionFloor) = ((epoch, logIndex), true);
-            var snapshot = kind == "state" && fields is [_, var timeText, var history, var nonceText] && (BackupNames.ParseTime(timeText), BackupNames.ParseNumber(nonceText)) is ({ } time, { } nonce)
-                ? new SnapshotName(new EpochName(directory, epoch, history), logIndex, time, nonce)
-                : null;
+            {
+                retentionFloor = (epoch, logIndex);
+                HasRetentionFloor = true;
+            }
+            else if (kind == "state" && fields is [_, var timeText, var history, var nonceText])
+            {
+                if (BackupNames.ParseTime(timeText) is { } time && BackupNames.ParseNumber(nonceText) is { } nonce)
+                    snapshot = new SnapshotName(new EpochName(directory, epoch, history), logIndex, time, nonce);
+            }
+
             objects.Add((name, (epoch, logIndex), snapshot));
         }
 
@@ -38,12 +50,11 @@ internal sealed class BackupIndex
                 _snapshots.Add(snapshot);
         }
 
-        EpochNumbers = [.. objects.Select(static item => item.Position.Epoch).Where(epoch => epoch >= retentionFloor.Item1).Distinct()];
+        EpochNumbers = [.. objects.Select(static item => item.Position.Epoch).Where(epoch => epoch >= retentionFloor.Epoch).Distinct()];
     }
 
     public string GroupDirectory { get; }
 
-    /// <summary>Whether the index has a retention floor, which is the marker before which all restore points have expired.</summary>
     public bool HasRetentionFloor { get; }
 
     /// <summary>The index objects below the floor that have not been deleted yet.</summary>
@@ -87,13 +98,14 @@ internal sealed class BackupIndex
         if (isStateless)
             return latestHistory.Id != history.Id;
 
-        // Two histories supersede each other if an operator has kept the original history instead of confirming a restored copy.
+        // A history supersedes (replaces) those that it was restored or recovered from, and those that an operator has discarded. So a
+        // restored copy and its original supersede each other if the operator discards the unconfirmed copy. The original then wins.
         if (history.Supersedes(latestHistory.Id))
             return latestHistory.IsUnconfirmedRestore || !latestHistory.Supersedes(history.Id);
         if (FindEpoch(history) is not null || latestHistory.Supersedes(history.Id))
             return false;
 
-        // A history that was restored from an old backup file does not know the histories that came after that file.
+        // A history restored from an old backup file cannot name the later histories, but shares their Origin (their first ancestor).
         var isLaterRestore = history.Origin == latestHistory.Origin && history.StartedAt > latestHistory.StartedAt;
         return isLaterRestore || _snapshots.Count == 0;
     }

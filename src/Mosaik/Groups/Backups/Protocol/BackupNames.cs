@@ -4,6 +4,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>The names of the objects in a backup (docs/protocol/continuous-backup.md#objects). Times are Unix milliseconds.</summary>
+/// <remarks>
+/// Each group has a directory, which is divided into epochs: one for each Raft log (history) that a bootstrap, restore or recovery has started.
+/// Metadata is below <c>index/GROUP/EPOCH/</c>. Below <c>data/GROUP/EPOCH-HISTORY/</c>, snapshot chunks are named <c>state/INDEX-NONCE-N</c>,
+/// and batches of log entries <c>log/LAST-FIRST-FROM-TO-LINKED</c>. Numbers are hexadecimal.
+/// </remarks>
 internal static class BackupNames
 {
     public const string OwnerObject = "owner", ClustersPrefix = "clusters/", IndexRootPrefix = "index/"; // top-level names in the store
@@ -36,13 +41,15 @@ internal static class BackupNames
     {
         if (name.Split('/', '-') is not [_, _, var epoch, _, var kind, var index, ..])
             return false;
-        return ParseNumber(epoch) != oldestSnapshot.Epoch.Number ? ParseNumber(epoch) < oldestSnapshot.Epoch.Number
-            : kind == "state" ? ParseNumber(index) < oldestSnapshot.Index
+        if (ParseNumber(epoch) != oldestSnapshot.Epoch.Number)
+            return ParseNumber(epoch) < oldestSnapshot.Epoch.Number; // here and below, a malformed name yields null and thus false
+        return kind == "state"
+            ? ParseNumber(index) < oldestSnapshot.Index
             : LogObjectName.Parse(name, 0)?.LastIndex <= oldestSnapshot.Index;
     }
 }
 
-/// <summary>Names an epoch: the backup of one history (a group's log from one bootstrap, restore or recovery until the next).</summary>
+/// <summary>Names an epoch.</summary>
 /// <param name="GroupDirectory">The group's directory in the store.</param>
 /// <param name="Number">The position among the group's epochs, from 1.</param>
 /// <param name="ShortHistoryId">The abbreviated history id, which keeps object names distinct even if two histories claim the same number.</param>
@@ -79,13 +86,19 @@ internal sealed record SnapshotName(EpochName Epoch, ulong Index, long Time, ulo
 /// <param name="Bytes">The size of the object, which is not part of its name.</param>
 internal sealed record LogObjectName(ulong FirstIndex, ulong LastIndex, long FirstTime, long LastTime, bool IsLinked, long Bytes)
 {
-    public static LogObjectName? Parse(string name, long bytes) => name.Split('/', '-') is [.., "log", var high, var low, var firstIndexText, var firstTimeText, var lastTimeText, var linkedFlag]
-        && (~BackupNames.ParseNumber(high + low), BackupNames.ParseNumber(firstIndexText), BackupNames.ParseTime(firstTimeText), BackupNames.ParseTime(lastTimeText))
-            is ({ } lastIndex, { } firstIndex, { } firstTime, { } lastTime)
-        ? new LogObjectName(firstIndex, lastIndex, firstTime, lastTime, linkedFlag == "1", bytes)
-        : null;
+    public static LogObjectName? Parse(string name, long bytes)
+    {
+        if (name.Split('/', '-') is not [.., "log", var lastHigh, var lastLow, var first, var fromTime, var toTime, var linkedFlag])
+            return null;
+        if (BackupNames.ParseNumber(lastHigh + lastLow) is not { } invertedLastIndex || BackupNames.ParseNumber(first) is not { } firstIndex)
+            return null;
+        if (BackupNames.ParseTime(fromTime) is not { } firstTime || BackupNames.ParseTime(toTime) is not { } lastTime)
+            return null;
+        return new LogObjectName(firstIndex, ~invertedLastIndex, firstTime, lastTime, linkedFlag == "1", bytes);
+    }
 
-    /// <summary>Returns the name. The last index is inverted, so that a listing starts with the newest object.</summary>
+    /// <summary>Returns the name. The last index is inverted to list the newest object first, and its high digits form a directory.</summary>
     public string Format(EpochName epoch) => string.Create(
-        CultureInfo.InvariantCulture, $"{epoch.LogPrefix}{~LastIndex >> 16:x12}/{~LastIndex & 0xffff:x4}-{FirstIndex:x}-{FirstTime:x}-{LastTime:x}-{(IsLinked ? 1 : 0)}");
+        CultureInfo.InvariantCulture,
+        $"{epoch.LogPrefix}{~LastIndex >> 16:x12}/{~LastIndex & 0xffff:x4}-{FirstIndex:x}-{FirstTime:x}-{LastTime:x}-{(IsLinked ? 1 : 0)}");
 }

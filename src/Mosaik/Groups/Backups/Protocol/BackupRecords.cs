@@ -78,14 +78,16 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
 /// <param name="PreviousEndIndex">The last index that was restorable without this snapshot. A log that ends earlier is damaged.</param>
 /// <param name="ChunkCount">The number of chunks.</param>
 /// <param name="TotalBytes">The total size of the chunks.</param>
-internal sealed record SnapshotManifest(Term Term, int FeatureLevel, bool IsSealed, bool ContainsLogEntries, string Layout, ulong PreviousEndIndex, int ChunkCount = 0, long TotalBytes = 0)
+internal sealed record SnapshotManifest(
+    Term Term, int FeatureLevel, bool IsSealed, bool ContainsLogEntries, string Layout, ulong PreviousEndIndex, int ChunkCount = 0, long TotalBytes = 0)
 {
     public static SnapshotManifest? Decode(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
         var manifest = new SnapshotManifest(
-            new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)), reader.ReadByte(), reader.ReadBool(), reader.ReadBool(), reader.ReadString(body.Length),
-            reader.ReadUInt64(), (int)reader.ReadUInt32(int.MaxValue), (long)reader.ReadUInt64(long.MaxValue));
+            new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)), FeatureLevel: reader.ReadByte(), IsSealed: reader.ReadBool(),
+            ContainsLogEntries: reader.ReadBool(), Layout: reader.ReadString(body.Length), PreviousEndIndex: reader.ReadUInt64(),
+            ChunkCount: (int)reader.ReadUInt32(int.MaxValue), TotalBytes: (long)reader.ReadUInt64(long.MaxValue));
         return reader.Require(manifest.FeatureLevel > 0) ? manifest : null;
     }
 

@@ -6,8 +6,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>
-/// Builds and parses the body of a backup object (a range of log entries or a snapshot chunk) in pooled memory. Markers between the entries
-/// give the term and the commit time, in Unix milliseconds, of the entries that follow.
+/// Builds and parses the body of a backup object in pooled memory. A body is a sequence of length-prefixed items: log entries or snapshot
+/// chunks. An empty item among log entries is a marker. It is followed by the term and the commit time (Unix ms) of the next entries.
 /// </summary>
 internal sealed class ObjectBodyBuffer
 {
@@ -80,7 +80,8 @@ internal sealed class ObjectBodyBuffer
         writer.WriteCount(0);
         term.Write(ref writer);
         writer.WriteUInt64((ulong)unixTimeMs);
-        (_lastMarker, Length) = ((term, unixTimeMs), Length + writer.Position);
+        _lastMarker = (term, unixTimeMs);
+        Length += writer.Position;
     }
 
     /// <summary>Empties the buffer, and returns its memory to the pool.</summary>
@@ -92,7 +93,8 @@ internal sealed class ObjectBodyBuffer
 
     private PostcardWriter Reserve(int bytes)
     {
-        if (Length + bytes + MaxPrefixBytes is var requiredBytes && requiredBytes > _bytes.Length)
+        var requiredBytes = Length + bytes + MaxPrefixBytes;
+        if (requiredBytes > _bytes.Length)
         {
             var newBuffer = ArrayPool<byte>.Shared.Rent(requiredBytes);
             WrittenMemory.CopyTo(newBuffer);
