@@ -19,12 +19,14 @@ namespace Mosaik.Primitives;
 /// </remarks>
 public sealed class Condition
 {
+    private const long NeverAwaited = -1;
+
     private readonly ConditionSource _source;
     private readonly bool _targetValue;
     private readonly bool _isLevelTriggered;
 
-    // The number of transitions that waits on this instance have reported. Negative before the first wait.
-    private long _reportedCount = -1;
+    // The number of transitions that waits on this instance have reported.
+    private long _reportedCount = NeverAwaited;
 
     internal Condition(ConditionSource source, bool isInverted, bool isLevelTriggered = false)
     {
@@ -68,10 +70,11 @@ public sealed class Condition
         }
 
         var reportedCount = Volatile.Read(ref _reportedCount);
-        if (reportedCount < 0)
+        if (reportedCount == NeverAwaited)
         {
             var initialCount = state.CountTransitionsTo(_targetValue);
-            if (Interlocked.CompareExchange(ref _reportedCount, initialCount, -1) < 0 && state.Met == _targetValue)
+            var isFirstWait = Interlocked.CompareExchange(ref _reportedCount, initialCount, NeverAwaited) == NeverAwaited;
+            if (isFirstWait && state.Met == _targetValue)
                 return ValueTask.CompletedTask;
             reportedCount = initialCount;
         }

@@ -52,12 +52,10 @@ public sealed class NetworkProtocols
         var requestCodec = new MessageCodec<TRequest>(protocol.RequestCodec);
         var responseCodec = new MessageCodec<TResponse>(protocol.ResponseCodec);
         var layouts = LinkLayouts.Create(protocol.Name, responseCodec.Layout, requestCodec.Layout);
+        var wireProtocol = WireProtocol.CreateCustom(
+            protocol.Name, protocol.MaxMessageBytes, options.MaxLinksPerPeer, options.MaxLinks, layouts is null ? [] : [layouts.Alpn]);
         var acceptor = new CustomProtocolAcceptor(
-            _subsystem,
-            WireProtocol.CreateCustom(protocol.Name, protocol.MaxMessageBytes, options.MaxLinksPerPeer, options.MaxLinks, layouts is null ? [] : [layouts.Alpn]),
-            layouts,
-            options,
-            protocol.DrainTimeout,
+            _subsystem, wireProtocol, layouts, options, protocol.DrainTimeout,
             (link, stop) => serve(new Link<TResponse, TRequest>(link, responseCodec, requestCodec), stop));
         _subsystem.Add(acceptor);
         return new ProtocolListener(acceptor);

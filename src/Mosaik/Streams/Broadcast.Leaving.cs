@@ -4,7 +4,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams;
 
-/// <content>Delays shutdown (lingers) until peers that are still connecting have received recent messages.</content>
+/// <content>
+/// A node may send a message and exit before its peers have connected, which would lose the message. The broadcast therefore "lingers": it
+/// delays its shutdown while it has recent messages and still expects a peer to connect. Recent messages are replayed to such a peer.
+/// </content>
 public sealed partial class Broadcast<T> : ILingeringBroadcast
 {
     private static readonly TimeSpan MaxLingerTime = TimeSpan.FromSeconds(2), PollInterval = TimeSpan.FromMilliseconds(20);
@@ -35,7 +38,7 @@ public sealed partial class Broadcast<T> : ILingeringBroadcast
     // "Expected" peers have recently advertised the broadcast, but have not connected yet.
     private bool IsWaitingForPeers => !HasStoppedLingering && (_participants.IsAwaitingFirstCatalog || _participants.GetExpectedPeers().Count > 0);
 
-    private bool HasRecentData => _sender.HasRecentMessages && HasDataToDeliver?.Invoke() != false;
+    private bool HasRecentData => _sender.HasRecentMessages && (HasDataToDeliver?.Invoke() ?? true);
 
     private bool MustLinger => HasRecentData && IsWaitingForPeers;
 
@@ -55,23 +58,22 @@ public sealed partial class Broadcast<T> : ILingeringBroadcast
 
     private ValueTask LingerAsync(TimeSpan limit)
     {
-        var deadline = _context.Now + (limit < MaxLingerTime ? limit : MaxLingerTime);
+        var deadline = _context.Now + TimeMath.Min(limit, MaxLingerTime);
         return WaitWhileAsync(() => _context.Now < deadline && MustLinger, CancellationToken.None);
     }
 
-    /// <summary>
-    /// Polls a condition. Polling is used because the wait is short and depends on the catalog, the connections and several deadlines.
-    /// </summary>
+    /// <summary>Polls a condition, because the wait is short and depends on the catalog, the connections and several deadlines.</summary>
     private async ValueTask WaitWhileAsync(Func<bool> condition, CancellationToken cancellationToken)
     {
-        for (Signal? delaySignal = null; condition();)
-            await (delaySignal ??= new Signal(_context.Scheduler, _context.TimeProvider)).WaitAsync(PollInterval, cancellationToken).ConfigureAwait(false);
+        Signal? delaySignal = null; // never set; only its timeout is used
+        while (condition())
+        {
+            delaySignal ??= new Signal(_context.Scheduler, _context.TimeProvider);
+            await delaySignal.WaitAsync(PollInterval, cancellationToken).ConfigureAwait(false);
+        }
     }
 
-    /// <summary>
-    /// Stops lingering. Logs a warning if a peer never connected, because that peer has missed the recent messages and cannot detect the
-    /// loss.
-    /// </summary>
+    /// <summary>Logs a warning if a peer never connected, because that peer has missed the recent messages and cannot detect the loss.</summary>
     private void StopLingering()
     {
         if (Interlocked.Exchange(ref _hasStoppedLingering, 1) != 0)

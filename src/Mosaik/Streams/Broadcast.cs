@@ -30,7 +30,8 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     private volatile bool _isDisposed;
 
     internal Broadcast(
-        NetworkStreams streams, StreamContext context, string name, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch)
+        NetworkStreams streams, StreamContext context, string name, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options,
+        FormatMismatch? mismatch)
     {
         (Name, _context, _streams) = (name, context, streams);
         streams.CloseDisposedBroadcast(stream);
@@ -47,7 +48,12 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
             throw;
         }
 
-        _readiness = new JoiningComponent(context.TimeProvider, () => IsJoining) { Kind = "broadcast", Name = name, AffectsReadiness = options.AffectsReadiness };
+        _readiness = new JoiningComponent(context.TimeProvider, () => IsJoining)
+        {
+            Kind = "broadcast",
+            Name = name,
+            AffectsReadiness = options.AffectsReadiness,
+        };
         context.Discovery.Driver.Readiness.Add(_readiness);
         streams.AddBroadcast(stream, this);
     }

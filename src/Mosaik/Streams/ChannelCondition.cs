@@ -34,12 +34,11 @@ public sealed class ChannelCondition
     private int _waiterCount;
 
     internal ChannelCondition(ChannelSet channels)
-        : this(channels, 1, false, [])
+        : this(channels, minCount: 1, inverted: false, predicates: [])
     {
     }
 
-    private ChannelCondition(
-        ChannelSet channels, int minCount, bool inverted, ImmutableArray<Func<PeerEntry, bool>> predicates)
+    private ChannelCondition(ChannelSet channels, int minCount, bool inverted, ImmutableArray<Func<PeerEntry, bool>> predicates)
     {
         _channels = channels;
         _minCount = minCount;

@@ -62,7 +62,7 @@ internal sealed class HomeRelays(IEnumerable<string> urls)
         var best = _relays.Where(r => r != excludedRelay && r.ConsecutiveFailures == 0 && r.Latency is not null).MinBy(static r => r.Latency);
         if (current?.Latency is not { } latency || current.ConsecutiveFailures >= MaxFailures)
             return best;
-        return best?.Latency * 3 < latency * 2 ? best : current;
+        return best?.Latency is { } bestLatency && bestLatency * 3 < latency * 2 ? best : current;
     }
 
     /// <summary>

@@ -9,6 +9,11 @@ namespace Mosaik.Networking.Protocol;
 /// The pre-shared network key, and the two messages (offer and response) with which both sides of a connection prove that they have it
 /// (docs/protocol/links.md#the-network-key). During key rotation, the previous key is also valid.
 /// </summary>
+/// <remarks>
+/// A proof is an HMAC over a slot number and the channel binding. The client's offer is a fixed marker followed by two proofs: slot 0 for
+/// the current key and slot 1 for the previous key. The server responds with one proof, in slot 2, for the key that matched. The distinct
+/// slot numbers prevent reflection attacks.
+/// </remarks>
 internal sealed class NetworkKey
 {
     /// <summary>The minimum key length. Anyone who obtains a proof can brute-force a short key offline.</summary>
@@ -29,6 +34,7 @@ internal sealed class NetworkKey
     // A node without a key reads the marker as an oversized frame length, and rejects the connection immediately.
     private const uint Marker = uint.MaxValue;
     private const int KeySlotCount = 2;
+    private const byte ResponseSlot = KeySlotCount;
 
     private readonly byte[][] _keys;
 
@@ -69,7 +75,7 @@ internal sealed class NetworkKey
             {
                 var offeredProof = offer.Slice(MarkerLength + (slot * ProofLength), ProofLength);
                 if (CryptographicOperations.FixedTimeEquals(offeredProof, ComputeProof(key, (byte)slot, binding)))
-                    return ComputeProof(key, KeySlotCount, binding);
+                    return ComputeProof(key, ResponseSlot, binding);
             }
         }
 
@@ -78,12 +84,10 @@ internal sealed class NetworkKey
 
     /// <summary>Returns whether the server's response matches one of the keys.</summary>
     public bool VerifyResponse(ReadOnlySpan<byte> binding, ReadOnlySpan<byte> response) =>
-        CryptographicOperations.FixedTimeEquals(response, ComputeProof(_keys[0], KeySlotCount, binding))
-        || CryptographicOperations.FixedTimeEquals(response, ComputeProof(_keys[1], KeySlotCount, binding));
+        CryptographicOperations.FixedTimeEquals(response, ComputeProof(_keys[0], ResponseSlot, binding))
+        || CryptographicOperations.FixedTimeEquals(response, ComputeProof(_keys[1], ResponseSlot, binding));
 
     private static byte[] DeriveKey(string text) => HMACSHA256.HashData(ExporterLabel, Encoding.UTF8.GetBytes(Parse(text)));
 
-    // Each proof includes a distinct slot number, which prevents reflection attacks. The offer uses slot 0 for the current key and slot 1
-    // for the previous key. The response uses the next number, KeySlotCount.
     private static byte[] ComputeProof(byte[] key, byte slot, ReadOnlySpan<byte> binding) => HMACSHA256.HashData(key, (byte[])[slot, .. binding]);
 }

@@ -10,7 +10,11 @@ using Mosaik.Quic;
 
 namespace Mosaik.Networking.Transport;
 
-/// <content>Path discovery and connection migration.</content>
+/// <content>
+/// Finds the paths to a peer (direct UDP addresses and relays), and advertises this node's direct addresses. Each outbound connection gets
+/// a <see cref="PathMigrator"/>, which moves the connection from a relay to a direct path, or away from a dead path. If a connection stays
+/// relayed, the <see cref="PortGuesser"/> searches for an open port on a symmetric NAT.
+/// </content>
 public sealed partial class QuicTransport
 {
     private readonly HashSet<PathMigrator> _migrators = [];
@@ -92,8 +96,10 @@ public sealed partial class QuicTransport
                     .OrderBy(static e => EndpointAddress.IsPrivate(e.Address)),
             ];
             // Do not set an unchanged list again, because that would restart path probing on relayed connections.
-            if (_advertisedAddresses is null || !directAddresses.SequenceEqual(_advertisedAddresses))
-                _endpoint.SetDirectAddresses(_advertisedAddresses = directAddresses);
+            if (_advertisedAddresses is not null && directAddresses.SequenceEqual(_advertisedAddresses))
+                return;
+            _advertisedAddresses = directAddresses;
+            _endpoint.SetDirectAddresses(_advertisedAddresses);
         }
     }
 
@@ -111,11 +117,8 @@ public sealed partial class QuicTransport
         var hasIpv6 = LocalEndPoints.Any(static e => e.AddressFamily == AddressFamily.InterNetworkV6);
         var hasIpv4 = LocalEndPoints.Any(static e => e.AddressFamily == AddressFamily.InterNetwork)
             || LocalEndPoints.Any(static e => e.Address.Equals(IPAddress.IPv6Any));
-        var direct = DialOrder.Sort(
-            addresses.OfType<TransportAddress.Ip>().Take(MaxDirectAddresses).Select(static a => a.ToEndPoint()),
-            localSubnets,
-            hasIpv4,
-            hasIpv6);
+        var udpAddresses = addresses.OfType<TransportAddress.Ip>().Take(MaxDirectAddresses).Select(static a => a.ToEndPoint());
+        var direct = DialOrder.Sort(udpAddresses, localSubnets, hasIpv4, hasIpv6);
         var relayed = _relays?.GetPaths(peer, addresses.OfType<TransportAddress.Relay>().Select(static a => a.Url)) ?? [];
         return (_natTraverser?.Guesser?.GetPath(peer) is { } guessedPath ? [guessedPath, .. direct.Except([guessedPath])] : direct, relayed);
     }

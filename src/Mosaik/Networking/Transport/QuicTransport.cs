@@ -199,7 +199,10 @@ public sealed partial class QuicTransport : ITransport
     {
         var relays = CreateRelayManager(options);
         QuicTransport? transport = null; // non-QUIC datagrams answer the transport's own probes, so none is expected before it exists
-        var quicOptions = CreateQuicOptions(options, endPoints, relays) with { ForeignDatagramReceived = (from, datagram) => transport?.OnNonQuicDatagram(from, datagram) };
+        var quicOptions = CreateQuicOptions(options, endPoints, relays) with
+        {
+            ForeignDatagramReceived = (from, datagram) => transport?.OnNonQuicDatagram(from, datagram),
+        };
         try
         {
             return transport = new QuicTransport(options, QuicEndpoint.Bind(quicOptions), relays);

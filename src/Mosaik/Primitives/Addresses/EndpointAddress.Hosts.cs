@@ -67,7 +67,8 @@ public sealed partial class EndpointAddress
         out List<DnsEndPoint> hosts,
         [NotNullWhen(false)] out string? problem)
     {
-        (addresses, hosts, problem) = ([], [], null);
+        addresses = [];
+        hosts = [];
         if (!TrySplitId(text, out id, out var parts, out problem))
             return false;
         foreach (var part in parts)
@@ -93,11 +94,9 @@ public sealed partial class EndpointAddress
     internal static DnsEndPoint? TryParseHost(string text)
     {
         var colon = text.LastIndexOf(':');
-        return colon > 0
-            && Uri.CheckHostName(text[..colon]) == UriHostNameType.Dns
-            && ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port)
-            && port != 0
-            ? new DnsEndPoint(text[..colon], port)
-            : null;
+        if (colon <= 0 || Uri.CheckHostName(text[..colon]) != UriHostNameType.Dns)
+            return null;
+        var hasPort = ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port) && port != 0;
+        return hasPort ? new DnsEndPoint(text[..colon], port) : null;
     }
 }

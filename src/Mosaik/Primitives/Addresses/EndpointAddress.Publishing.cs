@@ -13,10 +13,6 @@ public sealed partial class EndpointAddress
     /// and custom addresses, and those with port 0. Loopback addresses are kept only if <paramref name="keepLoopback"/> is set or no other
     /// UDP address remains.
     /// </summary>
-    /// <param name="id">The node.</param>
-    /// <param name="candidates">The node's relay and its local addresses.</param>
-    /// <param name="keepLoopback">Whether the node is bound only to loopback.</param>
-    /// <returns>The address to publish.</returns>
     internal static EndpointAddress CreatePublishable(PeerId id, IEnumerable<TransportAddress> candidates, bool keepLoopback)
     {
         TransportAddress? relay = null;
@@ -59,7 +55,8 @@ public sealed partial class EndpointAddress
         TransportAddress.Ip[] publicAddresses = [.. addresses.Where(static a => !IsPrivate(a.Address))];
         TransportAddress.Ip[] privateAddresses = [.. addresses.Where(static a => IsPrivate(a.Address))];
         const int half = MaxPublishedEndPoints / 2;
-        return publicAddresses.Take(half).Concat(privateAddresses.Take(half)).Concat(publicAddresses.Skip(half)).Concat(privateAddresses.Skip(half)).Take(MaxPublishedEndPoints);
+        var guaranteed = publicAddresses.Take(half).Concat(privateAddresses.Take(half));
+        return guaranteed.Concat(publicAddresses.Skip(half)).Concat(privateAddresses.Skip(half)).Take(MaxPublishedEndPoints);
     }
 
     private static TransportAddress.Ip? Sanitize(TransportAddress.Ip ip)

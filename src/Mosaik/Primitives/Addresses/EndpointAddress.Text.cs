@@ -36,7 +36,7 @@ public sealed partial class EndpointAddress
         string text, [NotNullWhen(true)] out EndpointAddress? address, [NotNullWhen(false)] out string? problem)
     {
         ArgumentNullException.ThrowIfNull(text);
-        (address, problem) = (null, null);
+        address = null;
         if (!TrySplitId(text, out var id, out var parts, out problem))
             return false;
 
@@ -62,7 +62,7 @@ public sealed partial class EndpointAddress
         var atSignIndex = text.IndexOf('@', StringComparison.Ordinal);
         var idText = SettingText.Trim(atSignIndex < 0 ? text : text[..atSignIndex]);
         parts = atSignIndex < 0 ? [] : [.. text[(atSignIndex + 1)..].Split(',').Select(SettingText.Trim)];
-        if (parts is [_, .., ""])
+        if (parts is [_, .., ""]) // a trailing comma
             parts = parts[..^1];
         if (!PeerId.TryParse(idText.ToLowerInvariant(), null, out id))
             problem = $"'{SettingText.Visible(idText)}' is not a peer id, which must be the 64 hexadecimal digits of an Ed25519 public key";

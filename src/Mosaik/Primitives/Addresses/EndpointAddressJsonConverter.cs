@@ -80,22 +80,22 @@ internal sealed class EndpointAddressJsonConverter : JsonConverter<EndpointAddre
 
     private static TransportAddress.Custom? TryReadCustom(JsonElement element)
     {
-        if (element.ValueKind != JsonValueKind.Object
-            || !element.TryGetProperty("id", out var id) || id.ValueKind != JsonValueKind.Number || !id.TryGetUInt64(out var transport)
-            || !element.TryGetProperty("data", out var data) || data.ValueKind != JsonValueKind.String)
-        {
+        if (element.ValueKind != JsonValueKind.Object)
             return null;
-        }
-        // Short data uses the zero-padded, fixed-length ("inline") wire encoding, which the Boolean argument below selects.
+        if (!element.TryGetProperty("id", out var id) || id.ValueKind != JsonValueKind.Number || !id.TryGetUInt64(out var transport))
+            return null;
+        if (!element.TryGetProperty("data", out var data) || data.ValueKind != JsonValueKind.String)
+            return null;
+        // Short data uses the zero-padded, fixed-length ("inline") wire encoding.
         Span<byte> inline = stackalloc byte[TransportAddress.Custom.InlineCapacity];
         inline.Clear();
         try
         {
             var bytes = Convert.FromHexString(data.GetString()!); // a JSON string is never null
             if (bytes.Length > inline.Length)
-                return new TransportAddress.Custom(transport, false, bytes, bytes.Length);
+                return new TransportAddress.Custom(transport, isInline: false, bytes, bytes.Length);
             bytes.CopyTo(inline);
-            return new TransportAddress.Custom(transport, true, inline, bytes.Length);
+            return new TransportAddress.Custom(transport, isInline: true, inline, bytes.Length);
         }
         catch (FormatException)
         {

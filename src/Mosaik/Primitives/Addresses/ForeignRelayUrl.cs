@@ -17,6 +17,7 @@ internal static class ForeignRelayUrl
     private const char Placeholder = 'a';
     private const string ExtraHostCharacters = "!$&'()*+,;=`{}~\"";
     private const string ExtraPathCharacters = "|[]^";
+    private const string ForbiddenInFragment = "\"<>`", ForbiddenInQuery = "\"<>'#";
     private static readonly SearchValues<char> UserCharacters = SearchValues.Create(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~!$&'()*+,%");
 
@@ -25,14 +26,20 @@ internal static class ForeignRelayUrl
     {
         if (RelayUrl.IsCanonical(url))
             return true;
-        var authorityStart = url.IndexOf("://", StringComparison.Ordinal) + 3;
-        var pathStart = authorityStart < 3 ? -1 : url.IndexOf('/', authorityStart);
-        if (pathStart < 0 || !TryRemoveSuffix(ref url, '#', "\"<>`", pathStart) || !TryRemoveSuffix(ref url, '?', "\"<>'#", pathStart))
+        var schemeEnd = url.IndexOf("://", StringComparison.Ordinal);
+        if (schemeEnd < 0)
+            return false;
+        var authorityStart = schemeEnd + "://".Length;
+        var pathStart = url.IndexOf('/', authorityStart);
+        if (pathStart < 0)
+            return false;
+        if (!TryRemoveSuffix(ref url, '#', ForbiddenInFragment, pathStart) || !TryRemoveSuffix(ref url, '?', ForbiddenInQuery, pathStart))
             return false;
         var host = url[authorityStart..pathStart];
         var atSignIndex = host.LastIndexOf('@');
         if (atSignIndex >= 0 && !IsCanonicalUserInfo(host.AsSpan(0, atSignIndex)))
             return false;
+        // Also hide the Punycode prefix, because RelayUrl checks such labels more strictly than the standard does.
         host = ReplaceWithPlaceholder(host[(atSignIndex + 1)..], ExtraHostCharacters).Replace("xn--", "aaaa", StringComparison.Ordinal);
         return RelayUrl.IsCanonical(url[..authorityStart] + host + ReplaceWithPlaceholder(url[pathStart..], ExtraPathCharacters));
     }
@@ -57,9 +64,10 @@ internal static class ForeignRelayUrl
     private static bool IsCanonicalUserInfo(ReadOnlySpan<char> userInfo)
     {
         var colon = userInfo.IndexOf(':');
-        ReadOnlySpan<char> name = colon < 0 ? userInfo : userInfo[..colon], password = colon < 0 ? default : userInfo[(colon + 1)..];
-        return (colon < 0 ? !name.IsEmpty : !password.IsEmpty)
-            && !name.ContainsAnyExcept(UserCharacters) && !password.ContainsAnyExcept(UserCharacters);
+        if (colon < 0)
+            return !userInfo.IsEmpty && !userInfo.ContainsAnyExcept(UserCharacters);
+        var password = userInfo[(colon + 1)..];
+        return !password.IsEmpty && !userInfo[..colon].ContainsAnyExcept(UserCharacters) && !password.ContainsAnyExcept(UserCharacters);
     }
 
     private static string ReplaceWithPlaceholder(string text, string characters) =>

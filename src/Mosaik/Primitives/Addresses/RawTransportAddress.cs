@@ -16,10 +16,11 @@ internal ref struct RawTransportAddress
     public const int MinimumSize = 2;
 
     private const int RelayKind = 0, IpKind = 1, CustomKind = 2, KindCount = 3;
-    private const int AddressFamilyCount = 2, CustomEncodingCount = 2;
+    private const int Ipv4Family = 0, AddressFamilyCount = 2;
+    private const int InlineEncoding = 0, LengthPrefixedEncoding = 1, CustomEncodingCount = 2;
 
     private uint _kind;
-    private uint _familyOrEncoding; // the address family of an IP address; for a custom address, 0 if inline and 1 if length-prefixed
+    private uint _familyOrEncoding; // the family of an IP address, or the encoding of a custom address
     private ulong _transportId;
     private int _portOrLength; // the port of an IP address, or the data length of an inline custom address
     private ReadOnlySpan<byte> _bytes;
@@ -36,7 +37,7 @@ internal ref struct RawTransportAddress
                 return reader.TryReadBytes(out address._bytes);
             case IpKind:
                 if (!reader.TryReadVariant(AddressFamilyCount, out address._familyOrEncoding)
-                    || !reader.TryReadRaw(address._familyOrEncoding == 0 ? 4 : 16, out address._bytes)
+                    || !reader.TryReadRaw(address._familyOrEncoding == Ipv4Family ? 4 : 16, out address._bytes)
                     || !reader.TryReadUInt16(out var port))
                 {
                     return false;
@@ -46,7 +47,7 @@ internal ref struct RawTransportAddress
             default:
                 if (!reader.TryReadUInt64(out address._transportId) || !reader.TryReadVariant(CustomEncodingCount, out address._familyOrEncoding))
                     return false;
-                return address._familyOrEncoding == 1
+                return address._familyOrEncoding == LengthPrefixedEncoding
                     ? reader.TryReadBytes(out address._bytes)
                     : TryReadInline(ref reader, out address._portOrLength, out address._bytes);
         }
@@ -65,12 +66,14 @@ internal ref struct RawTransportAddress
         var bytesOrder = _bytes.SequenceCompareTo(other._bytes);
         var numberOrder = _portOrLength.CompareTo(other._portOrLength);
         // IP addresses sort by bytes and then port, inline custom addresses by length and then bytes.
-        return _kind == CustomKind ? (numberOrder != 0 ? numberOrder : bytesOrder) : bytesOrder != 0 ? bytesOrder : numberOrder;
+        if (_kind == CustomKind && numberOrder != 0)
+            return numberOrder;
+        return bytesOrder != 0 ? bytesOrder : numberOrder;
     }
 
     /// <summary>Whether the address is canonical. Only a relay URL can be non-canonical.</summary>
     public readonly bool IsCanonical =>
-        _kind != RelayKind || (Ascii.IsValid(_bytes) && ForeignRelayUrl.IsCanonical(Encoding.Latin1.GetString(_bytes))); // ASCII is a subset of Latin-1
+        _kind != RelayKind || (Ascii.IsValid(_bytes) && ForeignRelayUrl.IsCanonical(Encoding.Latin1.GetString(_bytes))); // Latin-1 covers ASCII
 
     /// <summary>Creates the address object. Returns null for an invalid relay URL.</summary>
     public readonly TransportAddress? ToAddress() => _kind switch
@@ -79,7 +82,8 @@ internal ref struct RawTransportAddress
             ? new TransportAddress.Relay(url)
             : null,
         IpKind => new TransportAddress.Ip(new IPAddress(_bytes), _portOrLength),
-        _ => new TransportAddress.Custom(_transportId, _familyOrEncoding == 0, _bytes, _familyOrEncoding == 0 ? _portOrLength : _bytes.Length),
+        _ when _familyOrEncoding == InlineEncoding => new TransportAddress.Custom(_transportId, isInline: true, _bytes, _portOrLength),
+        _ => new TransportAddress.Custom(_transportId, isInline: false, _bytes, _bytes.Length),
     };
 
     private static string? ValidateUrl(string text) =>
@@ -91,8 +95,10 @@ internal ref struct RawTransportAddress
         var hasSize = reader.TryReadByte(out var raw);
         size = raw;
         bytes = default;
-        return hasSize
-            && (size <= TransportAddress.Custom.InlineCapacity || reader.Fail(PostcardError.InvalidValue, start))
-            && reader.TryReadRaw(TransportAddress.Custom.InlineCapacity, out bytes);
+        if (!hasSize)
+            return false;
+        if (size > TransportAddress.Custom.InlineCapacity)
+            return reader.Fail(PostcardError.InvalidValue, start);
+        return reader.TryReadRaw(TransportAddress.Custom.InlineCapacity, out bytes);
     }
 }

@@ -29,16 +29,18 @@ internal static class RelayUrl
         var isHttps = url.StartsWith("https://");
         if (!isHttps && !url.StartsWith("http://"))
             return false;
-        url = url[(isHttps ? 8 : 7)..];
+        url = url[(isHttps ? "https://" : "http://").Length..];
         var slash = url.IndexOf('/');
         return slash > 0 && IsCanonicalAuthority(url[..slash], isHttps ? 443 : 80) && IsCanonicalPath(url[slash..]);
     }
 
     /// <summary>Normalizes a URL, for example by adding its trailing slash. Returns null if it has no canonical form.</summary>
-    public static string? Canonicalize(string url) =>
-        IsCanonical(url) ? url
-        : Uri.TryCreate(url, UriKind.Absolute, out var parsed) && IsCanonical(parsed.AbsoluteUri) ? parsed.AbsoluteUri
-        : null;
+    public static string? Canonicalize(string url)
+    {
+        if (IsCanonical(url))
+            return url;
+        return Uri.TryCreate(url, UriKind.Absolute, out var parsed) && IsCanonical(parsed.AbsoluteUri) ? parsed.AbsoluteUri : null;
+    }
 
     private static bool IsCanonicalAuthority(ReadOnlySpan<char> authority, int defaultPort)
     {
@@ -134,16 +136,8 @@ internal static class RelayUrl
         return true;
     }
 
-    private static bool IsDotSegment(ReadOnlySpan<char> segment)
-    {
-        var dotCount = 0;
-        while (!segment.IsEmpty)
-        {
-            var length = segment[0] == '.' ? 1 : segment.StartsWith("%2e", StringComparison.OrdinalIgnoreCase) ? 3 : 0;
-            if (length == 0 || ++dotCount > 2)
-                return false;
-            segment = segment[length..];
-        }
-        return dotCount > 0;
-    }
+    /// <summary>Whether a path segment is "." or "..", where each dot may be escaped as "%2e".</summary>
+    private static bool IsDotSegment(ReadOnlySpan<char> segment) =>
+        segment is "." or ".." or "%2e" or "%2E" or ".%2e" or ".%2E" or "%2e." or "%2E."
+        || segment.Equals("%2e%2e", StringComparison.OrdinalIgnoreCase);
 }

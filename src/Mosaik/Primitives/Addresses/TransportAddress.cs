@@ -44,10 +44,11 @@ public abstract record TransportAddress
     {
         ArgumentNullException.ThrowIfNull(text);
 
-        // An IP address without a port parses as port 0, and is rejected.
-        address = RelayUrl.IsCanonical(text) ? new Relay(text)
-            : IPEndPoint.TryParse(text, out var endPoint) && endPoint.Port != 0 ? new Ip(endPoint)
-            : null;
+        address = null;
+        if (RelayUrl.IsCanonical(text))
+            address = new Relay(text);
+        else if (IPEndPoint.TryParse(text, out var endPoint) && endPoint.Port != 0) // a missing port parses as 0
+            address = new Ip(endPoint);
         return address is not null;
     }
 
@@ -76,9 +77,7 @@ public abstract record TransportAddress
         /// <summary>Creates a UDP address from an <see cref="IPEndPoint"/>.</summary>
         /// <param name="endPoint">The end point, which is copied.</param>
         public Ip(IPEndPoint endPoint)
-            : this(
-                (endPoint ?? throw new ArgumentNullException(nameof(endPoint))).Address,
-                endPoint.Port)
+            : this((endPoint ?? throw new ArgumentNullException(nameof(endPoint))).Address, endPoint.Port)
         {
         }
 

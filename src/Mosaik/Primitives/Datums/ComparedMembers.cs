@@ -9,63 +9,40 @@ namespace Mosaik.Primitives;
 /// Selects the properties and fields that <see cref="RoundTripVerifier"/> compares between an object and its deserialized copy, in order to detect
 /// data loss. Serialized and public members that store a value are compared, unless the application has marked them as ignored.
 /// </summary>
+/// <remarks>
+/// For example, in <c>class Cart { int _cents; public string Owner { get; set; } public int Euros => _cents / 100; }</c>, Owner is a stored
+/// member, _cents is a private field, and Euros is a computed property. A difference in Euros reveals that _cents was lost.
+/// </remarks>
 internal sealed class ComparedMembers
 {
     private const string IgnoreAdvice = "or exclude it with [JsonIgnore]";
     private const string IncludeAdvice = "Give the member a public setter, or make the serializer include or ignore it";
+    private const string CollectionAdvice =
+        $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {IgnoreAdvice}";
+    private const string PrivateFieldAdvice = $"Expose the field as a property, mark it with [JsonInclude], {IgnoreAdvice}";
+    private const string PublicFieldAdvice = $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {IgnoreAdvice}";
 
     /// <param name="type">The type.</param>
     /// <param name="contract">The type's System.Text.Json metadata, or null if another serializer is used.</param>
     public ComparedMembers(Type type, JsonTypeInfo? contract)
     {
-        var (isFramework, isCollection) = (MemberStorage.IsFrameworkType(type), type.IsAssignableTo(typeof(IEnumerable)));
-        IsOpaque = type.IsEnum || type == typeof(string) || (isFramework && !type.IsGenericType && !isCollection);
-        var allMembers = IsOpaque ? [] : MemberStorage.GetMembers(type).Where(member => !isCollection || !MemberStorage.IsFrameworkType(member.DeclaringType)).ToArray();
-        var publicMembers = Array.FindAll(allMembers, static member => member is FieldInfo { IsPublic: true } or PropertyInfo { GetMethod.IsPublic: true });
-        var storedMembers = publicMembers.Where(static member => !MemberStorage.IsIgnored(member) && MemberStorage.IsStored(member));
+        var isFramework = MemberStorage.IsFrameworkType(type);
+        var isCollection = type.IsAssignableTo(typeof(IEnumerable));
+        var isFrameworkScalar = isFramework && !type.IsGenericType && !isCollection;
+        IsOpaque = type.IsEnum || type == typeof(string) || isFrameworkScalar;
+        var allMembers = IsOpaque ? [] : MemberStorage.GetMembers(type).ToArray();
         if (isCollection)
         {
             // For a collection, compare only fields and auto-properties. Other properties, such as Capacity, are implementation details.
-            StoredMembers = [.. storedMembers.Where(static member => member is not PropertyInfo property || MemberStorage.IsAutoProperty(property))
-                .Select(static member => CreateMember(member, $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {IgnoreAdvice}"))];
+            var addedMembers = allMembers.Where(static member => !MemberStorage.IsFrameworkType(member.DeclaringType) && IsPublicStored(member))
+                .Where(static member => member is not PropertyInfo property || MemberStorage.IsAutoProperty(property));
+            StoredMembers = CreateMembers(addedMembers, CollectionAdvice);
             return;
         }
 
-        var properties = contract?.Properties ?? [];
-        var exposedOrIgnoredFields = publicMembers.Concat(allMembers.Where(MemberStorage.IsIgnored)).Concat(properties.Select(static property => property.AttributeProvider as MemberInfo))
-            .Select(MemberStorage.FindBackingField).OfType<FieldInfo>().Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
-        PrivateFields = [.. allMembers.OfType<FieldInfo>()
-            .Where(field => !isFramework && !exposedOrIgnoredFields.Contains((field.DeclaringType, field.Name)) && !field.FieldType.IsAssignableTo(typeof(Delegate)))
-            .Select(static field => CreateMember(field, $"Expose the field as a property, mark it with [JsonInclude], {IgnoreAdvice}"))];
-        if (contract is null)
-        {
-            // Compare computed properties only if they are scalars. An object-valued property could return a new object on every call,
-            // which would make the comparison recurse indefinitely.
-            var scalars = publicMembers.Where(static member => member is PropertyInfo property && Type.GetTypeCode(property.PropertyType) != TypeCode.Object && !MemberStorage.IsIgnored(member));
-            StoredMembers = [.. storedMembers.Where(static member => member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FindBackingField(member) ?? member))
-                .Select(static member => CreateMember(member, IncludeAdvice))];
-            ComputedProperties = PrivateFields.Length == 0 ? [] : [.. scalars.Except(storedMembers).Where(member => !ReadsIgnoredMember(member)).Select(static member => CreateMember(member, IncludeAdvice))];
-            return;
-        }
-
-        var propertiesByIsStored = properties.Where(property => !contract.IsIgnored(property) && !property.IsExtensionData)
-            .ToLookup(property => contract.IsDeserialized(property) || MemberStorage.IsStored(property.AttributeProvider as MemberInfo));
-        var omittedFields = storedMembers.Where(member => member is FieldInfo && !contract.Options.IncludeFields && !properties.Any(property => GetMemberName(property) == member.Name));
-        StoredMembers =
-        [
-            .. propertiesByIsStored[true].Select(property => CreateMember(property, contract.IsDeserialized(property))),
-            .. omittedFields.Select(static field => CreateMember(field, $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {IgnoreAdvice}")),
-        ];
-
-        // Compare computed properties if they may expose a private field. Under Native AOT, private fields cannot be inspected, so assume
-        // that they exist. The exception is a type with ignored members, because its computed properties may depend on those members and
-        // differ legitimately.
-        if (PrivateFields.Length > 0 || (!RuntimeFeature.IsDynamicCodeSupported && !properties.Any(contract.IsIgnored)))
-            ComputedProperties = [.. propertiesByIsStored[false].Where(property => !ReadsIgnoredMember(property.AttributeProvider)).Select(static property => CreateMember(property, isDeserialized: false))];
-
-        // A property that reads an ignored member is expected to differ in the copy.
-        bool ReadsIgnoredMember(ICustomAttributeProvider? member) => Array.Exists(allMembers, other =>
-            MemberStorage.IsIgnored(other) && MemberStorage.IsStored(other) && MemberStorage.ReferencesMember((member as PropertyInfo)?.GetMethod, other));
+        var unexposedFields = FindUnexposedFields(allMembers, contract);
+        PrivateFields = isFramework ? [] : CreateMembers(unexposedFields, PrivateFieldAdvice);
+        (StoredMembers, ComputedProperties) = contract is null ? SelectByReflection(allMembers) : SelectByContract(allMembers, contract);
     }
 
     /// <summary>Whether values of the type are compared as a unit instead of member by member.</summary>
@@ -81,9 +58,65 @@ internal sealed class ComparedMembers
     /// <summary>The computed properties that may depend on private fields.</summary>
     public Member[] ComputedProperties { get; } = [];
 
+    private static IEnumerable<FieldInfo> FindUnexposedFields(MemberInfo[] allMembers, JsonTypeInfo? contract)
+    {
+        var serializedMembers = contract?.Properties.Select(static property => property.AttributeProvider as MemberInfo) ?? [];
+        var exposedOrIgnoredFields = serializedMembers.Concat(allMembers.Where(static member => IsPublic(member) || MemberStorage.IsIgnored(member)))
+            .Select(MemberStorage.FindBackingField).OfType<FieldInfo>()
+            .Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
+        return allMembers.OfType<FieldInfo>()
+            .Where(field => !exposedOrIgnoredFields.Contains((field.DeclaringType, field.Name)) && !field.FieldType.IsAssignableTo(typeof(Delegate)));
+    }
+
+    private (Member[] Stored, Member[] Computed) SelectByReflection(MemberInfo[] allMembers)
+    {
+        var stored = allMembers.Where(IsPublicStored).Where(static member =>
+            member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FindBackingField(member) ?? member));
+
+        // Compare computed properties only if they are scalars. An object-valued property could return a new object on every call,
+        // which would make the comparison recurse indefinitely.
+        var computed = allMembers.OfType<PropertyInfo>()
+            .Where(static property => IsPublic(property) && Type.GetTypeCode(property.PropertyType) != TypeCode.Object)
+            .Where(property => !MemberStorage.IsIgnored(property) && !MemberStorage.IsStored(property) && !ReadsIgnoredMember(property, allMembers));
+        return (CreateMembers(stored, IncludeAdvice), PrivateFields.Length == 0 ? [] : CreateMembers(computed, IncludeAdvice));
+    }
+
+    private (Member[] Stored, Member[] Computed) SelectByContract(MemberInfo[] allMembers, JsonTypeInfo contract)
+    {
+        var properties = contract.Properties;
+        var propertiesByIsStored = properties.Where(property => !contract.IsIgnored(property) && !property.IsExtensionData)
+            .ToLookup(property => contract.IsDeserialized(property) || MemberStorage.IsStored(property.AttributeProvider as MemberInfo));
+        var omittedFields = allMembers.Where(IsPublicStored).OfType<FieldInfo>()
+            .Where(field => !contract.Options.IncludeFields && !properties.Any(property => GetMemberName(property) == field.Name));
+        Member[] stored =
+        [
+            .. propertiesByIsStored[true].Select(property => CreateMember(property, contract.IsDeserialized(property))),
+            .. CreateMembers(omittedFields, PublicFieldAdvice),
+        ];
+
+        // Compare computed properties only if they may expose a private field. Native AOT cannot inspect private fields, so assume there
+        // that they exist, unless the type has ignored members, which could make a computed property differ legitimately.
+        var mayHavePrivateFields = PrivateFields.Length > 0 || (!RuntimeFeature.IsDynamicCodeSupported && !properties.Any(contract.IsIgnored));
+        if (!mayHavePrivateFields)
+            return (stored, []);
+        var computed = propertiesByIsStored[false].Where(property => !ReadsIgnoredMember(property.AttributeProvider as PropertyInfo, allMembers));
+        return (stored, [.. computed.Select(static property => CreateMember(property, isDeserialized: false))]);
+    }
+
+    private static bool IsPublic(MemberInfo member) => member is FieldInfo { IsPublic: true } or PropertyInfo { GetMethod.IsPublic: true };
+
+    private static bool IsPublicStored(MemberInfo member) => IsPublic(member) && !MemberStorage.IsIgnored(member) && MemberStorage.IsStored(member);
+
+    // A property that reads an ignored member is expected to differ in the copy.
+    private static bool ReadsIgnoredMember(PropertyInfo? property, MemberInfo[] allMembers) => Array.Exists(allMembers, other =>
+        MemberStorage.IsIgnored(other) && MemberStorage.IsStored(other) && MemberStorage.ReferencesMember(property?.GetMethod, other));
+
     private static string GetMemberName(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
 
-    private static Member CreateMember(MemberInfo member, string fix) => new(member.Name, owner =>
+    private static Member[] CreateMembers(IEnumerable<MemberInfo> members, string fix) =>
+        [.. members.Select(member => new Member(member.Name, owner => ReadValue(member, owner), Contract: null, fix))];
+
+    private static object? ReadValue(MemberInfo member, object owner)
     {
         try
         {
@@ -93,7 +126,7 @@ internal sealed class ComparedMembers
         {
             return error.InnerException?.GetType(); // a getter may throw, provided that it throws the same exception type for the copy
         }
-    }, null, fix);
+    }
 
     private static Member CreateMember(JsonPropertyInfo property, bool isDeserialized)
     {
@@ -117,7 +150,9 @@ internal sealed class ComparedMembers
     {
         try
         {
-            return getter(owner) is var value && value is IEnumerator and IEnumerable lazySequence ? lazySequence.Cast<object>().ToList() : value;
+            // Run an iterator or LINQ query now, so that its exceptions are caught too.
+            var value = getter(owner);
+            return value is IEnumerator and IEnumerable lazySequence ? lazySequence.Cast<object>().ToList() : value;
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

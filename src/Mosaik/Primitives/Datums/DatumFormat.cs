@@ -109,7 +109,8 @@ public abstract class DatumFormat
         private IDatumCodec<TKnown> Codec => codec;
 
         public override IDatumCodec<T> GetCodec<T>() => codec as IDatumCodec<T> ?? throw new NotSupportedException(
-            $"The format \"{Name}\" has a codec for {typeof(TKnown).GetDisplayName()} only, not for {typeof(T).GetDisplayName()}. Derive from DatumFormat to support several types.");
+            $"The format \"{Name}\" has a codec for {typeof(TKnown).GetDisplayName()} only, not for {typeof(T).GetDisplayName()}. "
+            + "Derive from DatumFormat to support several types.");
 
         public override bool Equals(object? obj) =>
             obj is SingleCodecFormat<TKnown> other && other.Name == Name && other.Codec.GetType() == codec.GetType();

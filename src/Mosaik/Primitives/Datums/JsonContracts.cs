@@ -6,22 +6,20 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Mosaik.Primitives;
 
-/// <summary>
-/// Extension methods that inspect System.Text.Json contracts (<see cref="JsonTypeInfo"/>) to determine how a type or property is
-/// serialized.
-/// </summary>
+/// <summary>Inspects System.Text.Json contracts (<see cref="JsonTypeInfo"/>) to determine how a type or property is serialized.</summary>
 internal static class JsonContracts
 {
-    /// <summary>
-    /// Returns the contract for a type, or null if there is none. For a nullable value type, returns the underlying type's contract.
-    /// </summary>
-    public static JsonTypeInfo? FindContract(this JsonSerializerOptions options, Type? type) =>
-        type is null || !options.TryGetTypeInfo(type, out var contract) ? null
-        : Nullable.GetUnderlyingType(type) is { } inner && !contract.HasCustomConverter() ? options.FindContract(inner)
-        : contract;
+    /// <summary>Returns a type's contract, or null. For a nullable value type, returns the underlying type's contract.</summary>
+    public static JsonTypeInfo? FindContract(this JsonSerializerOptions options, Type? type)
+    {
+        if (type is null || !options.TryGetTypeInfo(type, out var contract))
+            return null;
+        return Nullable.GetUnderlyingType(type) is { } inner && !contract.HasCustomConverter() ? options.FindContract(inner) : contract;
+    }
 
     /// <summary>The contract of a property's value; null if the property has its own converter.</summary>
-    public static JsonTypeInfo? GetValueContract(this JsonPropertyInfo property) => property.CustomConverter is null ? property.Options.FindContract(property.PropertyType) : null;
+    public static JsonTypeInfo? GetValueContract(this JsonPropertyInfo property) =>
+        property.CustomConverter is null ? property.Options.FindContract(property.PropertyType) : null;
 
     public static JsonTypeInfo? GetElementContract(this JsonTypeInfo type) => type.Options.FindContract(type.ElementType);
 
@@ -34,25 +32,34 @@ internal static class JsonContracts
     public static bool HasProperties(this JsonTypeInfo type) => type is { Kind: JsonTypeInfoKind.Object, ElementType: null };
 
     /// <summary>Whether the serializer deserializes the property, as opposed to only writing it.</summary>
-    public static bool IsDeserialized(this JsonTypeInfo type, JsonPropertyInfo property) => property.Set is not null || property.AssociatedParameter is not null
-        || ((property.ObjectCreationHandling ?? type.PreferredPropertyObjectCreationHandling ?? type.Options.PreferredObjectCreationHandling) == JsonObjectCreationHandling.Populate
-            && property.Get is not null && !property.PropertyType.IsValueType && property.PropertyType != typeof(string));
+    public static bool IsDeserialized(this JsonTypeInfo type, JsonPropertyInfo property)
+    {
+        if (property.Set is not null || property.AssociatedParameter is not null)
+            return true;
+        var handling = property.ObjectCreationHandling
+            ?? type.PreferredPropertyObjectCreationHandling ?? type.Options.PreferredObjectCreationHandling;
+        var canBePopulated = property.Get is not null && !property.PropertyType.IsValueType && property.PropertyType != typeof(string);
+        return handling == JsonObjectCreationHandling.Populate && canBePopulated;
+    }
 
-    /// <summary>
-    /// Whether the application has excluded a property from writing or from reading, with an attribute, an option or a modifier. A property
-    /// that is not deserialized counts as excluded if it has a public setter, is a list of pending domain events, or falls under an
-    /// IgnoreReadOnly option. Those options do not apply to collections.
-    /// </summary>
-    public static bool IsIgnored(this JsonTypeInfo type, JsonPropertyInfo property) => property.Get is null
-        || property.GetIgnoreCondition() is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenReading or JsonIgnoreCondition.WhenWriting
-        || (!type.IsDeserialized(property) && property.AttributeProvider switch
+    /// <summary>Whether the application has excluded a property from writing or reading, with an attribute, an option or a modifier.</summary>
+    public static bool IsIgnored(this JsonTypeInfo type, JsonPropertyInfo property)
+    {
+        if (property.Get is null
+            || property.GetIgnoreCondition() is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenReading or JsonIgnoreCondition.WhenWriting)
+            return true;
+        if (type.IsDeserialized(property))
+            return false;
+        var isCollection = property.PropertyType != typeof(string) && property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable));
+        return property.AttributeProvider switch
         {
-            PropertyInfo { SetMethod.IsPublic: true } => true,
-            MemberInfo member when MemberStorage.IsPendingEventList(member) => true,
-            _ when property.PropertyType != typeof(string) && property.PropertyType.IsAssignableTo(typeof(System.Collections.IEnumerable)) => false,
+            PropertyInfo { SetMethod.IsPublic: true } => true, // the setter was removed from the contract on purpose
+            MemberInfo member when MemberStorage.IsPendingEventList(member) => true, // restored domain events would be dispatched twice
+            _ when isCollection => false, // the IgnoreReadOnly options do not apply to collections
             FieldInfo => type.Options.IgnoreReadOnlyFields,
             _ => type.Options.IgnoreReadOnlyProperties,
-        });
+        };
+    }
 
     /// <summary>
     /// Whether a deserialized property of a nullable or reference type can be set to null. A non-nullable annotation alone does not forbid
@@ -66,8 +73,10 @@ internal static class JsonContracts
             return true;
 
         // Null is unsafe for a collection that a getter wraps or that callers cannot assign, because the type assumes that it exists.
-        var isWrapped = property.AttributeProvider is PropertyInfo { GetMethod: { } getter, CanWrite: false } && !getter.IsDefined(typeof(CompilerGeneratedAttribute));
-        return !isWrapped && property is not { AssociatedParameter: null, AttributeProvider: PropertyInfo { CanWrite: false } or FieldInfo { IsInitOnly: true } };
+        var isWrapped = property.AttributeProvider is PropertyInfo { GetMethod: { } getter, CanWrite: false }
+            && !getter.IsDefined(typeof(CompilerGeneratedAttribute));
+        var isReadOnly = property.AttributeProvider is PropertyInfo { CanWrite: false } or FieldInfo { IsInitOnly: true };
+        return !isWrapped && (!isReadOnly || property.AssociatedParameter is not null);
     }
 
     /// <summary>Returns the concrete types, among this type and those nested in it, that have no constructor that the serializer can use.</summary>
@@ -75,10 +84,13 @@ internal static class JsonContracts
     {
         if (type is null || !visitedTypes.Add(type.Type))
             return [];
-        if (type.HasProperties() && type is { CreateObject: null, ConstructorAttributeProvider: null, Type.IsAbstract: false, PolymorphismOptions: null })
+        var isConcreteObject = type.HasProperties() && !type.Type.IsAbstract && type.PolymorphismOptions is null;
+        if (isConcreteObject && type.CreateObject is null && type.ConstructorAttributeProvider is null)
             return [type.Type];
         var polymorphicCases = type.PolymorphismOptions?.DerivedTypes.Select(derived => type.Options.FindContract(derived.DerivedType)) ?? [];
-        return type.Properties.Where(type.IsDeserialized).Select(GetValueContract).Concat(polymorphicCases).Append(type.GetElementContract()).SelectMany(inner => inner.FindTypesWithoutConstructor(visitedTypes));
+        var propertyContracts = type.Properties.Where(type.IsDeserialized).Select(GetValueContract);
+        var nestedContracts = propertyContracts.Concat(polymorphicCases).Append(type.GetElementContract());
+        return nestedContracts.SelectMany(nested => nested.FindTypesWithoutConstructor(visitedTypes));
     }
 
     public static JsonIgnoreCondition? GetIgnoreCondition(this JsonPropertyInfo property) =>
@@ -86,24 +98,31 @@ internal static class JsonContracts
 
     /// <summary>Finds the property with the given JSON name. Returns null if no such property is serialized or deserialized.</summary>
     public static JsonPropertyInfo? FindProperty(this JsonTypeInfo type, string name) =>
-        type.Properties.FirstOrDefault(property => type.GetNameComparer().Equals(property.Name, name) && !property.IsExtensionData && (property.Get is not null || property.Set is not null));
+        type.Properties.FirstOrDefault(property => type.GetNameComparer().Equals(property.Name, name)
+            && !property.IsExtensionData && (property.Get is not null || property.Set is not null));
 
     /// <summary>Returns the comparer for the type's JSON property names. Dictionary keys are always case-sensitive.</summary>
     public static StringComparer GetNameComparer(this JsonTypeInfo? type) =>
-        type is { Kind: JsonTypeInfoKind.Object, Options.PropertyNameCaseInsensitive: true } ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
+        type is { Kind: JsonTypeInfoKind.Object, Options.PropertyNameCaseInsensitive: true }
+            ? StringComparer.OrdinalIgnoreCase
+            : StringComparer.Ordinal;
 
     /// <summary>
     /// Returns the contract of the derived type that the value's type discriminator selects. Returns <paramref name="type"/> if there is no
     /// matching discriminator.
     /// </summary>
-    public static JsonTypeInfo ResolveDerivedContract(this JsonTypeInfo type, JsonElement value) =>
-        type.PolymorphismOptions is { } polymorphicCases && value.ValueKind == JsonValueKind.Object && value.TryGetProperty(polymorphicCases.TypeDiscriminatorPropertyName, out var name)
-            ? type.Options.FindContract(polymorphicCases.DerivedTypes.FirstOrDefault(derived => FormattableString.Invariant($"{derived.TypeDiscriminator}") == name.ToString()).DerivedType) ?? type
-            : type;
+    public static JsonTypeInfo ResolveDerivedContract(this JsonTypeInfo type, JsonElement value)
+    {
+        if (type.PolymorphismOptions is not { } polymorphism || value.ValueKind != JsonValueKind.Object)
+            return type;
+        if (!value.TryGetProperty(polymorphism.TypeDiscriminatorPropertyName, out var name))
+            return type;
+        var match = polymorphism.DerivedTypes
+            .FirstOrDefault(derived => FormattableString.Invariant($"{derived.TypeDiscriminator}") == name.ToString());
+        return type.Options.FindContract(match.DerivedType) ?? type;
+    }
 
-    /// <summary>
-    /// Whether the serializer can instantiate the type and, recursively, the types of all its deserialized properties and elements.
-    /// </summary>
+    /// <summary>Whether the serializer can instantiate the type and, recursively, its deserialized properties and elements.</summary>
     public static bool IsDeserializable(this JsonTypeInfo type) => IsDeserializable(type, []);
 
     public static bool HasSameJson(this JsonTypeInfo type, object? first, object? second) =>
@@ -114,17 +133,23 @@ internal static class JsonContracts
         if (type is null || type.Kind == JsonTypeInfoKind.None || !visitedTypes.Add(type.Type))
             return true;
         if (type.PolymorphismOptions is { } polymorphicCases && type.Type.IsAbstract)
-            return polymorphicCases.DerivedTypes.All(derived => derived.TypeDiscriminator is not null && IsDeserializable(type.Options.FindContract(derived.DerivedType), visitedTypes));
+            return polymorphicCases.DerivedTypes.All(derived =>
+                derived.TypeDiscriminator is not null && IsDeserializable(type.Options.FindContract(derived.DerivedType), visitedTypes));
         if (type.HasProperties())
         {
             var boundParameterCount = type.Properties.Count(static property => property.AssociatedParameter is { IsMemberInitializer: false });
-            return (type.CreateObject is not null || (!type.Type.IsAbstract && (type.ConstructorAttributeProvider as ConstructorInfo)?.GetParameters().Length == boundParameterCount))
-                && type.Properties.All(property => property.Get is null || !type.IsDeserialized(property) || IsDeserializable(property.GetValueContract(), visitedTypes));
+            bool HasUsableConstructor() => !type.Type.IsAbstract
+                && type.ConstructorAttributeProvider is ConstructorInfo constructor && constructor.GetParameters().Length == boundParameterCount;
+            if (type.CreateObject is null && !HasUsableConstructor())
+                return false;
+            return type.Properties.Where(property => property.Get is not null && type.IsDeserialized(property))
+                .All(property => IsDeserializable(property.GetValueContract(), visitedTypes));
         }
 
         try
         {
-            _ = JsonSerializer.Deserialize(type.Kind switch { JsonTypeInfoKind.Enumerable => "[]", JsonTypeInfoKind.Dictionary => "{}", _ => "null" }, type);
+            var emptyJson = type.Kind switch { JsonTypeInfoKind.Enumerable => "[]", JsonTypeInfoKind.Dictionary => "{}", _ => "null" };
+            _ = JsonSerializer.Deserialize(emptyJson, type);
             return IsDeserializable(type.GetElementContract(), visitedTypes);
         }
         catch (NotSupportedException)

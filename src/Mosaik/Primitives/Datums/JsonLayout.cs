@@ -12,9 +12,14 @@ namespace Mosaik.Primitives;
 
 /// <summary>
 /// Builds the <see cref="Layout"/> (schema description) of a type that is serialized as JSON (docs/protocol/layouts.md#json-values).
-/// Replicas use the layout to check that they agree on the numeric values of enums, and the CLI uses it to validate writes. A layout is a
-/// list of nodes, one per type, that refer to each other by index. Node 0 lists the roles (named top-level items).
+/// A layout is a list of nodes, one per type, that refer to each other by index. Node 0 lists the roles: the named top-level items, such as
+/// a map's "key". An opaque node stands for a type that cannot be described.
 /// </summary>
+/// <remarks>
+/// A JSON value type adds one role, which holds two things. Replicas compare its list of enums, to check that they agree on the numeric
+/// values. The CLI validates writes against its full schema, which is a second layout embedded as bytes. The layout format has no fields
+/// for JSON details, so the Tag, Size and Default fields are reused.
+/// </remarks>
 internal sealed class JsonLayout
 {
     public const string RoleName = "json";
@@ -25,45 +30,38 @@ internal sealed class JsonLayout
     /// <summary>Values of <see cref="LayoutNode.Size"/> for a record, which specify how it handles unknown properties.</summary>
     public const int SkipsUnknown = 0, KeepsUnknown = 1, RejectsUnknown = 2;
 
-    /// <summary>
-    /// The <see cref="LayoutNode.Size"/> value that marks an enum as serialized by name, or a number as allowing named literals such as
-    /// NaN.
-    /// </summary>
+    /// <summary>The <see cref="LayoutNode.Size"/> of an enum that is serialized by name, or of a number that allows literals such as NaN.</summary>
     public const int UsesNames = 1;
 
     private const int MaxPaths = 4096, MaxDepth = 64, OpaqueNodeIndex = 1;
 
     private readonly List<LayoutNode> _nodes = [new(NodeKind.Roles, "", []), new(NodeKind.Opaque, "", [])];
-    private readonly Dictionary<(Type, bool), int> _nodeIndexes = [];
+    private readonly Dictionary<(Type Type, bool IsUnionCase), int> _nodeIndexes = [];
     private readonly Dictionary<int, int> _optionNodeIndexes = [];
 
     /// <summary>
-    /// Adds a role called <see cref="RoleName"/> to <paramref name="keyLayout"/>, the layout of a collection's key type. The role lists the
-    /// enums of the JSON value type. Its Default field is reused for the encoded full schema, unless the result would exceed
-    /// <paramref name="maxBytes"/>. In that schema, the Size of node 0 is reused for the JSON depth limit.
+    /// Adds the role for a JSON value type to <paramref name="keyLayout"/>, the layout of a collection's key type. If the result would exceed
+    /// <paramref name="maxBytes"/>, omits the full schema, and if necessary the whole role.
     /// </summary>
     public static Layout? Extend(Layout? keyLayout, JsonTypeInfo type, int maxBytes)
     {
         var builder = new JsonLayout();
         var root = builder.GetOrAddNode(type.Options.FindContract(type.Type));
-        var schema = new Layout([new(NodeKind.Roles, "", [new("value", root)], type.Options.MaxDepth), .. builder._nodes.Skip(1)]);
-
-        // Represent the list of enums as a union, with one case per property path and the path's hash as the tag. Every version of this
-        // library compares union cases by tag and allows new cases, which is the check that the enums need.
+        var schemaRoles = new LayoutNode(NodeKind.Roles, "", [new("value", root)], Size: type.Options.MaxDepth);
+        var schema = new Layout([schemaRoles, .. builder._nodes.Skip(1)]);
         List<LayoutNode> nodes = [.. keyLayout?.Nodes ?? [new(NodeKind.Roles, "", [])]];
-        var paths = builder.EnumeratePaths(root, "", []).Take(MaxPaths).Where(entry => builder._nodes[entry.Type] is { IsEnum: true, Size: not UsesNames }).ToArray();
-        var enums = paths.Select(static entry => entry.Type).Distinct().ToList();
-        var cases = paths.Select(entry => (Tag: XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(entry.Path)), entry.Type)).DistinctBy(static entry => entry.Tag)
-            .Select(entry => new LayoutMember(FormattableString.Invariant($"{entry.Tag:x}"), nodes.Count + enums.IndexOf(entry.Type), entry.Tag)).ToImmutableArray();
-        nodes.AddRange([.. enums.Select(index => builder._nodes[index]), new(NodeKind.Union, "enums", cases)]);
+        var enumListIndex = builder.AppendEnumList(nodes, root);
 
         // Omit the full schema if references are preserved, because it does not describe the $id and $ref properties.
         var hasReferences = type.Options.ReferenceHandler is { } handler && handler != ReferenceHandler.IgnoreCycles;
-        return BuildLayout(hasReferences ? null : schema.Encoded.ToArray()) ?? BuildLayout(null) ?? keyLayout;
+        return BuildIfValid(hasReferences ? null : schema.Encoded.ToArray()) ?? BuildIfValid(encodedSchema: null) ?? keyLayout;
 
-        Layout? BuildLayout(byte[]? encoded) =>
-            new Layout([nodes[0] with { Members = nodes[0].Members.Add(new(RoleName, nodes.Count - 1) { Default = encoded }) }, .. nodes.Skip(1)]) is var layout
-            && layout.Encoded.Length <= maxBytes && Layout.Decode(layout.Encoded.Span) is not null ? layout : null;
+        Layout? BuildIfValid(byte[]? encodedSchema)
+        {
+            var role = new LayoutMember(RoleName, enumListIndex) { Default = encodedSchema };
+            var layout = new Layout([nodes[0] with { Members = nodes[0].Members.Add(role) }, .. nodes.Skip(1)]);
+            return layout.Encoded.Length <= maxBytes && Layout.Decode(layout.Encoded.Span) is not null ? layout : null;
+        }
     }
 
     /// <summary>Extracts the full schema that <see cref="Extend"/> embedded in a layout. Returns null if there is none.</summary>
@@ -77,28 +75,57 @@ internal sealed class JsonLayout
             return null;
         var isFlags = type.Type.IsDefined(typeof(FlagsAttribute), inherit: false);
         var members = Enum.GetNames(type.Type).Zip(Enum.GetValuesAsUnderlyingType(type.Type).Cast<IConvertible>(), (name, number) =>
-            (Name: name, Tag: number is ulong unsignedValue ? unsignedValue : (ulong)number.ToInt64(null), Json: JsonSerializer.SerializeToElement(Enum.ToObject(type.Type, number), type))).ToArray();
+            (Name: name,
+             Tag: number is ulong unsignedValue ? unsignedValue : (ulong)number.ToInt64(provider: null),
+             Json: JsonSerializer.SerializeToElement(Enum.ToObject(type.Type, number), type))).ToArray();
         var usesNames = Array.Exists(members, static member => member.Json.ValueKind == JsonValueKind.String);
 
         // If several enum members have the same value, keep the one that is declared first. The others are aliases, such as Latest, whose
         // value may change between releases.
         var declared = Array.ConvertAll(type.Type.GetFields(), static constant => constant.Name);
-        members = [.. members.OrderBy(static member => member.Tag).ThenBy(member => Array.IndexOf(declared, member.Name)).DistinctBy(static member => member.Tag)];
+        var withoutAliases = members.OrderBy(static member => member.Tag).ThenBy(member => Array.IndexOf(declared, member.Name))
+            .DistinctBy(static member => member.Tag);
 
         // For a numeric flags enum, omit combined members such as All, because their values change whenever a flag is added.
-        return new(isFlags ? NodeKind.Flags : NodeKind.Enum, LayoutBuilder.GetTypeName(type.Type),
-            [.. members.Where(member => usesNames || !isFlags || BitOperations.PopCount(member.Tag) <= 1)
-                .Select(member => new LayoutMember(usesNames ? member.Json.ToString() : member.Name, LayoutMember.NoType, member.Tag))],
-            usesNames ? UsesNames : 0);
+        var cases = withoutAliases.Where(member => usesNames || !isFlags || BitOperations.PopCount(member.Tag) <= 1)
+            .Select(member => new LayoutMember(usesNames ? member.Json.ToString() : member.Name, LayoutMember.NoType, member.Tag));
+        return new(isFlags ? NodeKind.Flags : NodeKind.Enum, LayoutBuilder.GetTypeName(type.Type), [.. cases], Size: usesNames ? UsesNames : 0);
     }
 
-    private IEnumerable<(string Path, int Type)> EnumeratePaths(int type, string path, ImmutableHashSet<int> ancestors)
+    /// <summary>Appends the numeric enums below <paramref name="root"/> and a node that lists them. Returns that node's index.</summary>
+    private int AppendEnumList(List<LayoutNode> destination, int root)
     {
-        var node = _nodes[type];
-        var members = node.IsEnum || ancestors.Contains(type) || ancestors.Count > MaxDepth ? []
-            : node.Kind == NodeKind.Map ? node.Members.Skip(1) // skip dictionary keys, because enum keys are serialized by name
+        var enumPaths = EnumeratePaths(root, path: "", ancestors: []).Take(MaxPaths)
+            .Where(entry => _nodes[entry.Node] is { IsEnum: true, Size: not UsesNames }).ToArray();
+        var enums = enumPaths.Select(static entry => entry.Node).Distinct().ToList();
+        var firstEnumIndex = destination.Count;
+        destination.AddRange(enums.Select(index => _nodes[index]));
+
+        // Represent the list as a union, with one case per property path and the path's hash as the tag. Every version of this
+        // library compares union cases by tag and allows new cases, which is the check that the enums need.
+        var cases = enumPaths.Select(static entry => (Tag: XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(entry.Path)), entry.Node))
+            .DistinctBy(static entry => entry.Tag)
+            .Select(entry => new LayoutMember(FormattableString.Invariant($"{entry.Tag:x}"), firstEnumIndex + enums.IndexOf(entry.Node), entry.Tag));
+        destination.Add(new(NodeKind.Union, "enums", [.. cases]));
+        return destination.Count - 1;
+    }
+
+    /// <summary>Yields the index of a node and of every node below it, each with its property path, such as ".ORDER.STATUS".</summary>
+    private IEnumerable<(string Path, int Node)> EnumeratePaths(int index, string path, ImmutableHashSet<int> ancestors)
+    {
+        yield return (path, index);
+        var node = _nodes[index];
+        if (node.IsEnum || ancestors.Contains(index) || ancestors.Count > MaxDepth)
+            yield break;
+        var members = node.Kind == NodeKind.Map
+            ? node.Members.Skip(1) // skip dictionary keys, because enum keys are serialized by name
             : node.Members.Where(member => node.Kind != NodeKind.Record || member.Tag != ComputedTag);
-        return members.SelectMany(member => EnumeratePaths(member.Type, member.Name is "" ? path : $"{path}.{member.Name.ToUpperInvariant()}", ancestors.Add(type))).Prepend((path, type));
+        foreach (var child in members)
+        {
+            var childPath = child.Name is "" ? path : $"{path}.{child.Name.ToUpperInvariant()}";
+            foreach (var entry in EnumeratePaths(child.Type, childPath, ancestors.Add(index)))
+                yield return entry;
+        }
     }
 
     private int GetOrAddNode(JsonTypeInfo? type, bool isUnionCase = false)
@@ -126,37 +153,57 @@ internal sealed class JsonLayout
 
     private LayoutNode? Describe(JsonTypeInfo type, bool isUnionCase)
     {
-        var (name, options) = (LayoutBuilder.GetTypeName(type.Type), type.Options);
+        var name = LayoutBuilder.GetTypeName(type.Type);
         if (type.Type.IsEnum)
             return DescribeEnum(type);
         if (type.HasCustomConverter())
             return null;
-        if (type.PolymorphismOptions is { } cases && !isUnionCase)
-        {
-            // Name each derived type after its type discriminator, in JSON syntax. The base type has no discriminator and gets an empty
-            // name.
-            var namedCases = cases.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null).Select(static derived =>
-                (Name: derived.TypeDiscriminator is string text ? $"\"{text}\"" : FormattableString.Invariant($"{derived.TypeDiscriminator}"), Type: derived.DerivedType));
-            return !type.HasProperties() ? null : new(NodeKind.Union, cases.TypeDiscriminatorPropertyName,
-                [.. (type.Type.IsAbstract ? namedCases : namedCases.Append((Name: "", type.Type))).Select((derived, i) => new LayoutMember(derived.Name, GetOrAddNode(options.FindContract(derived.Type), isUnionCase: true), (ulong)i))]);
-        }
+        if (type.PolymorphismOptions is { } polymorphism && !isUnionCase)
+            return type.HasProperties() ? DescribeUnion(type, polymorphism) : null;
 
+        var allowsNamedLiterals = type.Options.NumberHandling.HasFlag(JsonNumberHandling.AllowNamedFloatingPointLiterals);
         return type.Kind switch
         {
-            JsonTypeInfoKind.None => new(NodeKind.Scalar, name, [], options.NumberHandling.HasFlag(JsonNumberHandling.AllowNamedFloatingPointLiterals) ? UsesNames : 0),
-            JsonTypeInfoKind.Object when type.HasProperties() => new(NodeKind.Record, name, [.. type.Properties.Where(static property => !property.IsExtensionData).Select(CreatePropertyMember)],
-                type.Properties.Any(static property => property.IsExtensionData) ? KeepsUnknown
-                : (type.UnmappedMemberHandling ?? options.UnmappedMemberHandling) == JsonUnmappedMemberHandling.Disallow ? RejectsUnknown : SkipsUnknown),
+            JsonTypeInfoKind.None => new(NodeKind.Scalar, name, [], Size: allowsNamedLiterals ? UsesNames : 0),
+            JsonTypeInfoKind.Object when type.HasProperties() => DescribeRecord(type, name),
             _ when !type.Type.IsAssignableTo(typeof(System.Collections.IEnumerable)) => null,
-            JsonTypeInfoKind.Dictionary => new(NodeKind.Map, "", [CreateMember("", options.FindContract(type.KeyType), isNullable: false), CreateElementMember()]),
+            JsonTypeInfoKind.Dictionary => new(NodeKind.Map, "", [CreateKeyMember(), CreateElementMember()]),
             _ => new(NodeKind.Sequence, "", [CreateElementMember()]),
         };
 
-        static bool AllowsNull(Type? declared) => declared is not { IsValueType: true } || Nullable.GetUnderlyingType(declared) is not null;
-
+        LayoutMember CreateKeyMember() => CreateMember("", type.Options.FindContract(type.KeyType), isNullable: false);
         LayoutMember CreateElementMember() => CreateMember("", type.GetElementContract(), AllowsNull(type.ElementType));
-
-        LayoutMember CreatePropertyMember(JsonPropertyInfo property) => !type.IsDeserialized(property) || (property.Get is null && property.Set is null) ? new(property.Name, OpaqueNodeIndex, ComputedTag) : CreateMember(
-            property.Name, property.GetValueContract(), AllowsNull(property.PropertyType) && property.AcceptsNull(), property.IsRequired ? RequiredTag : OptionalTag);
     }
+
+    private LayoutNode DescribeUnion(JsonTypeInfo type, JsonPolymorphismOptions polymorphism)
+    {
+        // Name each case after its type discriminator, in JSON syntax. The base type has no discriminator and gets an empty name.
+        var cases = polymorphism.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null).Select(static derived =>
+            (Name: derived.TypeDiscriminator is string text ? $"\"{text}\"" : FormattableString.Invariant($"{derived.TypeDiscriminator}"),
+             Type: derived.DerivedType));
+        if (!type.Type.IsAbstract)
+            cases = cases.Append((Name: "", type.Type));
+        var members = cases.Select((unionCase, i) =>
+            new LayoutMember(unionCase.Name, GetOrAddNode(type.Options.FindContract(unionCase.Type), isUnionCase: true), Tag: (ulong)i));
+        return new(NodeKind.Union, polymorphism.TypeDiscriminatorPropertyName, [.. members]);
+    }
+
+    private LayoutNode DescribeRecord(JsonTypeInfo type, string name)
+    {
+        var members = type.Properties.Where(static property => !property.IsExtensionData).Select(CreatePropertyMember).ToImmutableArray();
+        if (type.Properties.Any(static property => property.IsExtensionData))
+            return new(NodeKind.Record, name, members, KeepsUnknown);
+        var handling = type.UnmappedMemberHandling ?? type.Options.UnmappedMemberHandling;
+        return new(NodeKind.Record, name, members, handling == JsonUnmappedMemberHandling.Disallow ? RejectsUnknown : SkipsUnknown);
+
+        LayoutMember CreatePropertyMember(JsonPropertyInfo property)
+        {
+            if (!type.IsDeserialized(property) || (property.Get is null && property.Set is null))
+                return new(property.Name, OpaqueNodeIndex, ComputedTag);
+            var tag = property.IsRequired ? RequiredTag : OptionalTag;
+            return CreateMember(property.Name, property.GetValueContract(), AllowsNull(property.PropertyType) && property.AcceptsNull(), tag);
+        }
+    }
+
+    private static bool AllowsNull(Type? declared) => declared is not { IsValueType: true } || Nullable.GetUnderlyingType(declared) is not null;
 }

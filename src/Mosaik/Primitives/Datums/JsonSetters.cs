@@ -9,42 +9,45 @@ namespace Mosaik.Primitives;
 
 /// <summary>
 /// Makes System.Text.Json deserialize properties and fields that store a value but have no public setter. By default, the serializer writes
-/// such members but skips them when reading, which loses their values.
+/// such members but skips them when reading, which loses their values. This class adds a setter that writes to the backing field. For
+/// example, the setter for the read-only view <c>Lines => _lines.AsReadOnly()</c> adds the deserialized items to <c>_lines</c>.
 /// </summary>
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = MemberStorage.TrimmingJustification)]
 [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = MemberStorage.TrimmingJustification)]
 internal static class JsonSetters
 {
-    /// <summary>
-    /// Returns a copy of <paramref name="options"/> that also deserializes members without a public setter. The original options must be
-    /// read-only.
-    /// </summary>
+    /// <summary>Returns a copy of <paramref name="options"/> with the added setters. The original options must be read-only.</summary>
     public static JsonSerializerOptions CreateReadOptions(JsonSerializerOptions options)
     {
-        var readOptions = new JsonSerializerOptions(options) { TypeInfoResolver = options.TypeInfoResolver?.WithAddedModifier(type => AddSetters(type, options)) };
+        var resolver = options.TypeInfoResolver?.WithAddedModifier(type => AddSetters(type, options));
+        var readOptions = new JsonSerializerOptions(options) { TypeInfoResolver = resolver };
         readOptions.MakeReadOnly();
         return readOptions;
     }
 
     private static void AddSetters(JsonTypeInfo type, JsonSerializerOptions originalOptions)
     {
-        // Skip types with an OnDeserialized callback. The callback presumably rebuilds these members, so restoring them too could duplicate
-        // data.
+        // An OnDeserialized callback presumably rebuilds these members, so restoring them too could duplicate data.
         if (type.OnDeserialized is not null || type.Properties.All(type.IsDeserialized))
             return;
 
         // Track the backing fields that already have a setter, so that a field exposed by several properties is assigned only once.
-        var assignedFields = type.Properties.Where(type.IsDeserialized).Select(static property => MemberStorage.FindBackingField(property.AttributeProvider as MemberInfo)).ToHashSet();
+        var assignedFields = type.Properties.Where(type.IsDeserialized)
+            .Select(static property => MemberStorage.FindBackingField(property.AttributeProvider as MemberInfo)).ToHashSet();
         foreach (var property in type.Properties)
         {
-            if (type.IsDeserialized(property) || type.IsIgnored(property) || property.IsExtensionData
-                || property.AttributeProvider is not MemberInfo member || MemberStorage.IsFrameworkType(member.DeclaringType) || !MemberStorage.IsStored(member))
+            if (type.IsDeserialized(property) || type.IsIgnored(property) || property.IsExtensionData)
+                continue;
+            var member = property.AttributeProvider as MemberInfo;
+            if (member is null || MemberStorage.IsFrameworkType(member.DeclaringType) || !MemberStorage.IsStored(member))
                 continue;
 
             // Skip a member whose type cannot be deserialized. Trying to read it would make the whole object fail to deserialize.
             var contract = property.CustomConverter is null ? originalOptions.FindContract(property.PropertyType) : null;
             var field = MemberStorage.FindBackingField(member);
-            if (contract?.IsDeserializable() == false || (field is not null && (!assignedFields.Add(field) || IsCollectionUsedByPublicSetter(field))))
+            if (contract is not null && !contract.IsDeserializable())
+                continue;
+            if (field is not null && (!assignedFields.Add(field) || IsCollectionUsedByPublicSetter(field)))
                 continue;
             if (field is not null && CreateSetter(field, property, contract) is { } setter)
                 property.Set = setter;
@@ -52,40 +55,51 @@ internal static class JsonSetters
                 property.Set = writableProperty.SetValue;
         }
 
-        bool IsCollectionUsedByPublicSetter(FieldInfo field) => FindGenericInterface(field.FieldType, typeof(ICollection<>)) is not null && type.Properties.Any(other =>
-            other is { Set: not null, AttributeProvider: PropertyInfo { SetMethod: { IsPublic: true } setter } } && MemberStorage.ReferencesMember(setter, field));
+        // The other property's setter presumably fills the collection already.
+        bool IsCollectionUsedByPublicSetter(FieldInfo field) => FindGenericInterface(field.FieldType, typeof(ICollection<>)) is not null
+            && type.Properties.Any(other => other is { Set: not null, AttributeProvider: PropertyInfo { SetMethod: { IsPublic: true } setter } }
+                && MemberStorage.ReferencesMember(setter, field));
     }
 
+    /// <summary>Returns a setter that stores a property's value in its backing field, or null if the field cannot hold that value.</summary>
     private static Action<object, object?>? CreateSetter(FieldInfo field, JsonPropertyInfo property, JsonTypeInfo? contract)
     {
-        var (type, isAssignable) = (field.FieldType, property.PropertyType.IsAssignableTo(field.FieldType));
-
-        // An opaque type, such as BigInteger, has no deserializable properties and is always read as an empty value. That empty value must
-        // not overwrite the value that the constructor assigned.
-        var isOpaque = contract is { PolymorphismOptions: null } && contract.HasProperties() && !contract.Properties.Any(inner =>
-            contract.IsDeserialized(inner) || (!MemberStorage.IsFrameworkType(contract.Type) && MemberStorage.IsStored(inner.AttributeProvider as MemberInfo)));
-        if (contract is null || (type.IsValueType && !isOpaque) || type == typeof(string))
+        var fieldType = field.FieldType;
+        var isAssignable = property.PropertyType.IsAssignableTo(fieldType);
+        var isAlwaysReadAsEmpty = contract is not null && IsAlwaysReadAsEmpty(contract);
+        var isPlainValue = (fieldType.IsValueType && !isAlwaysReadAsEmpty) || fieldType == typeof(string);
+        if (contract is null || isPlainValue)
             return isAssignable ? field.SetValue : null;
-        var collectionInterface = FindGenericInterface(type, typeof(ICollection<>));
-        if (!isAssignable && (collectionInterface is null || collectionInterface.GenericTypeArguments[0] != FindGenericInterface(property.PropertyType, typeof(IEnumerable<>))?.GenericTypeArguments[0]))
+
+        // A value of another type can still be copied item by item, for example from IReadOnlyList<T> into List<T>.
+        var collectionInterface = FindGenericInterface(fieldType, typeof(ICollection<>));
+        if (!isAssignable && !HasSameItemType(collectionInterface, property.PropertyType))
             return null;
-        var (addMethod, isReadOnlyProperty) = (collectionInterface?.GetMethod(nameof(IList.Add)), collectionInterface?.GetProperty(nameof(IList.IsReadOnly)));
-        var siblingCollections = MemberStorage.GetMembers(field.DeclaringType).OfType<FieldInfo>().Where(other => other != field && other.FieldType.IsAssignableTo(typeof(IEnumerable))).ToArray();
+        var addMethod = collectionInterface?.GetMethod(nameof(IList.Add));
+        var isReadOnlyProperty = collectionInterface?.GetProperty(nameof(IList.IsReadOnly));
+        var siblingCollections = MemberStorage.GetMembers(field.DeclaringType).OfType<FieldInfo>()
+            .Where(other => other != field && other.FieldType.IsAssignableTo(typeof(IEnumerable))).ToArray();
         return (owner, value) =>
         {
             // Prefer the instance that the constructor created over the deserialized instance. Replacing it would lose its comparer, event
             // subscribers and reference identity, none of which are in the JSON.
             var initialValue = field.GetValue(owner);
-            if (field.IsInitOnly && value is IEnumerable items && IsEmptyAndMutable(initialValue))
-                Fill(initialValue, items);
-            else if (field.IsInitOnly && siblingCollections.Length > 0 && value is IEnumerable elements
-                && FindBackingList(initialValue) is { } list && Array.Exists(siblingCollections, other => ReferenceEquals(other.GetValue(owner), list)))
-                Refill(list, elements);
-            else if (value is null)
+            if (value is null)
                 SetNull(owner, initialValue);
-            else if (initialValue is null || !(isOpaque || IsUnchanged(owner, value)))
-                field.SetValue(owner, value is IEnumerable view && !type.IsInstanceOfType(value) ? Copy(view) ?? initialValue : value);
+            else if (field.IsInitOnly && value is IEnumerable items && IsEmptyAndMutable(initialValue))
+                Fill(initialValue, items);
+            else if (field.IsInitOnly && value is IEnumerable elements && FindListInSiblingField(owner, initialValue) is { } list)
+                Refill(list, elements);
+            else if (initialValue is null || (!isAlwaysReadAsEmpty && !IsUnchanged(owner, value)))
+                field.SetValue(owner, ConvertToFieldType(value) ?? initialValue);
         };
+
+        // After a constructor runs Lines = _lines.AsReadOnly(), the items belong in _lines. A new view would not reflect later changes.
+        IList? FindListInSiblingField(object owner, object? view)
+        {
+            var list = siblingCollections.Length > 0 ? FindBackingList(view) : null;
+            return list is not null && Array.Exists(siblingCollections, other => ReferenceEquals(other.GetValue(owner), list)) ? list : null;
+        }
 
         // A getter such as _tags.AsReadOnly() throws if its field is null. The application cannot have written that null, so treat the
         // property as absent, which keeps the rest of the value readable.
@@ -115,7 +129,8 @@ internal static class JsonSetters
             }
         }
 
-        bool IsEmptyAndMutable(object? target) => addMethod is not null && target is IEnumerable items && isReadOnlyProperty?.GetValue(target) is false && !items.Cast<object>().Any();
+        bool IsEmptyAndMutable(object? target) => addMethod is not null && target is IEnumerable items
+            && isReadOnlyProperty?.GetValue(target) is false && !items.Cast<object>().Any();
 
         object? Fill(object? target, IEnumerable items)
         {
@@ -124,24 +139,42 @@ internal static class JsonSetters
             return target;
         }
 
-        object? Copy(IEnumerable view)
+        object? ConvertToFieldType(object value)
         {
-            if (!type.IsArray || view is not ICollection items)
-                return type.GetConstructor([])?.Invoke(null) is var target && IsEmptyAndMutable(target) ? Fill(target, view) : null;
-            var array = Array.CreateInstanceFromArrayType(type, items.Count);
-            items.CopyTo(array, 0);
-            return array;
+            if (value is not IEnumerable view || fieldType.IsInstanceOfType(value))
+                return value;
+            if (fieldType.IsArray && view is ICollection items)
+            {
+                var array = Array.CreateInstanceFromArrayType(fieldType, items.Count);
+                items.CopyTo(array, 0);
+                return array;
+            }
+
+            var target = fieldType.GetConstructor([])?.Invoke(parameters: null);
+            return IsEmptyAndMutable(target) ? Fill(target, view) : null;
         }
     }
 
-    /// <summary>
-    /// Returns the mutable list behind a view that a constructor has created, as in <c>Lines = _lines.AsReadOnly()</c>. That list must be
-    /// refilled in place, because a replacement view would not reflect later changes to <c>_lines</c>.
-    /// </summary>
-    private static IList? FindBackingList(object? view) =>
-        view is IList { IsReadOnly: false, IsFixedSize: false } list ? list
-        : view is ICollection wrapper && view.GetType() is { IsGenericType: true } type && type.GetGenericTypeDefinition() == typeof(ReadOnlyCollection<>)
-            && wrapper is { SyncRoot: IList { IsReadOnly: false, IsFixedSize: false } backingList } ? backingList : null;
+    /// <summary>Whether no property of a type can be restored, as with BigInteger. Such a value must not replace the constructor's value.</summary>
+    private static bool IsAlwaysReadAsEmpty(JsonTypeInfo contract)
+    {
+        return contract.PolymorphismOptions is null && contract.HasProperties() && !contract.Properties.Any(CanRestore);
+
+        bool CanRestore(JsonPropertyInfo property) => contract.IsDeserialized(property)
+            || (!MemberStorage.IsFrameworkType(contract.Type) && MemberStorage.IsStored(property.AttributeProvider as MemberInfo));
+    }
+
+    private static bool HasSameItemType(Type? collectionInterface, Type sequenceType) => collectionInterface is not null
+        && collectionInterface.GenericTypeArguments[0] == FindGenericInterface(sequenceType, typeof(IEnumerable<>))?.GenericTypeArguments[0];
+
+    /// <summary>Returns the view itself if it is a mutable list, or the mutable list that it wraps. Otherwise returns null.</summary>
+    private static IList? FindBackingList(object? view)
+    {
+        // A ReadOnlyCollection exposes the list that it wraps as its SyncRoot.
+        var isWrapper = view?.GetType() is { IsGenericType: true } type && type.GetGenericTypeDefinition() == typeof(ReadOnlyCollection<>);
+        var candidate = isWrapper && view is ICollection wrapper ? wrapper.SyncRoot : view;
+        return candidate is IList { IsReadOnly: false, IsFixedSize: false } list ? list : null;
+    }
 
     private static void Refill(IList list, IEnumerable items)
     {

@@ -14,7 +14,8 @@ internal static class MemberStorage
 {
     public const string TrimmingJustification = "A member without metadata is not restored, and a write that would lose its value is refused.";
 
-    private const BindingFlags DeclaredInstanceMembers = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+    private const BindingFlags DeclaredInstanceMembers =
+        BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     /// <summary>Whether a type is in the System namespace or below it. The private state of such types is never accessed.</summary>
     public static bool IsFrameworkType(Type? type) => $"{type?.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
@@ -22,7 +23,8 @@ internal static class MemberStorage
     /// <summary>The instance fields and readable properties of a type, including the private ones of its base types.</summary>
     public static IEnumerable<MemberInfo> GetMembers(Type? type) => type is null ? [] :
     [
-        .. type.GetProperties(DeclaredInstanceMembers).Where(static p => p.CanRead && p.GetIndexParameters().Length == 0 && !p.PropertyType.IsByRefLike),
+        .. type.GetProperties(DeclaredInstanceMembers)
+            .Where(static p => p.CanRead && p.GetIndexParameters().Length == 0 && !p.PropertyType.IsByRefLike),
         .. type.GetFields(DeclaredInstanceMembers), .. GetMembers(type.BaseType),
     ];
 
@@ -52,17 +54,20 @@ internal static class MemberStorage
         return (accessor.GetMethodBody()?.GetILAsByteArray()).AsSpan().IndexOf(token) >= 0;
     }
 
-    public static bool IsStored(MemberInfo? member) => (member is PropertyInfo property && (property.CanWrite || IsAutoProperty(property))) || FindBackingField(member) is not null;
+    public static bool IsStored(MemberInfo? member) =>
+        (member is PropertyInfo property && (property.CanWrite || IsAutoProperty(property))) || FindBackingField(member) is not null;
 
     /// <summary>Returns the backing field of a property, or the member itself if it is a field. Returns null for a computed property.</summary>
     public static FieldInfo? FindBackingField(MemberInfo? member) => member switch
     {
-        PropertyInfo property when IsAutoProperty(property) => property.DeclaringType?.GetField($"<{property.Name}>k__BackingField", DeclaredInstanceMembers),
+        PropertyInfo property when IsAutoProperty(property) =>
+            property.DeclaringType?.GetField($"<{property.Name}>k__BackingField", DeclaredInstanceMembers),
         PropertyInfo { GetMethod: { } getter } when RuntimeFeature.IsDynamicCodeSupported => FindReturnedField(getter),
         _ => member as FieldInfo,
     };
 
-    public static bool IsAutoProperty(PropertyInfo property) => property.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true;
+    public static bool IsAutoProperty(PropertyInfo property) =>
+        property.GetMethod is { } getter && getter.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false);
 
     /// <summary>
     /// Returns the field that a getter exposes directly or through a view, as in <c>_name</c> or <c>_lines?.AsReadOnly()</c>. This inspects
@@ -73,8 +78,12 @@ internal static class MemberStorage
     {
         const byte Nop = 0x00, LoadThis = 0x02, LoadLocal = 0x06, StoreLocal = 0x0a, LoadNull = 0x14, Duplicate = 0x25, Pop = 0x26, Call = 0x28;
         const byte Return = 0x2a, Branch = 0x2b, BranchIfTrue = 0x2d, CallVirtual = 0x6f, NewObject = 0x73, LoadField = 0x7b;
+        const int BranchLength = 2, OpcodeAndTokenLength = 5;
+
+        // Accept one field load, null checks, and calls that wrap or copy the field. Any other instruction means that the value is computed.
         FieldInfo? field = null;
-        for (var code = (getter.GetMethodBody()?.GetILAsByteArray()).AsSpan(); !code.IsEmpty;)
+        var code = (getter.GetMethodBody()?.GetILAsByteArray()).AsSpan();
+        while (!code.IsEmpty)
         {
             switch (code[0])
             {
@@ -82,14 +91,14 @@ internal static class MemberStorage
                     code = code[1..];
                     break;
                 case Branch or BranchIfTrue:
-                    code = code[2..];
+                    code = code[BranchLength..];
                     break;
                 case LoadField when field is null:
                     field = ResolveOperand(code) as FieldInfo;
-                    code = code[5..];
+                    code = code[OpcodeAndTokenLength..];
                     break;
                 case Call or CallVirtual or NewObject when field is not null && IsViewFactory(ResolveOperand(code)):
-                    code = code[5..];
+                    code = code[OpcodeAndTokenLength..];
                     break;
                 default:
                     return null;
@@ -98,11 +107,12 @@ internal static class MemberStorage
 
         return field;
 
-        MemberInfo? ResolveOperand(ReadOnlySpan<byte> code) =>
-            getter.Module.ResolveMember(BinaryPrimitives.ReadInt32LittleEndian(code[1..]), getter.DeclaringType?.GenericTypeArguments, null);
+        MemberInfo? ResolveOperand(ReadOnlySpan<byte> instruction) => getter.Module.ResolveMember(
+            BinaryPrimitives.ReadInt32LittleEndian(instruction[1..]), getter.DeclaringType?.GenericTypeArguments, genericMethodArguments: null);
 
         static bool IsViewFactory(MemberInfo? method) => method is ConstructorInfo { DeclaringType: { IsGenericType: true } type }
             ? type.IsAssignableTo(typeof(IList))
-            : IsFrameworkType(method?.DeclaringType) && method?.Name is "AsReadOnly" or "AsEnumerable" or "ToList" or "ToArray" or "ToImmutableList" or "ToImmutableArray";
+            : IsFrameworkType(method?.DeclaringType)
+                && method?.Name is "AsReadOnly" or "AsEnumerable" or "ToList" or "ToArray" or "ToImmutableList" or "ToImmutableArray";
     }
 }

@@ -9,8 +9,10 @@ using Mosaik.Postcard;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Detects data loss in serialization by comparing a value with its deserialized copy (docs/guides/serialization.md#what-is-preserved). A "contract" is a
-/// type's System.Text.Json metadata. It is null for other serializers.
+/// Detects data loss in serialization by comparing a value with its deserialized copy (docs/guides/serialization.md#what-is-preserved).
+/// It walks both object graphs together, comparing scalars by value or by their JSON, collections item by item, and objects member by
+/// member. Each Compare method returns the first loss that it finds, or null. A "contract" is a type's System.Text.Json metadata, and is
+/// null for other serializers.
 /// </summary>
 internal sealed class RoundTripVerifier
 {
@@ -19,7 +21,7 @@ internal sealed class RoundTripVerifier
     private const int MaxDepthWithoutContract = 64;
 
     private static readonly ConditionalWeakTable<object, ComparedMembers> MemberCache = [];
-    private static readonly Loss ChangedValueLoss = new("", "would be read back with another value", null);
+    private static readonly Loss ChangedValueLoss = new(Path: "", "would be read back with another value", Fix: null);
 
     private HashSet<object>? _visited;
 
@@ -27,8 +29,10 @@ internal sealed class RoundTripVerifier
     /// <exception cref="InvalidDataException">The copy differs.</exception>
     public static void Verify<T>(T value, T copy, JsonTypeInfo? contract)
     {
-        if (new RoundTripVerifier().Compare(value, copy, contract, 0) is { } loss)
-            throw new InvalidDataException($"{typeof(T).Name.Split('`')[0]}{loss.Path} {loss.Effect}. {loss.Fix ?? "Use another type, or add a converter for it"}.");
+        if (new RoundTripVerifier().Compare(value, copy, contract, depth: 0) is not { } loss)
+            return;
+        var fix = loss.Fix ?? "Use another type, or add a converter for it";
+        throw new InvalidDataException($"{typeof(T).Name.Split('`')[0]}{loss.Path} {loss.Effect}. {fix}.");
     }
 
     /// <summary>
@@ -39,7 +43,9 @@ internal sealed class RoundTripVerifier
     /// <exception cref="InvalidDataException">The copy differs.</exception>
     public static void Verify<T>(T value, T copy, ReadOnlySpan<byte> bytes, Func<T, byte[]> encode)
     {
-        if ((copy is not (null or IEnumerable) && value?.GetType().IsSubclassOf(copy.GetType()) == true) || (!MatchesEncoding(copy, bytes, encode) && MatchesEncoding(value, bytes, encode)))
+        var hasLostDerivedType = copy is not (null or IEnumerable) && value is not null && value.GetType().IsSubclassOf(copy.GetType());
+        // Different bytes count only if the serializer is deterministic, which encoding the original again shows.
+        if (hasLostDerivedType || (!MatchesEncoding(copy, bytes, encode) && MatchesEncoding(value, bytes, encode)))
             Verify(value, copy, contract: null);
     }
 
@@ -56,14 +62,19 @@ internal sealed class RoundTripVerifier
     }
 
     /// <summary>Compares lists of the most common scalars without boxing them.</summary>
-    private static bool AreEqualLists<T>(object value, object copy) => value is IList<T> items && copy is IList<T> copies && items.SequenceEqual(copies);
+    private static bool AreEqualLists<T>(object value, object copy) =>
+        value is IList<T> items && copy is IList<T> copies && items.SequenceEqual(copies);
 
     private static Loss? CompareJson(object value, object copy, JsonTypeInfo contract)
     {
-        if (value.Equals(copy) || (contract.Type == typeof(object) && copy is JsonElement or JsonNode) || AreEqualLists<byte>(value, copy))
+        var isReadAsUntypedJson = contract.Type == typeof(object) && copy is JsonElement or JsonNode;
+        if (value.Equals(copy) || isReadAsUntypedJson || AreEqualLists<byte>(value, copy))
             return null;
+
+        // Different strings have the same JSON if the serializer has replaced invalid UTF-16.
+        const string SurrogateFix = "The text has a lone surrogate. Do not cut text inside a character";
         if (value is string)
-            return contract.HasSameJson(value, copy) ? ChangedValueLoss with { Fix = "The text has a lone surrogate. Do not cut text inside a character" } : ChangedValueLoss;
+            return contract.HasSameJson(value, copy) ? ChangedValueLoss with { Fix = SurrogateFix } : ChangedValueLoss;
 
         // Compare the JSON, because a converter may round values. Accept a difference if the converter's output is not deterministic.
         return contract.HasSameJson(value, copy) || !contract.HasSameJson(value, value) ? null : ChangedValueLoss;
@@ -71,35 +82,78 @@ internal sealed class RoundTripVerifier
 
     private Loss? Compare(object? value, object? copy, JsonTypeInfo? contract, int depth)
     {
-        if (ReferenceEquals(value, copy) || (value is IConvertible && value.Equals(copy)) || (contract is null && depth > MaxDepthWithoutContract))
+        if (ReferenceEquals(value, copy) || (value is IConvertible && value.Equals(copy)))
+            return null;
+        if (contract is null && depth > MaxDepthWithoutContract)
             return null;
 
         // Do not check types with a custom converter, which may trim or normalize values on purpose.
         if (contract is { Kind: JsonTypeInfoKind.None } && contract.HasCustomConverter())
             return null;
         if (value is null || copy is null)
-        {
-            var isNullExpected = contract is { Kind: JsonTypeInfoKind.None, Type.IsValueType: false } ? contract.HasSameJson(value, copy)
-                : value is JsonElement { ValueKind: JsonValueKind.Null } || (value is not null && contract?.Options.ReferenceHandler == ReferenceHandler.IgnoreCycles && _visited?.Contains(value) == true);
-            return isNullExpected ? null : ChangedValueLoss;
-        }
-
-        if (contract is not null && !contract.HasProperties() && (contract.Kind == JsonTypeInfoKind.None || value is not IEnumerable))
+            return IsNullExpected(value, copy, contract) ? null : ChangedValueLoss;
+        if (contract is not null && IsJsonScalar(value, contract))
             return CompareJson(value, copy, contract);
-        if (contract is not { Options.ReferenceHandler: null } && value is not (string or ValueType) && !(_visited ??= new(ReferenceEqualityComparer.Instance)).Add(value))
+        if (!TryVisit(value, contract))
             return null;
-        var type = copy.GetType();
-        if (value is IEnumerable items and not string && copy is IEnumerable copies && contract?.HasProperties() != true)
-            return CompareItems(items, copies, contract, depth) ?? (value.GetType() == type ? Compare(value, copy, GetComparedMembers(type, null).StoredMembers, depth) : null);
-        if (value.GetType() != type && !(type.IsInstanceOfType(value) && (value.GetType().Assembly.IsDynamic || MemberStorage.IsFrameworkType(value.GetType()) // proxies and framework subclasses add no data
-            || contract?.PolymorphismOptions?.UnknownDerivedTypeHandling > JsonUnknownDerivedTypeHandling.FailSerialization)))
+
+        var copyType = copy.GetType();
+        var isJsonObject = contract is not null && contract.HasProperties();
+        if (!isJsonObject && value is IEnumerable items and not string && copy is IEnumerable copies)
         {
-            var name = value.GetType().GetDisplayName();
-            return contract is null && !type.IsInstanceOfType(value) ? null : new Loss("", $"is of type {name}, but would be read back as {type.GetDisplayName()}",
-                contract is null ? "Declare the derived type to the serializer" : $"Add [JsonDerivedType(typeof({name}), \"{name}\")] to {contract.Type.GetDisplayName()}");
+            var itemLoss = CompareItems(items, copies, contract, depth);
+            if (itemLoss is not null || value.GetType() != copyType)
+                return itemLoss;
+            // An application's collection class may have members besides its items.
+            return CompareMembers(value, copy, GetComparedMembers(copyType, contract: null).StoredMembers, depth);
         }
 
-        return CompareObjects(value, copy, contract is null || contract.Type == type ? contract : contract.Options.FindContract(type), depth);
+        if (value.GetType() != copyType && !MayBeReadAsBaseType(value, copyType, contract))
+            return DescribeTypeChange(value, copyType, contract);
+        var copyContract = contract is null || contract.Type == copyType ? contract : contract.Options.FindContract(copyType);
+        return CompareObjects(value, copy, copyContract, depth);
+    }
+
+    /// <summary>Whether it is harmless that exactly one of the two objects is null.</summary>
+    private bool IsNullExpected(object? value, object? copy, JsonTypeInfo? contract)
+    {
+        if (contract is { Kind: JsonTypeInfoKind.None, Type.IsValueType: false })
+            return contract.HasSameJson(value, copy);
+        if (value is JsonElement { ValueKind: JsonValueKind.Null })
+            return true;
+        var writesCyclesAsNull = contract?.Options.ReferenceHandler == ReferenceHandler.IgnoreCycles;
+        return writesCyclesAsNull && value is not null && _visited is not null && _visited.Contains(value);
+    }
+
+    private static bool IsJsonScalar(object value, JsonTypeInfo contract) =>
+        !contract.HasProperties() && (contract.Kind == JsonTypeInfoKind.None || value is not IEnumerable);
+
+    /// <summary>Breaks cycles by returning false for an object that was already visited. JSON without a reference handler has no cycles.</summary>
+    private bool TryVisit(object value, JsonTypeInfo? contract)
+    {
+        if (contract is { Options.ReferenceHandler: null } || value is string or ValueType)
+            return true;
+        _visited ??= new(ReferenceEqualityComparer.Instance);
+        return _visited.Add(value);
+    }
+
+    /// <summary>Proxies and framework subclasses add no data. The application can also configure a fallback to the base type.</summary>
+    private static bool MayBeReadAsBaseType(object value, Type copyType, JsonTypeInfo? contract)
+    {
+        var hasFallback = contract?.PolymorphismOptions is { UnknownDerivedTypeHandling: > JsonUnknownDerivedTypeHandling.FailSerialization };
+        return copyType.IsInstanceOfType(value)
+            && (value.GetType().Assembly.IsDynamic || MemberStorage.IsFrameworkType(value.GetType()) || hasFallback);
+    }
+
+    private static Loss? DescribeTypeChange(object value, Type copyType, JsonTypeInfo? contract)
+    {
+        if (contract is null && !copyType.IsInstanceOfType(value))
+            return null; // for other serializers, only a change to a base type counts as a loss
+        var name = value.GetType().GetDisplayName();
+        var fix = contract is null
+            ? "Declare the derived type to the serializer"
+            : $"Add [JsonDerivedType(typeof({name}), \"{name}\")] to {contract.Type.GetDisplayName()}";
+        return new Loss(Path: "", $"is of type {name}, but would be read back as {copyType.GetDisplayName()}", fix);
     }
 
     private static ComparedMembers GetComparedMembers(Type type, JsonTypeInfo? contract) =>
@@ -108,27 +162,39 @@ internal sealed class RoundTripVerifier
     private Loss? CompareObjects(object value, object copy, JsonTypeInfo? contract, int depth)
     {
         var members = GetComparedMembers(copy.GetType(), contract);
+        // An opaque type, such as BigInteger, is compared as a unit. It may lack value equality, so unless it is formattable, compare its text too.
         if (members.IsOpaque && !value.Equals(copy) && (value is IFormattable || value.ToString() != copy.ToString()))
-            return contract is null ? ChangedValueLoss : ChangedValueLoss with { Fix = $"Add a JsonConverter for {contract.Type.GetDisplayName()}, or use another type" };
-        if (value is ValueType && contract is { Properties.Count: 0 } && members.PrivateFields.Length == 0 && !value.Equals(copy))
+        {
+            return contract is null
+                ? ChangedValueLoss
+                : ChangedValueLoss with { Fix = $"Add a JsonConverter for {contract.Type.GetDisplayName()}, or use another type" };
+        }
+
+        var isStructWrittenAsEmpty = value is ValueType && contract is { Properties.Count: 0 };
+        if (isStructWrittenAsEmpty && members.PrivateFields.Length == 0 && !value.Equals(copy))
             return ChangedValueLoss with { Fix = "Set IncludeFields in the JSON options, or use a type with public properties" };
-        if (Compare(value, copy, members.StoredMembers, depth) is { } loss)
+        if (CompareMembers(value, copy, members.StoredMembers, depth) is { } loss)
             return loss;
-        // A private field may be a cache, so its difference alone proves no loss. A computed property must differ too.
-        if (Compare(value, copy, members.ComputedProperties, depth) is { } computedLoss && (members.PrivateFields.Length == 0 || Compare(value, copy, members.PrivateFields, depth) is not null))
+
+        // A private field may be a cache, so its difference counts only if a computed property differs too, or the type stores nothing else.
+        if (CompareMembers(value, copy, members.ComputedProperties, depth) is { } computedLoss
+            && (members.PrivateFields.Length == 0 || CompareMembers(value, copy, members.PrivateFields, depth) is not null))
             return computedLoss;
-        return members.StoredMembers.Length == 0 ? Compare(value, copy, members.PrivateFields, depth) : null;
+        return members.StoredMembers.Length == 0 ? CompareMembers(value, copy, members.PrivateFields, depth) : null;
     }
 
-    private Loss? Compare(object value, object copy, ComparedMembers.Member[] members, int depth)
+    private Loss? CompareMembers(object value, object copy, ComparedMembers.Member[] members, int depth)
     {
         foreach (var member in members)
         {
-            // Ignore a difference if the getter is not deterministic, for example because it reads the clock. A second call on the original
-            // detects that.
             var original = member.Getter(value);
-            if (member.ShouldSerialize?.Invoke(value, original) != false && Compare(original, member.Getter(copy), member.Contract, depth + 1) is { } loss
-                && new RoundTripVerifier().Compare(original, member.Getter(value), member.Contract, depth + 1) is null)
+            var isOmitted = member.ShouldSerialize is { } shouldSerialize && !shouldSerialize(value, original);
+            if (isOmitted || Compare(original, member.Getter(copy), member.Contract, depth + 1) is not { } loss)
+                continue;
+
+            // Ignore the difference if a second call on the original differs too, for example because the getter reads the clock.
+            var isDeterministic = new RoundTripVerifier().Compare(original, member.Getter(value), member.Contract, depth + 1) is null;
+            if (isDeterministic)
                 return new Loss($".{member.Name}{loss.Path}", loss.Effect, loss.Fix ?? member.Fix);
         }
 
@@ -137,15 +203,20 @@ internal sealed class RoundTripVerifier
 
     private Loss? CompareItems(IEnumerable value, IEnumerable copy, JsonTypeInfo? contract, int depth)
     {
-        // Skip lazy sequences such as LINQ queries. Enumerating them again would repeat their side effects and may yield different
-        // elements.
+        // Skip lazy sequences such as LINQ queries. Enumerating them again would repeat side effects and may yield different elements.
         if (value is IEnumerator or IQueryable)
             return null;
-        if (AreEqualLists<int>(value, copy) || AreEqualLists<long>(value, copy) || AreEqualLists<float>(value, copy) || AreEqualLists<double>(value, copy) || AreEqualLists<string>(value, copy))
+        if (AreEqualLists<int>(value, copy) || AreEqualLists<long>(value, copy) || AreEqualLists<float>(value, copy)
+            || AreEqualLists<double>(value, copy) || AreEqualLists<string>(value, copy))
             return null;
         var elementContract = contract?.GetElementContract();
-        if (value is IDictionary entries && copy is IDictionary copiedEntries && entries.Count == copiedEntries.Count && entries.Keys.Cast<object>().All(copiedEntries.Contains))
-            return CompareInOrder(entries.Keys.Cast<object>().Select(key => entries[key]), entries.Keys.Cast<object>().Select(key => copiedEntries[key]));
+        if (value is IDictionary entries && copy is IDictionary copiedEntries && entries.Count == copiedEntries.Count)
+        {
+            var keys = entries.Keys.Cast<object>();
+            if (keys.All(copiedEntries.Contains))
+                return CompareInOrder(keys.Select(key => entries[key]), keys.Select(key => copiedEntries[key]));
+        }
+
         if (contract?.Kind == JsonTypeInfoKind.Dictionary)
             return CompareJson(value, copy, contract);
         var (items, copies) = (value.Cast<object?>(), copy.Cast<object?>());
@@ -153,11 +224,14 @@ internal sealed class RoundTripVerifier
             return null;
         if (copy.GetType().Name.Contains("Stack", StringComparison.Ordinal))
             return loss with { Fix = "A stack is read in reverse order. Use a list" };
-        if ((copy is IList && !copy.GetType().Name.Contains("Set", StringComparison.Ordinal)) || items.Count() != copies.Count())
+        var isOrdered = copy is IList && !copy.GetType().Name.Contains("Set", StringComparison.Ordinal);
+        if (isOrdered || items.Count() != copies.Count())
             return loss;
 
         // A deserialized set may enumerate its elements in a different order, so sort both sides by their JSON before comparing.
-        return elementContract is null ? null : CompareInOrder(items.OrderBy(ToJson, StringComparer.Ordinal), copies.OrderBy(ToJson, StringComparer.Ordinal));
+        if (elementContract is null)
+            return null;
+        return CompareInOrder(items.OrderBy(ToJson, StringComparer.Ordinal), copies.OrderBy(ToJson, StringComparer.Ordinal));
 
         string ToJson(object? item) => item is null ? "" : JsonSerializer.Serialize(item, elementContract);
 

@@ -79,7 +79,8 @@ public static class WireNames
     // If several .NET types have the same wire name, error messages show the type that is listed here.
     private static readonly HashSet<Type> PreferredForDisplay =
     [
-        typeof(UniqueId), typeof(List<>), typeof(Optional<>), typeof(Dictionary<,>), typeof(HashSet<>), typeof(SortedDictionary<,>), typeof(SortedSet<>),
+        typeof(UniqueId), typeof(List<>), typeof(Optional<>), typeof(Dictionary<,>), typeof(HashSet<>),
+        typeof(SortedDictionary<,>), typeof(SortedSet<>),
     ];
 
     // The Rust equivalents of these types are used only as aliases, so that streams can be discovered under either name. The types' wire
@@ -127,7 +128,8 @@ public static class WireNames
     /// Returns a type's wire name. If the name of the type or of any type argument is derived from a CLR name, adds that type to
     /// <paramref name="clrNamedTypes"/>.
     /// </summary>
-    internal static string BuildName(Type type, ICollection<Type>? clrNamedTypes) => BuildName(type, new WireNamingOptions(clrNamedTypes, UsesRustAliases: false));
+    internal static string BuildName(Type type, ICollection<Type>? clrNamedTypes) =>
+        BuildName(type, new WireNamingOptions(clrNamedTypes, UsesRustAliases: false));
 
     /// <summary>Returns the type's Rust name if it differs from the wire name, and otherwise null.</summary>
     internal static string? GetRustName(Type type)
@@ -167,10 +169,10 @@ public static class WireNames
             return FormatGeneric(explicitName.Name, arguments, naming);
         if (SimpleTypeNames.TryGetValue(type, out var simpleName) || (naming.UsesRustAliases && RustSimpleAliases.TryGetValue(type, out simpleName)))
             return simpleName;
-        if (definition is not null
-            && (GenericTypeNames.TryGetValue(definition, out var genericName)
-                || (naming.UsesRustAliases && RustGenericAliases.TryGetValue(definition, out genericName))))
+        if (definition is not null && GenericTypeNames.TryGetValue(definition, out var genericName))
             return FormatGeneric(genericName, arguments, naming);
+        if (definition is not null && naming.UsesRustAliases && RustGenericAliases.TryGetValue(definition, out var genericAlias))
+            return FormatGeneric(genericAlias, arguments, naming);
         if (type.IsSZArray)
             return FormatGeneric("alloc::vec::Vec", [type.GetElementType()!], naming); // an array has an element type
         if (type.IsArray)

@@ -84,7 +84,7 @@ public static class SettingText
     /// <summary>Makes a user's text safe for a log or an error message: escapes invisible and control characters, and truncates it.</summary>
     /// <param name="text">The text.</param>
     /// <returns>The text to show.</returns>
-    public static string Visible(string text) => EscapeAndTruncate(text, 0);
+    public static string Visible(string text) => EscapeAndTruncate(text, minLengthBeforeTruncation: 0);
 
     /// <summary>Like <see cref="Visible"/>, but shows at least <paramref name="minLengthBeforeTruncation"/> characters before it truncates the text.</summary>
     internal static string EscapeAndTruncate(string text, int minLengthBeforeTruncation)
@@ -131,6 +131,7 @@ public static class SettingText
                 return null;
         }
 
-        return digitCount is >= MinKeyLikeDigits and <= MaxKeyLikeDigits && !(hasOnlyDigits && digitCount == 2 * UniqueId.Length) ? digitCount : null;
+        var isValidKey = hasOnlyDigits && digitCount == 2 * UniqueId.Length;
+        return !isValidKey && digitCount is >= MinKeyLikeDigits and <= MaxKeyLikeDigits ? digitCount : null;
     }
 }

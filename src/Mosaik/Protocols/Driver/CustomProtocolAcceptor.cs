@@ -10,7 +10,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Protocols.Driver;
 
 /// <summary>
-/// Serves one custom protocol: authorizes peers, passes their links to the application's handler, and drains the links on shutdown.
+/// Serves one application-defined protocol. For each inbound connection, it authorizes the peer, waits for the first message, and passes the
+/// link (the connection's message channel) to the application's handler. On shutdown it drains the links: each link closes at its handler's
+/// next receive, so that a request in progress is still answered.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and handlers may use its token after shutdown.")]
 internal sealed class CustomProtocolAcceptor(
@@ -145,7 +147,8 @@ internal sealed class CustomProtocolAcceptor(
                 await link.Receiver.WaitForBytesAsync(termination).ConfigureAwait(false);
             }
 
-            (var applicationLink, link) = (new SynchronizedLink(subsystem, link, protocol.MaxInboundPayload, drainTimeout), null);
+            var applicationLink = new SynchronizedLink(subsystem, link, protocol.MaxInboundPayload, drainTimeout);
+            link = null; // applicationLink owns the link now
             return applicationLink;
         }
         catch (LinkException e)

@@ -26,7 +26,7 @@ internal sealed class LinkAuthorizer(
     /// <exception cref="MosaikException">The peer is not in the catalog and could not be verified as a node of this network.</exception>
     public async ValueTask<LinkAuthorization> AuthorizeAsync(EndpointAddress peer, CancellationToken cancellationToken)
     {
-        var catalogResult = subsystem.Discovery.Catalog.GetKnown(peer.Id) is { } catalogEntry ? Evaluate(catalogEntry.Entry) : (LinkAuthorization?)null;
+        LinkAuthorization? catalogResult = subsystem.Discovery.Catalog.GetKnown(peer.Id) is { } known ? Evaluate(known.Entry) : null;
         if (catalogResult is { RejectionReason: null } allowedResult)
             return allowedResult;
         try
@@ -69,7 +69,8 @@ internal sealed class LinkAuthorizer(
                     break;
                 }
 
-                await signal.WaitAsync(authorization.ValidUntil.Remaining(subsystem.Time.GetUtcNow()) ?? Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+                var timeUntilExpiry = authorization.ValidUntil.Remaining(subsystem.Time.GetUtcNow());
+                await signal.WaitAsync(timeUntilExpiry ?? Timeout.InfiniteTimeSpan).ConfigureAwait(false);
             }
         }
 
@@ -95,13 +96,15 @@ internal sealed class LinkAuthorizer(
     private LinkAuthorization Evaluate(PeerEntry entry)
     {
         var peer = new PeerInfo(entry, subsystem.Discovery.PreviewSmoothedRtt(entry.Id, sample: null));
-        var (now, validUntil) = (subsystem.Time.GetUtcNow(), Expiration.Never);
-        string? rejectionReason;
+        var now = subsystem.Time.GetUtcNow();
+        var validUntil = Expiration.Never;
+        string? rejectionReason = null;
         try
         {
-            rejectionReason = rule?.Invoke(peer) == false ? "the access rule rejected the peer"
-                : entry.ValidateTickets(_ticketValidators, now, out validUntil) ? null
-                : entry.ExplainTickets(_ticketValidators, now) ?? "a required ticket was invalid when it was checked";
+            if (rule is not null && !rule(peer))
+                rejectionReason = "the access rule rejected the peer";
+            else if (!entry.ValidateTickets(_ticketValidators, now, out validUntil))
+                rejectionReason = entry.ExplainTickets(_ticketValidators, now) ?? "a required ticket was invalid when it was checked";
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

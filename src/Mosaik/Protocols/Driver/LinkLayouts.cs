@@ -49,20 +49,24 @@ internal sealed class LinkLayouts
     }
 
     // A missing or oversized layout is sent as zero bytes, and neither side checks that direction.
-    private static ReadOnlySpan<byte> GetEncodedBytes(Layout? layout) => layout is { Encoded.Length: <= LayoutCodec.MaxBytes } ? layout.Encoded.Span : [];
+    private static ReadOnlySpan<byte> GetEncodedBytes(Layout? layout) =>
+        layout is { Encoded.Length: <= LayoutCodec.MaxBytes } ? layout.Encoded.Span : [];
 
     private string? FindConflict(ReadOnlySpan<byte> frame, Link link)
     {
         var reader = new PostcardReader(frame);
         if (!reader.TryReadBytes(out var sendLayout) || !reader.TryReadBytes(out var receiveLayout))
             throw link.Receiver.AbortUndecodable(new("The layouts of the message types are malformed.", reader.Position));
-        return FindConflict(Layout.Decode(sendLayout), Layout.Decode(receiveLayout));
-    }
+        var peerSendLayout = Layout.Decode(sendLayout);
+        var peerReceiveLayout = Layout.Decode(receiveLayout);
+        if (peerSendLayout is not null && WasSent(_receiveLayout) && _receiveLayout?.FindConflict(peerSendLayout) is { } incomingConflict)
+            return incomingConflict;
+        if (_sendLayout is not null && WasSent(_sendLayout) && peerReceiveLayout?.FindConflict(_sendLayout) is { } outgoingConflict)
+            return $"As seen by the peer: {outgoingConflict}";
+        return null;
 
-    private string? FindConflict(Layout? peerSendLayout, Layout? peerReceiveLayout) =>
-        peerSendLayout is not null && !GetEncodedBytes(_receiveLayout).IsEmpty && _receiveLayout?.FindConflict(peerSendLayout) is { } incomingConflict ? incomingConflict
-        : _sendLayout is not null && !GetEncodedBytes(_sendLayout).IsEmpty && peerReceiveLayout?.FindConflict(_sendLayout) is { } outgoingConflict ? $"As seen by the peer: {outgoingConflict}"
-        : null;
+        static bool WasSent(Layout? layout) => !GetEncodedBytes(layout).IsEmpty;
+    }
 
     private byte[] Encode()
     {

@@ -8,7 +8,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Protocols.Driver;
 
-/// <summary>The subsystem for custom protocols. It owns the node's listeners and outbound links, and closes them when the node leaves.</summary>
+/// <summary>
+/// Runs the application's custom protocols. It owns one acceptor per listener and the outbound links (point-to-point message connections),
+/// and closes them when the node leaves.
+/// </summary>
 internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discovery, ILogger logger) : ISubsystem
 {
     /// <summary>The limit on listeners, whose names must all fit in one TLS ALPN list.</summary>
@@ -69,7 +72,8 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
 
     /// <summary>Opens a link to a peer, provided that the peer is authorized.</summary>
     public async ValueTask<SynchronizedLink> DialAsync(
-        WireProtocol protocol, LinkLayouts? layouts, EndpointAddress peer, LinkAuthorizer authorizer, TimeSpan drainTimeout, CancellationToken cancellationToken)
+        WireProtocol protocol, LinkLayouts? layouts, EndpointAddress peer, LinkAuthorizer authorizer, TimeSpan drainTimeout,
+        CancellationToken cancellationToken)
     {
         if (Volatile.Read(ref _isLeaving))
             throw new NetworkClosedException(node.Failure);
@@ -82,7 +86,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id,
                 $"Did not connect to {peer.Id:N}, because the dial options reject it: {rejectionReason}.");
         var rawLink = await OpenAsync(protocol, layouts, peer, cancellationToken).ConfigureAwait(false);
-        if (rawLink.Alpn == layouts?.Alpn)
+        if (rawLink.Alpn == layouts?.Alpn) // the peer chose the protocol variant that starts with a layout exchange
             await VerifyLayoutsAsync(rawLink, protocol, layouts, cancellationToken).ConfigureAwait(false);
         var link = new SynchronizedLink(this, rawLink, protocol.MaxInboundPayload, drainTimeout);
         lock (_lock)
@@ -158,9 +162,11 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             // Wait for the peer to close the link, so that it receives this node's layouts and can log the conflict too.
             await ((Task)link.Connection.WaitClosedAsync(deadline.Token).AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw new LinkException(
-                LinkPhase.Open, LinkErrorKind.Decode, link.RemoteId, $"{link.RemoteId:N} serves {protocol.Alpn} with incompatible message types. {conflict}");
+                LinkPhase.Open, LinkErrorKind.Decode, link.RemoteId,
+                $"{link.RemoteId:N} serves {protocol.Alpn} with incompatible message types. {conflict}");
         }
-        catch (LinkException e) when (e.Kind == LinkErrorKind.Io && link.Connection.CloseInfo is { IsRemote: true, Kind: TransportCloseKind.Application })
+        catch (LinkException e) when (
+            e.Kind == LinkErrorKind.Io && link.Connection.CloseInfo is { IsRemote: true, Kind: TransportCloseKind.Application })
         {
             // The peer has rejected this node. The first operation on the closed link reports the rejection, just as it would without a
             // layout exchange.

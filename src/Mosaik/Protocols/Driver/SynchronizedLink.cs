@@ -126,7 +126,8 @@ internal sealed class SynchronizedLink : IAsyncDisposable
         if (Connection.CloseInfo is not null)
             return false;
         _isClosing = true;
-        var (holdsLock, isAcknowledged) = (false, false);
+        var holdsLock = false;
+        var isAcknowledged = false;
         using var deadline = new Deadline(_subsystem.Time, _drainTimeout, "Closing", Connection.RemoteId);
         try
         {
@@ -158,7 +159,8 @@ internal sealed class SynchronizedLink : IAsyncDisposable
         {
             if (_isDisposed)
                 return;
-            (_isDisposed, isDraining) = (true, _isDraining);
+            _isDisposed = true;
+            isDraining = _isDraining;
         }
 
         await CloseAsync(isDraining ? CloseCode.GracefulShutdown : CloseCode.Success, "").ConfigureAwait(false);
@@ -170,7 +172,7 @@ internal sealed class SynchronizedLink : IAsyncDisposable
     {
         lock (_lock)
         {
-            if (_referenceCount > 0)
+            if (_referenceCount > 0) // otherwise, the link's buffers have been released
             {
                 if (phase == LinkPhase.Receive && _isReceiving)
                     throw new InvalidOperationException(

@@ -8,7 +8,8 @@ namespace Mosaik.Services.Driver;
 
 /// <summary>
 /// Tracks the services that are open on a node. A <i>service</i> is a named instance of a replicated data type, such as one map or one work
-/// queue. Each caller that opens a service gets a handle, and releasing the last handle closes the service. This class is thread-safe.
+/// queue, and runs in its own Raft group. Each caller that opens a service gets a handle, and releasing the last handle closes the service.
+/// This class is thread-safe.
 /// </summary>
 internal sealed class ServiceRegistry(NetworkGroups groups)
 {
@@ -43,17 +44,24 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         var storesApplicationValues = typeArgumentWireNames.Length > 0;
         var mayShareNameWithPeers = options.Secret is null;
         if (storesApplicationValues)
-            groupOptions = groupOptions with { Label = dataType.FormatLabel(storeId, typeArgumentWireNames), Collection = (storeId.Name, IsReported: mayShareNameWithPeers) };
+        {
+            var label = dataType.FormatLabel(storeId, typeArgumentWireNames);
+            groupOptions = groupOptions with { Label = label, Collection = (storeId.Name, IsReported: mayShareNameWithPeers) };
+        }
+
         var id = GroupIdentity.WithSafety(dataType.ComputeBaseId(storeId, typeArgumentWireNames, groupOptions), groupOptions.Safety);
         lock (_lock)
         {
-            if (_openInstances.TryGetValue(id, out var instance) && Array.Exists(groups.Drivers, driver => driver.Options.OwningService == instance))
+            if (_openInstances.TryGetValue(id, out var instance) && IsGroupRunning(instance))
             {
                 if (instance.HandleCount == 0)
-                    throw new InvalidOperationException($"\"{storeId:N}\" is still closing on this node. Await its DisposeAsync before you open it again.");
+                    throw new InvalidOperationException(
+                        $"\"{storeId:N}\" is still closing on this node. Await its DisposeAsync before you open it again.");
+                var openTypes = instance.Definition.TypeArguments;
                 OptionCheck.Require(
-                    instance.Definition.TypeArguments.SequenceEqual(typeArguments), FormatTypeNames(typeArguments),
-                    $"cannot be used for \"{storeId:N}\", which is already open on this node with {FormatTypeNames(instance.Definition.TypeArguments)}. Use the same types, or another name");
+                    openTypes.SequenceEqual(typeArguments), FormatTypeNames(typeArguments),
+                    $"cannot be used for \"{storeId:N}\", which is already open on this node with {FormatTypeNames(openTypes)}. "
+                    + "Use the same types, or another name");
                 onAlreadyOpen?.Invoke((T)instance);
             }
             else
@@ -65,6 +73,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
             return (T)instance;
         }
 
+        bool IsGroupRunning(ServiceInstance service) => Array.Exists(groups.Drivers, driver => driver.Options.OwningService == service);
         static string FormatTypeNames(Type[] types) => string.Join(", ", types.Select(static type => type.GetDisplayName()));
     }
 

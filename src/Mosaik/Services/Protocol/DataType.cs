@@ -5,11 +5,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Services.Protocol;
 
-/// <summary>Describes a replicated data type to the node and the CLI (docs/internals/architecture.md#adding-a-data-type).</summary>
+/// <summary>
+/// Describes a replicated data type, such as a map or a lock, to the node and the CLI (docs/internals/architecture.md#adding-a-data-type).
+/// Each instance is named by a <see cref="StoreId"/> and runs in its own Raft group. This record derives that group's id and options.
+/// </summary>
 /// <param name="Name">The type's name, as used in peer announcements, data directories and metrics.</param>
-/// <param name="Roles">
-/// A label for each type argument, such as "key" and "value". The labels appear in serialization schemas and exports.
-/// </param>
+/// <param name="Roles">A label for each type argument, such as "key" and "value", for serialization schemas and exports.</param>
 internal record DataType(string Name, params string[] Roles)
 {
     /// <summary>The name of the public class, for status reports.</summary>
@@ -30,28 +31,29 @@ internal record DataType(string Name, params string[] Roles)
     public SnapshotSync Sync { get; init; } = new(typeof(Unit)) { MachineName = Name };
 
     /// <summary>Returns a fingerprint on which all members must agree. <paramref name="types"/> are the type arguments' wire names.</summary>
-    public virtual UniqueId ComputeSignature(StoreId store, string[] types) => types.Aggregate(UniqueId.From(Name), static (id, type) => id.Derive(type));
+    public virtual UniqueId ComputeSignature(StoreId store, string[] types) =>
+        types.Aggregate(UniqueId.From(Name), static (id, type) => id.Derive(type));
 
     public virtual UniqueId ComputeSyncSignature(string[] types) => Sync.Signature;
 
     /// <summary>Returns a description of an instance. The CLI parses the description to find the type arguments.</summary>
     public virtual string FormatLabel(StoreId store, string[] types) => $"{Name} of {string.Join(", ", types)}";
 
-    /// <summary>
-    /// Creates an empty replica into which the CLI can replay a data directory. Returns null if the type does not support this.
-    /// </summary>
+    /// <summary>Creates an empty replica into which the CLI can replay a data directory, or returns null if that is unsupported.</summary>
     public virtual OfflineReplica? CreateOfflineReplica() => null;
 
     /// <summary>Returns an instance's base id. The group id is derived from the base id and the safety mode.</summary>
     public GroupId ComputeBaseId(StoreId store, string[] types, ReplicationOptions options)
     {
         var signature = ComputeSignature(store, types);
-        return GroupIdentity.ComputeId(
-            GroupKey.FromName(store, options.Secret), new ConsensusOptions(), UsesLeaderTimestamps ? signature.Derive(AgreedClock.Signature) : signature,
-            ComputeSyncSignature(types), options.Tickets, Safety.Available);
+        var key = GroupKey.FromName(store, options.Secret);
+        if (UsesLeaderTimestamps)
+            signature = signature.Derive(AgreedClock.Signature);
+        return GroupIdentity.ComputeId(key, new ConsensusOptions(), signature, ComputeSyncSignature(types), options.Tickets, Safety.Available);
     }
 
-    public DatumFormat ResolveFormat(DatumFormat? requestedFormat, DatumFormat nodeDefault) => requestedFormat ?? (PrefersJson && nodeDefault.IsPostcard ? DatumFormat.Json() : nodeDefault);
+    public DatumFormat ResolveFormat(DatumFormat? requestedFormat, DatumFormat nodeDefault) =>
+        requestedFormat ?? (PrefersJson && nodeDefault.IsPostcard ? DatumFormat.Json() : nodeDefault);
 
     public GroupOptions CreateGroupOptions(string name, ReplicationOptions options, Safety nodeDefault)
     {
@@ -60,7 +62,13 @@ internal record DataType(string Name, params string[] Roles)
             PartitionHazard is null || safety != Safety.Available, nameof(options.Safety),
             $"must be Majority or Strict for the {Name.Replace('-', ' ')} \"{name}\", or both sides of a network partition could {PartitionHazard}. "
             + "Set Mosaik:Replicas (NetworkOptions.Replicas) to the number of voting replicas: usually 3, or 1 for a single process");
-        var groupOptions = (options as GroupOptions ?? new GroupOptions(options)) with { Safety = safety, AgreesOnTime = UsesLeaderTimestamps, Format = DatumFormat.Postcard, IsIdentifiedByKey = true };
+        var groupOptions = (options as GroupOptions ?? new GroupOptions(options)) with
+        {
+            Safety = safety,
+            AgreesOnTime = UsesLeaderTimestamps,
+            Format = DatumFormat.Postcard,
+            IsIdentifiedByKey = true,
+        };
         groupOptions.Validate();
         return groupOptions;
     }

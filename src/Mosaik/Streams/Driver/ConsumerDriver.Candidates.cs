@@ -76,10 +76,10 @@ internal sealed partial class ConsumerDriver<T>
     {
         using var stopRegistration = Context.StoppingToken.UnsafeRegister(
             static self => ((ConsumerDriver<T>)self!).BeginStop(), this);
-        // Mismatch identifies this stream in another serialization format. The guard reports its producers to the readiness check.
+        // Producers that use another serialization format advertise another id, Mismatch.Id. The guard reports them to the readiness check.
         using var formatGuard = Options.Mismatch is { } mismatch ? new FormatGuard(Context, StreamId, mismatch) : null;
         using (var producerFeed = Context.Discovery.SubscribeToProducers(StreamId, _signal, _alias))
-        using (var mismatchFeed = Options.Mismatch is { } otherFormat ? Context.Discovery.SubscribeToProducers(otherFormat.Id, _signal, null) : null)
+        using (var mismatchFeed = Options.Mismatch is { } otherFormat ? Context.Discovery.SubscribeToProducers(otherFormat.Id, _signal) : null)
         using (var rttFeed = Context.Discovery.CreatePeerSubscription(_signal))
         {
             try
@@ -94,7 +94,10 @@ internal sealed partial class ConsumerDriver<T>
                     RunDueEvaluations(rttFeed);
                     if (producerFeed.IsCompleted)
                         break;
-                    var wakeAt = ReportProgress() is { } reportAt && !(_reevaluations.NextDueAt < reportAt) ? reportAt : _reevaluations.NextDueAt;
+                    var reportAt = ReportProgress();
+                    var wakeAt = _reevaluations.NextDueAt;
+                    if (reportAt is not null && (wakeAt is null || reportAt < wakeAt))
+                        wakeAt = reportAt;
                     await _signal.WaitAsync(Context.GetTimeUntil(wakeAt), _stop.Token).ConfigureAwait(false);
                 }
             }
@@ -168,20 +171,25 @@ internal sealed partial class ConsumerDriver<T>
     {
         if (delta.Kind == StreamPeerDeltaKind.Removed)
             _mismatchedProducers.Remove(delta.PeerId);
-        if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry || entry.HasStream(StreamId) || !_mismatchedProducers.Add(delta.PeerId))
+        if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry)
+            return;
+        var alsoOffersLocalFormat = entry.HasStream(StreamId);
+        if (alsoOffersLocalFormat || !_mismatchedProducers.Add(delta.PeerId))
             return;
         guard.Activate();
         StreamsLog.FormatMismatchDetected(Context.Logger, Name, delta.PeerId, mismatch.ProducerFormat, mismatch.ConsumerFormat);
-        ReportLoss(delta.PeerId, DatumLossCause.Undecodable, $"The producer uses the format {mismatch.ProducerFormat}, and this consumer uses {mismatch.ConsumerFormat}.");
+        ReportLoss(delta.PeerId, DatumLossCause.Undecodable,
+            $"The producer uses the format {mismatch.ProducerFormat}, and this consumer uses {mismatch.ConsumerFormat}.");
     }
 
     /// <summary>
     /// Treats this node as a candidate while it produces the stream, if IncludeOwnNode is set. Otherwise, logs once that the local producer
-    /// is ignored. The catalog contains only other nodes. Does nothing for a broadcast's consumer, the only kind that has ReceiveHooks.
+    /// is ignored. This node needs separate handling because discovery reports only other nodes.
     /// </summary>
     private void EvaluateLocalNode(PeerUpdateSubscription rttFeed)
     {
-        if (_hasLoggedLocalProducer || Options.ReceiveHooks is not null)
+        var isBroadcast = Options.ReceiveHooks is not null;
+        if (_hasLoggedLocalProducer || isBroadcast)
             return;
         var localEntry = Context.Discovery.Driver.Local.Entry;
         var isProduced = localEntry.HasStream(StreamId) || (_alias is { } alias && localEntry.HasStream(alias));
@@ -200,10 +208,8 @@ internal sealed partial class ConsumerDriver<T>
     /// <summary>Evaluates a candidate's current peer entry and round-trip time, and starts, updates or stops its subscription.</summary>
     private void Evaluate(PeerId id, bool contentChanged, bool restarted, PeerUpdateSubscription rttFeed)
     {
-        // If FindPeer returns a peer that Catalog.Get hides, the peer exceeds the round-trip time limit. If FindPeer returns null, the
-        // peer's entry is stale, and discovery will report its removal.
-        var peer = Context.FindPeer(id);
-        var isWithinRttLimit = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null;
+        var peer = Context.FindPeer(id); // null if the peer's entry is stale, in which case discovery will report its removal
+        var isWithinRttLimit = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null; // Get hides peers beyond the limit
         var verdict = peer is null ? default : Rules.Evaluate(peer.Entry, peer.Rtt);
         var watchesRtt = verdict.DependsOnRtt || Context.MaxRtt is not null;
         if (watchesRtt)
@@ -215,9 +221,8 @@ internal sealed partial class ConsumerDriver<T>
         var subscription = _candidates[id];
         if (peer is not null && isWithinRttLimit && verdict.IsAllowed)
         {
-            // After a restart of the producer, the old connection is dead and the subscription must be replaced. However, a clock jump also
-            // looks like a restart. If the peer entry's content is unchanged, keep the subscription and check whether its connection is
-            // alive.
+            // Keep the subscription unless the producer has restarted, which leaves the old connection dead. A clock jump also looks like a
+            // restart, so if a .NET producer's entry is otherwise unchanged, keep the subscription and check whether its connection is alive.
             if (subscription is not null && (!restarted || (!contentChanged && !peer.Entry.IsRustPeer && subscription.TryStartLivenessCheck())))
             {
                 subscription.Update(peer.Entry, contentChanged);

@@ -107,7 +107,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// <summary>The payload bytes that the application has read.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    public StreamTrafficCounters Counters => new(StreamId, DisplayedType, IsProducer: false, Channels.ConnectedCount, MessageCount, Bytes, MissedCount: 0);
+    public StreamTrafficCounters Counters =>
+        new(StreamId, DisplayedType, IsProducer: false, Channels.ConnectedCount, MessageCount, Bytes, MissedCount: 0);
 
     /// <summary>How long at least one producer has been continuously connected, or null if none is.</summary>
     public TimeSpan? Uptime
@@ -152,8 +153,11 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         var buffer = default(InlineArray16<Delivery<T>>);
         Span<Delivery<T>> batch = buffer;
         var count = 0;
-        while (count < messages.Length && Queue.ReadMany(batch[..Math.Min(batch.Length, messages.Length - count)]) is > 0 and var readCount)
+        while (count < messages.Length)
         {
+            var readCount = Queue.ReadMany(batch[..Math.Min(batch.Length, messages.Length - count)]);
+            if (readCount == 0)
+                break;
             foreach (ref var delivery in batch[..readCount])
                 messages[count++] = OnDequeued(delivery);
         }
@@ -173,8 +177,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             return true;
         if (!allowReadAhead || Options.QueueFullMode != QueueFullMode.Wait)
             return false;
-        if (Interlocked.Add(ref _readAheadBytes, delivery.ChargedBytes) <= Options.MaxReadAheadBytes
-            && Queue.TryPostBeyond(delivery with { IsReadAhead = true }))
+        var readAheadBytes = Interlocked.Add(ref _readAheadBytes, delivery.ChargedBytes);
+        if (readAheadBytes <= Options.MaxReadAheadBytes && Queue.TryPostBeyond(delivery with { IsReadAhead = true }))
             return true;
         Interlocked.Add(ref _readAheadBytes, -delivery.ChargedBytes);
         return false;
@@ -224,7 +228,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             Context.Metrics.AdjustProducerCount(StreamId, Labels, -1);
     }
 
-    public ChannelClosedException CreateClosedException() => StreamClosedException.CreateChannelClosedException(StreamId, Name, Context.IsStopping, Context.GetFailure());
+    public ChannelClosedException CreateClosedException() =>
+        StreamClosedException.CreateChannelClosedException(StreamId, Name, Context.IsStopping, Context.GetFailure());
 
     /// <summary>Completes when the consumer is closed and its queue is empty.</summary>
     public ValueTask WhenDrainedAsync() => _drained.WaitAsync();
@@ -296,7 +301,8 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _isOnline = !_isClosed && Context.IsMet(_onlineCounter, Name);
         _onlineSource.Set(_isOnline);
         var isConnected = Channels.ConnectedCount > 0;
-        if (isConnected != (_connectedSince != NotConnected))
+        var wasConnected = _connectedSince != NotConnected;
+        if (isConnected != wasConnected)
             Volatile.Write(ref _connectedSince, isConnected ? Context.TimeProvider.GetTimestamp() : NotConnected);
     }
 

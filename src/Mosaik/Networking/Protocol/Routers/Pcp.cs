@@ -3,7 +3,7 @@ using System.Net;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
-/// <summary>The MAP opcode of the Port Control Protocol (RFC 6887 §7, §11).</summary>
+/// <summary>Asks the router to forward a UDP port, with the MAP opcode of the Port Control Protocol (RFC 6887 §7, §11).</summary>
 /// <param name="nonce">Identifies the mapping. It is required to renew or delete the mapping.</param>
 internal sealed class Pcp(byte[] nonce) : MappingProtocol
 {
@@ -14,7 +14,8 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
 
     private const byte Version = 2, MapOpcode = 1, ResponseBit = 0x80, UdpProtocolNumber = 17;
     private const int MessageLength = 60;
-    private const int ResultOffset = 3, LifetimeOffset = 4, ClientIpOffset = 8, NonceOffset = 24, ProtocolOffset = 36, InternalPortOffset = 40, ExternalPortOffset = 42, ExternalIpOffset = 44;
+    private const int VersionOffset = 0, OpcodeOffset = 1, ResultOffset = 3, LifetimeOffset = 4, ClientIpOffset = 8;
+    private const int NonceOffset = 24, ProtocolOffset = 36, InternalPortOffset = 40, ExternalPortOffset = 42, ExternalIpOffset = 44;
 
     private MappingTarget _target = null!; // set by BeginMapping
     private int? _grantedPort;
@@ -30,7 +31,9 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
             // request suggests no port (§15.1).
             var suggestedPort = _lifetimeSeconds == 0 ? 0 : _grantedPort ?? _target.InternalEndPoint.Port;
             var request = new byte[MessageLength];
-            (request[0], request[1], request[ProtocolOffset]) = (Version, MapOpcode, UdpProtocolNumber);
+            request[VersionOffset] = Version;
+            request[OpcodeOffset] = MapOpcode;
+            request[ProtocolOffset] = UdpProtocolNumber;
             BinaryPrimitives.WriteUInt32BigEndian(request.AsSpan(LifetimeOffset), _lifetimeSeconds);
             _target.InternalEndPoint.Address.MapToIPv6().GetAddressBytes().CopyTo(request, ClientIpOffset);
             nonce.CopyTo(request, NonceOffset);
@@ -47,23 +50,26 @@ internal sealed class Pcp(byte[] nonce) : MappingProtocol
 
     public override MappingStep? HandleResponse(int port, ReadOnlySpan<byte> datagram)
     {
-        const byte UnsupportedVersion = 1;
+        const byte Success = 0, UnsupportedVersion = 1;
         if (port != Port || datagram.Length <= ResultOffset)
             return null;
-        // A router that supports only NAT-PMP also responds with this result (§9).
-        if (datagram[0] != Version)
-            return datagram[ResultOffset] == UnsupportedVersion ? new MappingStep.Refused(
-                "the router does not support this protocol version") : null;
-        if (datagram.Length < MessageLength || datagram[1] != (MapOpcode | ResponseBit) || !datagram.Slice(NonceOffset, NonceLength).SequenceEqual(nonce)
-            || datagram[ProtocolOffset] != UdpProtocolNumber || BinaryPrimitives.ReadUInt16BigEndian(datagram[InternalPortOffset..]) != _target.InternalEndPoint.Port)
-        {
+        var result = datagram[ResultOffset];
+        // A router that supports only NAT-PMP also responds with UnsupportedVersion (§9).
+        if (datagram[VersionOffset] != Version)
+            return result == UnsupportedVersion ? new MappingStep.Refused("the router does not support this protocol version") : null;
+        if (datagram.Length < MessageLength || datagram[OpcodeOffset] != (MapOpcode | ResponseBit))
             return null;
-        }
+        var isForThisMapping = datagram.Slice(NonceOffset, NonceLength).SequenceEqual(nonce)
+            && datagram[ProtocolOffset] == UdpProtocolNumber
+            && BinaryPrimitives.ReadUInt16BigEndian(datagram[InternalPortOffset..]) == _target.InternalEndPoint.Port;
+        if (!isForThisMapping)
+            return null;
+        if (result != Success)
+            return new MappingStep.Refused($"result {result}");
 
-        if (datagram[ResultOffset] != 0)
-            return new MappingStep.Refused($"result {datagram[ResultOffset]}");
         var address = new IPAddress(datagram[ExternalIpOffset..MessageLength]);
-        var external = new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, BinaryPrimitives.ReadUInt16BigEndian(datagram[ExternalPortOffset..]));
+        var externalPort = BinaryPrimitives.ReadUInt16BigEndian(datagram[ExternalPortOffset..]);
+        var external = new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, externalPort);
         _grantedPort = _lifetimeSeconds == 0 ? null : external.Port;
         return new MappingStep.Granted(external, TimeSpan.FromSeconds(BinaryPrimitives.ReadUInt32BigEndian(datagram[LifetimeOffset..])));
     }

@@ -5,6 +5,7 @@ namespace Mosaik.Networking.Protocol.Routers;
 
 /// <summary>Schedules port guessing attempts (NAT traversal), and stores the direct paths that they find.</summary>
 /// <remarks>
+/// In an attempt, one node opens many ports on its NAT, and the other node sends datagrams to guessed ports until one arrives.
 /// Each datagram of an attempt occupies a NAT table entry for half a minute. A node therefore runs one attempt at a time, whether inbound
 /// or outbound, followed by a cooldown proportional to the number of datagrams sent.
 /// </remarks>
@@ -38,7 +39,9 @@ internal sealed class PortGuessSchedule(PeerId localId)
     /// </returns>
     public byte? TryStartOutbound(TimeSpan now, PeerId peer)
     {
-        if (_outboundPeer is not null || _hasInboundAttempt || now < _cooldownUntil || now < _peers.GetValueOrDefault(peer)?.NextAttemptAt)
+        if (_outboundPeer is not null || _hasInboundAttempt || now < _cooldownUntil)
+            return null;
+        if (_peers.TryGetValue(peer, out var entry) && now < entry.NextAttemptAt)
             return null;
         _outboundPeer = peer;
         return GetOrAddEntry(peer).MissCount;
@@ -50,9 +53,11 @@ internal sealed class PortGuessSchedule(PeerId localId)
     /// </summary>
     public bool TryAccept(TimeSpan now, PeerId peer)
     {
-        if (_hasInboundAttempt || now < _cooldownUntil || (_outboundPeer is { } outboundPeer && (outboundPeer != peer || localId < peer)))
+        var hasCompetingAttempt = _outboundPeer is { } outboundPeer && (outboundPeer != peer || localId < peer);
+        if (_hasInboundAttempt || now < _cooldownUntil || hasCompetingAttempt)
             return false;
-        return _hasInboundAttempt = true;
+        _hasInboundAttempt = true;
+        return true;
     }
 
     public void OnPathFound(PeerId peer, IPEndPoint path) => GetOrAddEntry(peer).Path = path;
@@ -64,23 +69,26 @@ internal sealed class PortGuessSchedule(PeerId localId)
             _outboundPeer = null;
         else
             _hasInboundAttempt = false;
-        _cooldownUntil = (now > _cooldownUntil ? now : _cooldownUntil) + (sentDatagrams * CooldownPerDatagram);
+        _cooldownUntil = TimeMath.Max(now, _cooldownUntil) + (sentDatagrams * CooldownPerDatagram);
         var entry = GetOrAddEntry(peer);
         entry.Delay = outcome switch
         {
             PortGuessOutcome.Found => TimeSpan.Zero,
-            PortGuessOutcome.Busy => Clamp(2 * entry.Delay, InitialBusyDelay, entry.Delay > MaxBusyDelay ? entry.Delay : MaxBusyDelay),
+            PortGuessOutcome.Busy => Clamp(2 * entry.Delay, InitialBusyDelay, TimeMath.Max(entry.Delay, MaxBusyDelay)), // never shrinks
             _ => Clamp(6 * entry.Delay, InitialRetryDelay, MaxRetryDelay),
         };
         entry.NextAttemptAt = now + (outcome == PortGuessOutcome.Found ? InitialRetryDelay : entry.Delay);
-        if (outcome == PortGuessOutcome.Missed)
-            (entry.Path, entry.MissCount) = (null, (byte)(entry.MissCount + (isOutbound ? 1 : 0)));
+        if (outcome != PortGuessOutcome.Missed)
+            return;
+        entry.Path = null;
+        if (isOutbound)
+            entry.MissCount++;
     }
 
     /// <summary>Discards all paths and failures, after the node has moved behind another NAT.</summary>
     public void Clear() => _peers.Clear();
 
-    private static TimeSpan Clamp(TimeSpan time, TimeSpan min, TimeSpan max) => time < min ? min : time > max ? max : time;
+    private static TimeSpan Clamp(TimeSpan time, TimeSpan min, TimeSpan max) => TimeMath.Max(min, TimeMath.Min(time, max));
 
     private Entry GetOrAddEntry(PeerId peer)
     {

@@ -1,5 +1,6 @@
 using System.Net;
 using Mosaik.Quic;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
@@ -7,8 +8,8 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// Obtains and renews a port mapping, trying PCP, NAT-PMP and UPnP until the router grants one (docs/protocol/routers.md#port-mapping).
 /// </summary>
 /// <remarks>
-/// One request is pending at a time: <see cref="GetRequest"/> returns it, and a response or <see cref="OnNoResponse"/> completes it. A renewal starts
-/// with the protocol that last succeeded.
+/// The class performs no I/O. One request is pending at a time: <see cref="GetRequest"/> returns it, and a response or
+/// <see cref="OnNoResponse"/> completes it. A mapping is renewed after half of its lifetime, starting with the protocol that last succeeded.
 /// </remarks>
 internal sealed class PortMappingCore
 {
@@ -63,7 +64,8 @@ internal sealed class PortMappingCore
     /// <summary>The time at which the next attempt or renewal is due.</summary>
     public TimeSpan NextAttemptAt { get; private set; }
 
-    public TimeSpan RequestTimeout => ActiveProtocol.CurrentRequest is RouterRequest.Http ? HttpTimeout : InitialDatagramTimeout * (1 << _timeoutCount);
+    public TimeSpan RequestTimeout =>
+        ActiveProtocol.CurrentRequest is RouterRequest.Http ? HttpTimeout : InitialDatagramTimeout * (1 << _timeoutCount);
 
     private MappingProtocol ActiveProtocol => _phase == Phase.Releasing ? _grantingProtocol! : _protocols[_protocolIndex]; // set when releasing
 
@@ -98,8 +100,12 @@ internal sealed class PortMappingCore
     /// </summary>
     public void OnAddressObserved(IPAddress address)
     {
-        if (!address.Equals(Target.ObservedAddress))
-            (Target, MappedAddress, NextAttemptAt, _retryDelay) = (Target with { ObservedAddress = address }, null, TimeSpan.Zero, TimeSpan.Zero);
+        if (address.Equals(Target.ObservedAddress))
+            return;
+        Target = Target with { ObservedAddress = address };
+        MappedAddress = null;
+        NextAttemptAt = TimeSpan.Zero;
+        _retryDelay = TimeSpan.Zero;
     }
 
     /// <summary>Called at shutdown. The only remaining request, if any, releases the mapping.</summary>
@@ -111,13 +117,16 @@ internal sealed class PortMappingCore
 
     private void BeginMapping()
     {
-        (_phase, _timeoutCount) = (Phase.Requesting, 0);
+        _phase = Phase.Requesting;
+        _timeoutCount = 0;
         ActiveProtocol.BeginMapping(Target, (uint)RequestedLifetime.TotalSeconds);
     }
 
     private void BeginRelease()
     {
-        (_phase, _timeoutCount, MappedAddress) = (_grantingProtocol is null ? Phase.Idle : Phase.Releasing, 0, null);
+        _phase = _grantingProtocol is null ? Phase.Idle : Phase.Releasing;
+        _timeoutCount = 0;
+        MappedAddress = null;
         _grantingProtocol?.BeginRelease();
     }
 
@@ -147,13 +156,14 @@ internal sealed class PortMappingCore
         _grantingProtocol = ActiveProtocol;
         if (external.Address.Equals(Target.ObservedAddress))
         {
-            (_phase, MappedAddress, OutcomeDescription, _retryDelay) = (Phase.Idle, external, _grantingProtocol.Name, TimeSpan.Zero);
-            NextAttemptAt = now + ((lifetime < RequestedLifetime ? lifetime : RequestedLifetime) / 2);
+            _retryDelay = TimeSpan.Zero;
+            EndAttempt(external, _grantingProtocol.Name, nextAttemptAt: now + (Min(lifetime, RequestedLifetime) / 2));
             return;
         }
 
         // The router is not the outermost NAT. Do not try the other protocols, because they would return the same address.
-        Fail(now, $"{_grantingProtocol.Name}: the router's external address is {external.Address}, but peers see this node at {Target.ObservedAddress}");
+        Fail(now, $"{_grantingProtocol.Name}: the router's external address is {external.Address}, "
+            + $"but peers see this node at {Target.ObservedAddress}");
         BeginRelease();
     }
 
@@ -175,7 +185,15 @@ internal sealed class PortMappingCore
 
     private void Fail(TimeSpan now, string reason)
     {
-        _retryDelay = _retryDelay == TimeSpan.Zero ? InitialDelay : 2 * _retryDelay < MaxDelay ? 2 * _retryDelay : MaxDelay;
-        (_phase, MappedAddress, OutcomeDescription, NextAttemptAt) = (Phase.Idle, null, reason, now + _retryDelay);
+        _retryDelay = _retryDelay == TimeSpan.Zero ? InitialDelay : Min(2 * _retryDelay, MaxDelay);
+        EndAttempt(mappedAddress: null, reason, nextAttemptAt: now + _retryDelay);
+    }
+
+    private void EndAttempt(IPEndPoint? mappedAddress, string outcome, TimeSpan nextAttemptAt)
+    {
+        _phase = Phase.Idle;
+        MappedAddress = mappedAddress;
+        OutcomeDescription = outcome;
+        NextAttemptAt = nextAttemptAt;
     }
 }

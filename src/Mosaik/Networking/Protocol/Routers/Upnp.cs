@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Text;
 using Mosaik.Quic;
+using static Mosaik.Networking.Protocol.Routers.UpnpResponseParser;
 
 namespace Mosaik.Networking.Protocol.Routers;
 
@@ -54,7 +55,8 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     {
         // Some routers respond only to unicast, others only to multicast.
         Stage.Searching => new RouterRequest.Datagram(
-            Encoding.ASCII.GetBytes($"M-SEARCH * HTTP/1.1\r\nHOST: {SsdpMulticast}\r\nMAN: \"ssdp:discover\"\r\nMX: 1\r\nST: {GatewayDeviceTypePrefix}1\r\n\r\n"),
+            Encoding.ASCII.GetBytes(
+                $"M-SEARCH * HTTP/1.1\r\nHOST: {SsdpMulticast}\r\nMAN: \"ssdp:discover\"\r\nMX: 1\r\nST: {GatewayDeviceTypePrefix}1\r\n\r\n"),
             new IPEndPoint(_target.Router, SsdpPort),
             SsdpMulticast),
         Stage.FetchingDescription => new RouterRequest.Http(_descriptionUrl),
@@ -62,14 +64,22 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         Stage.AddingMapping => CreateSoapRequest(
             _services.Peek(),
             "AddPortMapping",
-            $"{FormatMappingKeyXml(_port)}<NewInternalPort>{_target.InternalEndPoint.Port}</NewInternalPort><NewInternalClient>{_target.InternalEndPoint.Address}</NewInternalClient>"
-            + $"<NewEnabled>1</NewEnabled><NewPortMappingDescription>Mosaik</NewPortMappingDescription><NewLeaseDuration>{_lifetimeSeconds}</NewLeaseDuration>"),
-        _ => CreateSoapRequest(_grantedMapping!.Value.Service, "DeletePortMapping", FormatMappingKeyXml(_grantedMapping.Value.Port)), // only a granted mapping is released
+            $"{FormatMappingKeyXml(_port)}<NewInternalPort>{_target.InternalEndPoint.Port}</NewInternalPort>"
+            + $"<NewInternalClient>{_target.InternalEndPoint.Address}</NewInternalClient><NewEnabled>1</NewEnabled>"
+            + $"<NewPortMappingDescription>Mosaik</NewPortMappingDescription><NewLeaseDuration>{_lifetimeSeconds}</NewLeaseDuration>"),
+        _ => CreateSoapRequest(
+            _grantedMapping!.Value.Service, "DeletePortMapping", FormatMappingKeyXml(_grantedMapping.Value.Port)), // set before any release
     };
 
     /// <summary>Starts the SSDP search. A renewal also searches again, because a restarted router may listen on another port.</summary>
-    public override void BeginMapping(MappingTarget target, uint lifetimeSeconds) =>
-        (_target, _lifetimeSeconds, _stage, _port, _portAttemptCount) = (target, lifetimeSeconds, Stage.Searching, _grantedMapping?.Port ?? target.InternalEndPoint.Port, 0);
+    public override void BeginMapping(MappingTarget target, uint lifetimeSeconds)
+    {
+        _target = target;
+        _lifetimeSeconds = lifetimeSeconds;
+        _stage = Stage.Searching;
+        _port = _grantedMapping?.Port ?? target.InternalEndPoint.Port;
+        _portAttemptCount = 0;
+    }
 
     public override void BeginRelease() => _stage = Stage.DeletingMapping;
 
@@ -78,7 +88,8 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         if (_stage != Stage.Searching || !datagram.StartsWith("HTTP/1.1 200"u8))
             return null;
         var headers = Encoding.Latin1.GetString(datagram);
-        if (UpnpResponseParser.FindHeader(headers, "ST")?.StartsWith(GatewayDeviceTypePrefix, StringComparison.Ordinal) != true || ParseRouterUrl(null, UpnpResponseParser.FindHeader(headers, "LOCATION")) is not { } url)
+        var isGateway = FindHeader(headers, "ST") is { } deviceType && deviceType.StartsWith(GatewayDeviceTypePrefix, StringComparison.Ordinal);
+        if (!isGateway || ParseRouterUrl(baseUrl: null, FindHeader(headers, "LOCATION")) is not { } url)
             return null;
         _descriptionUrl = url;
         return AdvanceTo(Stage.FetchingDescription);
@@ -94,25 +105,26 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         _ => new MappingStep.Refused("the mapping was released"),
     };
 
-    private static string FormatMappingKeyXml(int port) => $"<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort><NewProtocol>UDP</NewProtocol>";
+    private static string FormatMappingKeyXml(int port) =>
+        $"<NewRemoteHost></NewRemoteHost><NewExternalPort>{port}</NewExternalPort><NewProtocol>UDP</NewProtocol>";
 
     private static RouterRequest.Http CreateSoapRequest(Service service, string action, string arguments) => new(
         service.ControlUrl,
         $"\"{service.Type}#{action}\"",
-        "<?xml version=\"1.0\"?><s:Envelope xmlns:s=\"http://schemas.xmlsoap.org/soap/envelope/\" s:encodingStyle=\"http://schemas.xmlsoap.org/soap/encoding/\">"
+        "<?xml version=\"1.0\"?>"
+        + "<s:Envelope xmlns:s=\"http://schemas.xmlsoap.org/soap/envelope/\" s:encodingStyle=\"http://schemas.xmlsoap.org/soap/encoding/\">"
         + $"<s:Body><u:{action} xmlns:u=\"{service.Type}\">{arguments}</u:{action}></s:Body></s:Envelope>");
 
     private MappingStep OnDescription(string xml)
     {
-        var baseUrl = ParseRouterUrl(null, UpnpResponseParser.FindElementText(xml, "URLBase")) ?? _descriptionUrl;
+        var baseUrl = ParseRouterUrl(baseUrl: null, FindElementText(xml, "URLBase")) ?? _descriptionUrl;
         _services = [];
-        foreach (var service in UpnpResponseParser.EnumerateElements(xml, "service"))
+        foreach (var service in EnumerateElements(xml, "service"))
         {
-            if (_services.Count < MaxServices && UpnpResponseParser.FindElementText(service, "serviceType") is { } type && ServiceTypes.Contains(type)
-                && ParseRouterUrl(baseUrl, UpnpResponseParser.FindElementText(service, "controlURL")) is { } controlUrl)
-            {
+            if (_services.Count >= MaxServices || FindElementText(service, "serviceType") is not { } type)
+                continue;
+            if (ServiceTypes.Contains(type) && ParseRouterUrl(baseUrl, FindElementText(service, "controlURL")) is { } controlUrl)
                 _services.Enqueue(new Service(type, controlUrl));
-            }
         }
 
         return _services.Count > 0 ? AdvanceTo(Stage.QueryingAddress) : new MappingStep.Refused("the router offers no port mapping service");
@@ -124,7 +136,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     /// </summary>
     private MappingStep OnAddress(string xml)
     {
-        if (IPAddress.TryParse(UpnpResponseParser.FindElementText(xml, "NewExternalIPAddress"), out var address) && address.Equals(_target.ObservedAddress))
+        if (IPAddress.TryParse(FindElementText(xml, "NewExternalIPAddress"), out var address) && address.Equals(_target.ObservedAddress))
             return AdvanceTo(Stage.AddingMapping);
         _services.Dequeue();
         return _services.Count > 0 ? new MappingStep.SendNextRequest() : new MappingStep.Refused(
@@ -139,7 +151,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
 
     private MappingStep OnAddFailed(int status, string xml)
     {
-        if (!int.TryParse(UpnpResponseParser.FindElementText(xml, "errorCode"), NumberStyles.None, CultureInfo.InvariantCulture, out var error))
+        if (!int.TryParse(FindElementText(xml, "errorCode"), NumberStyles.None, CultureInfo.InvariantCulture, out var error))
             return new MappingStep.Refused($"status {status}");
         if (error != MappingConflictError || ++_portAttemptCount == MaxPortAttempts)
             return new MappingStep.Refused($"error {error}");
@@ -154,11 +166,15 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     }
 
     /// <summary>Parses a URL. Returns null unless it is a plain HTTP URL on the router.</summary>
-    private Uri? ParseRouterUrl(Uri? baseUrl, string? text) =>
-        text is { Length: > 0 } && (baseUrl is null ? Uri.TryCreate(text, UriKind.Absolute, out var url) : Uri.TryCreate(baseUrl, text, out url))
-        && url.Scheme == Uri.UriSchemeHttp && url.Host == _target.Router.ToString() && url is { UserInfo: "", Port: > 0 }
-            ? url
-            : null;
+    private Uri? ParseRouterUrl(Uri? baseUrl, string? text)
+    {
+        if (string.IsNullOrEmpty(text))
+            return null;
+        var isParsed = baseUrl is null ? Uri.TryCreate(text, UriKind.Absolute, out var url) : Uri.TryCreate(baseUrl, text, out url);
+        if (!isParsed || url?.Scheme is not "http")
+            return null;
+        return url.Host == _target.Router.ToString() && url is { UserInfo: "", Port: > 0 } ? url : null;
+    }
 
     private sealed record Service(string Type, Uri ControlUrl);
 }

@@ -81,14 +81,16 @@ internal sealed class AddressProbe(TransportOptions options)
     public async Task<IPEndPoint?> QueryQuicAsync(QuicEndpoint endpoint, string host, int port, ILogger logger, CancellationToken cancellationToken)
     {
         var clock = options.TimeProvider;
-        if ((_quicFailedAt is { } failedAt && clock.GetElapsedTime(failedAt) < QuicRetryDelay) || await ResolveAsync(host, cancellationToken).ConfigureAwait(false) is not { } address)
+        var hasFailedRecently = _quicFailedAt is { } failedAt && clock.GetElapsedTime(failedAt) < QuicRetryDelay;
+        if (hasFailedRecently || await ResolveAsync(host, cancellationToken).ConfigureAwait(false) is not { } address)
             return null;
         using var timeout = new CancellationTokenSource(QuicTimeout, clock);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         (IPEndPoint? Observed, string? Failure) response;
         try
         {
-            response = await QuicAddressClient.QueryAsync(endpoint, new IPEndPoint(address, port), host, clock, null, linked.Token).ConfigureAwait(false);
+            var server = new IPEndPoint(address, port);
+            response = await QuicAddressClient.QueryAsync(endpoint, server, host, clock, trustedRoots: null, linked.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -65,13 +65,16 @@ internal sealed class PathMigrator(
             var previousPath = connection.RemoteEndPoint;
             while (connection.CloseInfo is null)
             {
-                if (connection.RemoteEndPoint is var remote && !remote.Equals(previousPath))
+                var remote = connection.RemoteEndPoint;
+                if (!remote.Equals(previousPath))
                 {
                     RelayLog.PathMigrated(logger, peer, previousPath, remote);
                     Migrated?.Invoke();
-                    (previousPath, _pathStartedAt) = (remote, options.TimeProvider.GetElapsedTime(_epoch));
+                    previousPath = remote;
+                    _pathStartedAt = options.TimeProvider.GetElapsedTime(_epoch);
                 }
 
+                // A working direct path cannot be improved, so sleep until that path stops responding.
                 var isUnresponsive = connection.UnansweredProbes >= MaxUnansweredProbes;
                 if (!isUnresponsive && remote is not RelayEndPoint)
                     await connection.WaitSilentAsync(MaxUnansweredProbes, cancellationToken).ConfigureAwait(false);
@@ -97,10 +100,12 @@ internal sealed class PathMigrator(
         if (!isUnresponsive && currentPath is RelayEndPoint remote && holePunchTimeLeft <= TimeSpan.Zero)
             StillRelayed?.Invoke(remote);
         // If the current path is unresponsive, try relays first (other than the current one), because they are the most likely to work.
-        _schedule.Update(now, [.. (isUnresponsive ? relayed.Concat(direct) : direct).Where(e => !e.Equals(currentPath))], isUnresponsive);
+        var candidates = isUnresponsive ? relayed.Concat(direct) : direct;
+        _schedule.Update(now, [.. candidates.Where(e => !e.Equals(currentPath))], isUnresponsive);
         if (!_schedule.TryGetNextAttempt(now, out var target, out var attemptTimeout))
         {
-            await _wake.WaitAsync(StillRelayed is not null && holePunchTimeLeft > TimeSpan.Zero ? holePunchTimeLeft : PollInterval, cancellationToken).ConfigureAwait(false);
+            var delay = StillRelayed is not null && holePunchTimeLeft > TimeSpan.Zero ? holePunchTimeLeft : PollInterval;
+            await _wake.WaitAsync(delay, cancellationToken).ConfigureAwait(false);
             return;
         }
 

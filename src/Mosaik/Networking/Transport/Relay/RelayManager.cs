@@ -191,18 +191,20 @@ internal sealed class RelayManager : IAsyncDisposable
     /// <summary>Waits until the next probe round, closing idle connections meanwhile.</summary>
     private async ValueTask WaitForNextRoundAsync(TimeSpan delay)
     {
-        var (startedAt, deadline) = (Now, Now + delay);
+        var earliestRoundAt = Now + MinProbeInterval;
+        var deadline = Now + delay;
+        TimeSpan GetNextRoundAt() => Volatile.Read(ref _mustProbe) ? earliestRoundAt : deadline;
         while (true)
         {
             var now = Now;
-            if (now >= (Volatile.Read(ref _mustProbe) ? startedAt + MinProbeInterval : deadline))
+            if (now >= GetNextRoundAt())
                 return;
             IReadOnlyList<IRelayConnection> evicted;
             TimeSpan wakeAt;
             lock (_lock)
             {
                 evicted = _pool.TakeEvicted(now);
-                wakeAt = Min(Volatile.Read(ref _mustProbe) ? startedAt + MinProbeInterval : deadline, _pool.NextExpiry ?? deadline);
+                wakeAt = Min(GetNextRoundAt(), _pool.NextExpiry ?? deadline);
             }
 
             await CloseAsync(evicted).ConfigureAwait(false);
@@ -213,7 +215,7 @@ internal sealed class RelayManager : IAsyncDisposable
     private async ValueTask ProbeAllAsync(CancellationToken cancellationToken)
     {
         Volatile.Write(ref _mustProbe, false);
-        using var deadline = new Deadline(_options.TimeProvider, ProbeTimeout, "Probing relays", null, null, cancellationToken);
+        using var deadline = new Deadline(_options.TimeProvider, ProbeTimeout, "Probing relays", cancellationToken: cancellationToken);
         await Task.WhenAll(_configuredUrls.Select(url => ProbeAsync(url, deadline.Token))).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
         UpdateHomeRelays(static homes => homes.OnRoundEnded());

@@ -9,7 +9,9 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Transport.Routers;
 
 /// <summary>
-/// Coordinates NAT traversal for a node that uses relays: address discovery, port mapping and port guessing (docs/protocol/routers.md).
+/// Coordinates NAT traversal for a node that uses relays (docs/protocol/routers.md). The finder asks relays and peers at which address they
+/// see this node, and their answers form the "observation". The mapper then asks the router to forward a port. Without such a mapping, the
+/// guesser searches for a path to each relayed peer by trying many ports.
 /// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class NatTraverser : IAsyncDisposable
@@ -23,24 +25,24 @@ internal sealed class NatTraverser : IAsyncDisposable
     private readonly CancellationTokenSource _abort = new();
     private NatObservation? _observation;
 
-    /// <summary>Creates the components. Nothing is sent before <see cref="Start"/>.</summary>
-    /// <param name="transport">The owning transport.</param>
-    /// <param name="endpoint">The transport's QUIC endpoint.</param>
-    /// <param name="options">The transport's options.</param>
-    /// <param name="onAddressesChanged">Called when <see cref="Addresses"/> may have changed. Must not block or throw.</param>
-    /// <param name="onPathFound">Called when port guessing finds a path to a peer. Must not block or throw.</param>
-    /// <param name="logger">The logger.</param>
-    public NatTraverser(QuicTransport transport, QuicEndpoint endpoint, TransportOptions options, Action onAddressesChanged, Action<PeerId> onPathFound, ILogger logger)
+    /// <summary>Creates the components. Nothing is sent before <see cref="Start"/>. The callbacks must not block or throw.</summary>
+    public NatTraverser(
+        QuicTransport transport, QuicEndpoint endpoint, TransportOptions options,
+        Action onAddressesChanged, Action<PeerId> onPathFound, ILogger logger)
     {
-        (_transport, _onAddressesChanged) = (transport, onAddressesChanged);
+        _transport = transport;
+        _onAddressesChanged = onAddressesChanged;
         _tasks = new TaskSet(options.Scheduler);
-        _finder = new AddressFinder(() => transport.AuthenticatedTransport, () => transport.DirectPeerProvider(), transport.QueryRelaysAsync, options.TimeProvider, options.Scheduler);
+        _finder = new AddressFinder(
+            () => transport.AuthenticatedTransport, () => transport.DirectPeerProvider(), transport.QueryRelaysAsync,
+            options.TimeProvider, options.Scheduler);
         // Sockets from a custom factory are not operating system sockets, so the router cannot map a port to them.
         if (options is { PortMapping: true, SocketFactory: null })
             _mapper = new PortMapper(options, FindMappingTarget, NotifyAddressesChanged, logger);
         if (options.PortGuessing)
         {
-            var localAddress = transport.LocalEndPoints.Select(static e => e.Address).FirstOrDefault(static a => IsIpv4(a) && !IPAddress.IsLoopback(a));
+            var localAddress = transport.LocalEndPoints.Select(static e => e.Address)
+                .FirstOrDefault(static a => IsIpv4(a) && !IPAddress.IsLoopback(a));
             Guesser = new PortGuesser(endpoint, localAddress ?? IPAddress.Any, options, _tasks, onPathFound, logger, _stop.Token);
         }
     }
@@ -48,12 +50,12 @@ internal sealed class NatTraverser : IAsyncDisposable
     /// <summary>Tries many ports to find a path through a symmetric NAT. Null if port guessing is disabled.</summary>
     public PortGuesser? Guesser { get; }
 
-    /// <summary>
-    /// The node's external addresses, best first. A symmetric NAT's address is omitted, because it works only for the peer that observed
-    /// it.
-    /// </summary>
-    public IReadOnlyList<IPEndPoint> Addresses =>
-        [.. new[] { _mapper?.MappedAddress, Volatile.Read(ref _observation) is { Behavior: not NatBehavior.Symmetric } observation ? observation.Address : null }.OfType<IPEndPoint>().Distinct()];
+    /// <summary>The node's external addresses, best first.</summary>
+    public IReadOnlyList<IPEndPoint> Addresses => [.. new[] { _mapper?.MappedAddress, UsableObservedAddress }.OfType<IPEndPoint>().Distinct()];
+
+    // A symmetric NAT's address works only for the peer that observed it.
+    private IPEndPoint? UsableObservedAddress =>
+        Volatile.Read(ref _observation) is { Behavior: not NatBehavior.Symmetric } observation ? observation.Address : null;
 
     public void Start()
     {
@@ -102,13 +104,16 @@ internal sealed class NatTraverser : IAsyncDisposable
     private void NotifyAddressesChanged()
     {
         // Guessing is unnecessary with a mapped port, which every peer can reach.
-        Guesser?.SetObservation(_mapper?.MappedAddress is null && Volatile.Read(ref _observation) is { } observation && IsIpv4(observation.Address.Address) ? observation : null);
+        var observation = _mapper?.MappedAddress is null ? Volatile.Read(ref _observation) : null;
+        Guesser?.SetObservation(observation is not null && IsIpv4(observation.Address.Address) ? observation : null);
         _onAddressesChanged();
     }
 
-    private MappingTarget? FindMappingTarget(IPAddress observed) =>
-        LocalInterfaces.FindRouteTo(observed) is var (source, gateway) && EndpointAddress.IsPrivate(source)
-        && _transport.LocalAddresses.FirstOrDefault(e => e.Address.Equals(source)) is { } internalEndPoint
-            ? new MappingTarget(gateway, internalEndPoint, observed)
-            : null;
+    private MappingTarget? FindMappingTarget(IPAddress observed)
+    {
+        if (LocalInterfaces.FindRouteTo(observed) is not { } route || !EndpointAddress.IsPrivate(route.Own))
+            return null;
+        var internalEndPoint = _transport.LocalAddresses.FirstOrDefault(e => e.Address.Equals(route.Own));
+        return internalEndPoint is null ? null : new MappingTarget(route.Gateway, internalEndPoint, observed);
+    }
 }

@@ -8,12 +8,14 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Transport.Routers;
 
 /// <summary>
-/// One side of a port guessing attempt (docs/protocol/routers.md#port-guessing). The side behind a symmetric NAT opens many ports, and the
-/// other side probes that NAT's ports until it hits one.
+/// One side of an attempt to find a direct path through a symmetric NAT by guessing ports (docs/protocol/routers.md#port-guessing).
 /// </summary>
-/// <param name="endpoint">The QUIC endpoint, which sends the guesses or adopts the port that was hit.</param>
-/// <param name="localAddress">The local address on which ports are opened.</param>
-/// <param name="options">Provides the clock, the scheduler and the socket factory.</param>
+/// <remarks>
+/// The two nodes coordinate over a relayed connection, and send each other probes (short non-QUIC datagrams) directly:
+/// <para>1. The side behind the symmetric NAT opens many ports, and then writes one byte on the relayed stream.</para>
+/// <para>2. The other side sends guesses from its main (QUIC) port to that NAT's ports, until a guess hits an open port.</para>
+/// <para>3. The first side confirms the hit. The guessing side closes the relayed connection when it has a path or gives up.</para>
+/// </remarks>
 internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAddress, TransportOptions options)
 {
     private const int ProbeLength = 17, GuessesPerSecond = 2000, MaxGuessesPerTick = 64, MaxConfirmations = 20;
@@ -42,16 +44,12 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
     /// <summary>The number of sent datagrams that created an entry in the local NAT's table.</summary>
     public int SentCount { get; private set; }
 
-    /// <summary>Handles a non-QUIC datagram on the node's main port, which a null port denotes. Thread-safe and non-blocking.</summary>
+    /// <summary>Handles a non-QUIC datagram on the node's main port. Thread-safe and non-blocking.</summary>
     public void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram) => OnReceived(sender, datagram, port: null);
 
     /// <summary>Opens ports and waits for a guess to hit one. The endpoint then uses that port to reach the peer.</summary>
-    /// <param name="connection">The relayed connection to the peer. The peer closes it when it finds a path or gives up.</param>
-    /// <param name="stream">The stream to the peer, on which this side writes one byte when its ports are open.</param>
-    /// <param name="peer">The peer's external address.</param>
-    /// <param name="onPathFound">Receives the peer's direct address on success.</param>
-    /// <param name="cancellationToken">Cancels the attempt.</param>
-    public async Task OpenPortsAndWaitAsync(QuicConnection connection, QuicStream stream, IPEndPoint peer, Action<IPEndPoint> onPathFound, CancellationToken cancellationToken)
+    public async Task OpenPortsAndWaitAsync(
+        QuicConnection connection, QuicStream stream, IPEndPoint peer, Action<IPEndPoint> onPathFound, CancellationToken cancellationToken)
     {
         Volatile.Write(ref _expectedProbe, new ExpectedProbe(peer.Address, CreateProbe(connection, ProbeKind.Guess), IsOnMainPort: false));
         var confirmation = CreateProbe(connection, ProbeKind.Found);
@@ -69,7 +67,7 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
 
         if (Volatile.Read(ref _hit) is not { OpenedEndPoint: { } hitEndPoint, Sender: var sender })
             return;
-        endpoint.OpenSideSocket(hitEndPoint, sender);
+        endpoint.OpenSideSocket(hitEndPoint, sender); // reopens the port that was hit, now for QUIC traffic
         onPathFound(sender);
         for (var i = 0; i < MaxConfirmations && connection.CloseInfo is null; i++)
         {
@@ -79,24 +77,24 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
     }
 
     /// <summary>Waits until the peer has opened its ports, and then probes the peer's NAT until the peer responds.</summary>
-    /// <param name="connection">The relayed connection to the peer.</param>
-    /// <param name="stream">The stream on which the peer writes one byte when its ports are open.</param>
-    /// <param name="peer">The peer's offer, which contains its external address.</param>
-    /// <param name="onPathFound">Receives the peer's direct address on success.</param>
-    /// <param name="cancellationToken">Cancels the attempt.</param>
-    public async Task SendGuessesAsync(QuicConnection connection, QuicStream stream, PortGuessOffer peer, Action<IPEndPoint> onPathFound, CancellationToken cancellationToken)
+    public async Task SendGuessesAsync(
+        QuicConnection connection, QuicStream stream, PortGuessOffer peer, Action<IPEndPoint> onPathFound, CancellationToken cancellationToken)
     {
-        Volatile.Write(ref _expectedProbe, new ExpectedProbe(peer.Observation.Address.Address, CreateProbe(connection, ProbeKind.Found), IsOnMainPort: true));
-        var (guess, clock) = (CreateProbe(connection, ProbeKind.Guess), options.TimeProvider);
+        var peerIp = peer.Observation.Address.Address;
+        Volatile.Write(ref _expectedProbe, new ExpectedProbe(peerIp, CreateProbe(connection, ProbeKind.Found), IsOnMainPort: true));
+        var guess = CreateProbe(connection, ProbeKind.Guess);
+        var clock = options.TimeProvider;
         if (await stream.ReadAsync(new byte[1], cancellationToken).ConfigureAwait(false) == 0)
             return;
         var startedAt = clock.GetTimestamp();
         while (SentCount < PortGuessOffer.MaxGuesses && Volatile.Read(ref _hit) is null && connection.CloseInfo is null)
         {
-            var targetCount = (int)((clock.GetElapsedTime(startedAt) + TickInterval).TotalSeconds * GuessesPerSecond);
-            for (targetCount = Math.Min(Math.Min(targetCount, SentCount + MaxGuessesPerTick), PortGuessOffer.MaxGuesses); SentCount < targetCount; SentCount++)
+            var dueByEndOfTick = (int)((clock.GetElapsedTime(startedAt) + TickInterval).TotalSeconds * GuessesPerSecond);
+            var targetCount = Math.Min(Math.Min(dueByEndOfTick, SentCount + MaxGuessesPerTick), PortGuessOffer.MaxGuesses);
+            for (; SentCount < targetCount; SentCount++)
                 endpoint.SendForeignDatagram(peer.GetProbeAddress(SentCount), guess);
-            await _wake.WaitAsync(SentCount < PortGuessOffer.MaxGuesses ? TickInterval : FinalResponseTimeout, cancellationToken).ConfigureAwait(false);
+            var delay = SentCount < PortGuessOffer.MaxGuesses ? TickInterval : FinalResponseTimeout;
+            await _wake.WaitAsync(delay, cancellationToken).ConfigureAwait(false);
         }
 
         if (Volatile.Read(ref _hit) is { } hit)
@@ -142,11 +140,13 @@ internal sealed class PortGuessAttempt(QuicEndpoint endpoint, IPAddress localAdd
 
     private void OnReceived(IPEndPoint sender, ReadOnlySpan<byte> datagram, IPEndPoint? port)
     {
-        if (Volatile.Read(ref _expectedProbe) is { } expected && expected.IsOnMainPort == (port is null) && sender.Address.Equals(expected.Sender)
-            && CryptographicOperations.FixedTimeEquals(datagram, expected.Payload) && Interlocked.CompareExchange(ref _hit, new Hit(sender, port), null) is null)
-        {
+        var isOnMainPort = port is null;
+        if (Volatile.Read(ref _expectedProbe) is not { } expected || expected.IsOnMainPort != isOnMainPort)
+            return;
+        if (!sender.Address.Equals(expected.Sender) || !CryptographicOperations.FixedTimeEquals(datagram, expected.Payload))
+            return;
+        if (Interlocked.CompareExchange(ref _hit, new Hit(sender, port), null) is null) // only the first hit counts
             _wake.Set();
-        }
     }
 
     private sealed record ExpectedProbe(IPAddress Sender, byte[] Payload, bool IsOnMainPort);

@@ -12,16 +12,14 @@ namespace Mosaik.Networking.Transport.Routers;
 /// Negotiates port guessing, a technique for traversing a symmetric NAT, with peers whose connections remain relayed
 /// (docs/protocol/routers.md#port-guessing). Once a direct path is found, all connections to that peer use it.
 /// </summary>
-/// <remarks>One side opens many ports on its NAT, and the other sends datagrams to guessed ports until one arrives. Thread-safe.</remarks>
-/// <param name="endpoint">The QUIC endpoint that connects and sends guesses.</param>
-/// <param name="localAddress">The local address on which ports are opened.</param>
-/// <param name="options">The node's transport options.</param>
-/// <param name="tasks">Runs the attempts.</param>
-/// <param name="onPathFound">Called when <see cref="GetPath"/> has a new path for a peer. Must not block or throw.</param>
-/// <param name="logger">Logs the outcome of each attempt.</param>
-/// <param name="stop">Cancels all attempts.</param>
+/// <remarks>
+/// The two nodes connect through the relay and exchange offers, which state each node's public address and NAT behavior. The offers decide
+/// which side opens many ports on its NAT. The other side sends datagrams to guessed ports until one arrives. Both sides then call
+/// <c>onPathFound</c>, which must not block or throw. Thread-safe.
+/// </remarks>
 internal sealed class PortGuesser(
-    QuicEndpoint endpoint, IPAddress localAddress, TransportOptions options, TaskSet tasks, Action<PeerId> onPathFound, ILogger logger, CancellationToken stop)
+    QuicEndpoint endpoint, IPAddress localAddress, TransportOptions options, TaskSet tasks,
+    Action<PeerId> onPathFound, ILogger logger, CancellationToken stop)
 {
     /// <summary>The protocol name. Rust nodes do not support it.</summary>
     public const string Alpn = "/mosaik/ports/1";
@@ -56,7 +54,8 @@ internal sealed class PortGuesser(
         lock (_lock)
         {
             addressChanged = observation is not null && !observation.Address.Address.Equals(_observedAddress);
-            (_observation, _observedAddress) = (observation, observation?.Address.Address ?? _observedAddress);
+            _observation = observation;
+            _observedAddress = observation?.Address.Address ?? _observedAddress;
             if (addressChanged)
                 _schedule.Clear();
         }
@@ -83,8 +82,11 @@ internal sealed class PortGuesser(
             if (_observation is not { } observation || _schedule.TryStartOutbound(Now, relayEndPoint.Peer) is not { } round)
                 return;
             var localOffer = new PortGuessOffer(observation, round);
-            tasks.Start(() => RunAsync(relayEndPoint.Peer, localOffer, token => endpoint.ConnectAsync(relayEndPoint, relayEndPoint.Peer.ToByteArray(), [Alpn], token), isDialler: true));
+            tasks.Start(() => RunAsync(relayEndPoint.Peer, localOffer, ConnectAsync, isOutbound: true));
         }
+
+        ValueTask<QuicConnection> ConnectAsync(CancellationToken token) =>
+            endpoint.ConnectAsync(relayEndPoint, relayEndPoint.Peer.ToByteArray(), [Alpn], token);
     }
 
     /// <summary>
@@ -100,7 +102,7 @@ internal sealed class PortGuesser(
             observation = isPeerAdmitted ? _observation : null;
             if (observation is not null && _schedule.TryAccept(Now, peer))
             {
-                tasks.Start(() => RunAsync(peer, new PortGuessOffer(observation, 0), _ => new(connection), isDialler: false));
+                tasks.Start(() => RunAsync(peer, new PortGuessOffer(observation, Round: 0), connect: _ => new(connection), isOutbound: false));
                 return;
             }
         }
@@ -117,7 +119,7 @@ internal sealed class PortGuesser(
         return PortGuessOffer.Decode(bytes.AsSpan(0, length));
     }
 
-    private async Task RunAsync(PeerId peer, PortGuessOffer localOffer, Func<CancellationToken, ValueTask<QuicConnection>> connect, bool isDialler)
+    private async Task RunAsync(PeerId peer, PortGuessOffer localOffer, Func<CancellationToken, ValueTask<QuicConnection>> connect, bool isOutbound)
     {
         using var timeout = new CancellationTokenSource(AttemptTimeout, options.TimeProvider);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
@@ -137,14 +139,12 @@ internal sealed class PortGuesser(
         }
         finally
         {
-            var outcome = isFound ? PortGuessOutcome.Found
-                : attempt.SentCount > 0 ? PortGuessOutcome.Missed
-                : connection?.CloseInfo is { Kind: QuicCloseKind.Application, IsRemote: true, Code: BusyCloseCode } ? PortGuessOutcome.Busy : PortGuessOutcome.Declined;
+            var outcome = isFound ? PortGuessOutcome.Found : ClassifyFailure(attempt, connection);
             connection?.Abort(DoneCloseCode);
             lock (_lock)
             {
                 _attempts.Remove(attempt);
-                _schedule.CompleteAttempt(Now, peer, isDialler, outcome, attempt.SentCount);
+                _schedule.CompleteAttempt(Now, peer, isOutbound, outcome, attempt.SentCount);
             }
 
             RouterLog.PortGuessingCompleted(logger, peer, outcome, attempt.SentCount);
@@ -159,19 +159,29 @@ internal sealed class PortGuesser(
         }
     }
 
-    private static async Task NegotiateAndRunAsync(QuicConnection connection, PortGuessOffer localOffer, PortGuessAttempt attempt, Action<IPEndPoint> onFound, CancellationToken token)
+    private static PortGuessOutcome ClassifyFailure(PortGuessAttempt attempt, QuicConnection? connection)
+    {
+        if (attempt.SentCount > 0)
+            return PortGuessOutcome.Missed;
+        var isPeerBusy = connection?.CloseInfo is { Kind: QuicCloseKind.Application, IsRemote: true, Code: BusyCloseCode };
+        return isPeerBusy ? PortGuessOutcome.Busy : PortGuessOutcome.Declined;
+    }
+
+    private static async Task NegotiateAndRunAsync(
+        QuicConnection connection, PortGuessOffer localOffer, PortGuessAttempt attempt, Action<IPEndPoint> onFound, CancellationToken token)
     {
         var stream = await (connection.IsClient
             ? connection.OpenStreamAsync(QuicStreamDirection.Bidirectional, token)
             : connection.AcceptStreamAsync(QuicStreamDirection.Bidirectional, token)).ConfigureAwait(false);
         await stream.WriteAsync(localOffer.Encode(), token).ConfigureAwait(false);
-        // An external peer must not be able to direct probes at this node's private network.
-        if (await ReadOfferAsync(stream, token).ConfigureAwait(false) is not { } peerOffer
-            || (EndpointAddress.IsPrivate(peerOffer.Observation.Address.Address) && !EndpointAddress.IsPrivate(localOffer.Observation.Address.Address))
-            || (connection.IsClient ? PortGuessOffer.ShouldClientOpenPorts(localOffer, peerOffer) : PortGuessOffer.ShouldClientOpenPorts(peerOffer, localOffer)) is not { } clientOpensPorts)
-        {
+        if (await ReadOfferAsync(stream, token).ConfigureAwait(false) is not { } peerOffer)
             return;
-        }
+        // An external peer must not be able to direct probes at this node's private network.
+        if (EndpointAddress.IsPrivate(peerOffer.Observation.Address.Address) && !EndpointAddress.IsPrivate(localOffer.Observation.Address.Address))
+            return;
+        var (clientOffer, serverOffer) = connection.IsClient ? (localOffer, peerOffer) : (peerOffer, localOffer);
+        if (PortGuessOffer.ShouldClientOpenPorts(clientOffer, serverOffer) is not { } clientOpensPorts)
+            return; // guessing cannot help with these two NATs
 
         await (clientOpensPorts == connection.IsClient
             ? attempt.OpenPortsAndWaitAsync(connection, stream, peerOffer.Observation.Address, onFound, token)

@@ -48,11 +48,11 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
             {
                 core = UpdateCore(core);
                 PublishMappedAddress(core);
-                var delay = core?.NextAttemptAt - Now;
-                if (delay <= TimeSpan.Zero)
-                    await AttemptAsync(core!, stopToken).ConfigureAwait(false); // a non-null delay implies a core
+                var delay = core is null ? Timeout.InfiniteTimeSpan : core.NextAttemptAt - Now;
+                if (core is not null && delay <= TimeSpan.Zero)
+                    await AttemptAsync(core, stopToken).ConfigureAwait(false);
                 else
-                    await _wake.WaitAsync(delay ?? Timeout.InfiniteTimeSpan, stopToken).ConfigureAwait(false);
+                    await _wake.WaitAsync(delay, stopToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
@@ -69,9 +69,10 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     private PortMappingCore? UpdateCore(PortMappingCore? core)
     {
         var observed = Volatile.Read(ref _observedAddress);
-        if ((observed ?? core?.Target.ObservedAddress) is not { } address || findTarget(address) is not { } target)
+        var address = observed ?? core?.Target.ObservedAddress; // an existing mapping is kept while no observer responds
+        if (address is null || findTarget(address) is not { } target)
             return null;
-        if (core is null || target != core.Target with { ObservedAddress = address })
+        if (core is null || !target.Router.Equals(core.Target.Router) || !target.InternalEndPoint.Equals(core.Target.InternalEndPoint))
             return observed is null ? null : new PortMappingCore(target, options.Random);
         core.OnAddressObserved(address);
         return core;

@@ -47,8 +47,9 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
         {
             // Routers require requests to come from the address being mapped. Without this option, the OS could send multicast requests
             // from another interface.
-            _socket.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.MulticastInterface, core.Target.InternalEndPoint.Address.GetAddressBytes());
-            _socket.Bind(new IPEndPoint(core.Target.InternalEndPoint.Address, 0));
+            var localAddress = core.Target.InternalEndPoint.Address;
+            _socket.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.MulticastInterface, localAddress.GetAddressBytes());
+            _socket.Bind(new IPEndPoint(localAddress, 0));
         }
 
         foreach (var destination in routerRequest.Destinations)
@@ -72,7 +73,8 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
 
     private async Task SendAsync(RouterRequest.Http routerRequest, CancellationToken cancellationToken)
     {
-        _http ??= new HttpClient(new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, UseCookies = false, ActivityHeadersPropagator = null })
+        _http ??= new HttpClient(
+            new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false, UseCookies = false, ActivityHeadersPropagator = null })
         {
             MaxResponseContentBufferSize = Upnp.MaxResponseLength,
         };

@@ -52,8 +52,8 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     protected abstract TimeSpan NextBatchAt { get; }
 
     /// <summary>
-    /// Whether a batch may be sent. While the group is offline or sealed (read-only), requests stay in the session, so that a timeout can
-    /// report them as definitely not submitted. If the group has diverged, requests are sent anyway so that they fail immediately.
+    /// Whether a batch may be sent. While the group is offline or sealed (read-only for a migration), requests stay in the session, so that a
+    /// timeout can report them as definitely not submitted. If the group has diverged, requests are sent so that they fail immediately.
     /// </summary>
     protected virtual bool CanSend => (Group.IsOnline && !Group.IsSealed) || Group.State == GroupState.Diverged;
 
@@ -79,28 +79,41 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     /// <summary>Fails all pending requests. Runs under <see cref="SyncRoot"/>.</summary>
     protected abstract void OnClosed();
 
-    protected GroupOfflineException<Unit> CreateOfflineException(OfflineOutcome outcome, OfflineReason? reason = null) => new(
-        Group.Id, [], outcome, reason ?? (Group.IsSealed ? OfflineReason.MigrationPending : Group.IsOnline ? OfflineReason.ForwardTimeout
-            : Group.When.Status.Current.Core.IsAuthorized ? OfflineReason.NoLeader : OfflineReason.Unauthorized), null, Group.MissingVoters);
+    protected GroupOfflineException<Unit> CreateOfflineException(OfflineOutcome outcome, OfflineReason? reason = null) =>
+        new(Group.Id, commands: [], outcome, reason ?? GetOfflineReason(), assigned: null, Group.MissingVoters);
+
+    private OfflineReason GetOfflineReason()
+    {
+        if (Group.IsSealed)
+            return OfflineReason.MigrationPending;
+        if (Group.IsOnline)
+            return OfflineReason.ForwardTimeout;
+        return Group.When.Status.Current.Core.IsAuthorized ? OfflineReason.NoLeader : OfflineReason.Unauthorized;
+    }
 
     private async Task RunAsync()
     {
         var sendTask = Task.CompletedTask;
         while (!IsClosed)
         {
-            ContinuationChain.QueueSuccessor(); // if the hand-off below left a continuation waiting for this thread, move it to the pool
+            // To save a thread switch, BeginHandOff (below) reserves this thread for the continuation that a send wakes. If the loop
+            // continues without yielding, that continuation is still waiting, so move it to the thread pool.
+            ContinuationChain.QueueSuccessor();
             var nextDeadline = Advance();
             bool isDue;
             lock (SyncRoot)
             {
                 var batchAt = !IsSending && CanSend ? NextBatchAt : TimeSpan.MaxValue;
-                IsSending |= isDue = batchAt <= context.Now;
-                nextDeadline = isDue ? nextDeadline : Min(nextDeadline, batchAt);
+                isDue = batchAt <= context.Now;
+                if (isDue)
+                    IsSending = true;
+                else
+                    nextDeadline = Min(nextDeadline, batchAt);
             }
 
             if (isDue)
             {
-                using var handOff = ContinuationChain.BeginHandOff(); // the work that the send wakes runs next on this thread
+                using var handOff = ContinuationChain.BeginHandOff();
                 sendTask = SendBatchAsync();
             }
 
@@ -137,9 +150,10 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
                 // Subscribe to status changes before waking the loop. Otherwise the loop could observe a brief outage that this watcher
                 // misses. Nothing would then wake the loop when the group is back online, and the session would never send again.
                 var lastStatus = Group.When.Status.Current;
-                var statusChange = GroupCondition.Create(Group.When.Status, status =>
-                    (status.IsOnline, status.IsLeader, status.Core.Term, status.Core.IsSealed) != (lastStatus.IsOnline, lastStatus.IsLeader, lastStatus.Core.Term, lastStatus.Core.IsSealed))
-                    .WaitAsync().AsTask();
+                var lastValues = (lastStatus.IsOnline, lastStatus.IsLeader, lastStatus.Core.Term, lastStatus.Core.IsSealed);
+                var hasChanged = GroupCondition.Create(
+                    Group.When.Status, status => (status.IsOnline, status.IsLeader, status.Core.Term, status.Core.IsSealed) != lastValues);
+                var statusChange = hasChanged.WaitAsync().AsTask();
                 Wake();
                 await statusChange.ConfigureAwait(false);
             }
@@ -154,7 +168,11 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     private void Close(Exception? failure)
     {
         lock (SyncRoot)
-            (Failure, _isClosed) = (Failure ?? failure, true);
+        {
+            Failure ??= failure;
+            _isClosed = true;
+        }
+
         Wake();
     }
 }

@@ -10,9 +10,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>
-/// The receiving half of a broadcast. It wraps a consumer whose queue contains both messages and disconnect markers, in order.
+/// The receiving half of a broadcast, which wraps a stream consumer. The consumer queues envelopes in arrival order. An envelope holds either
+/// a received frame or a marker, which has no header and records that a sender disconnected or that a message was lost.
+/// <see cref="TryRead"/> turns each envelope into a message, a gap (a notice of missed messages) or nothing.
 /// </summary>
-/// <remarks>Only the single reader accesses the <see cref="ListenerCore"/>, which detects duplicates and gaps (lost messages).</remarks>
+/// <remarks>Only the single reader accesses the <see cref="ListenerCore"/>, which detects duplicates and gaps.</remarks>
 internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>, IAsyncDisposable
 {
     private readonly StreamContext _context;
@@ -30,8 +32,9 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
         NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch,
         BroadcastRouter router, BroadcastParticipants participants)
     {
-        (_router, _participants) = (router, participants);
-        (_context, _codec, _name, _openedAt) = (context, codec, stream.Describe(), context.Now);
+        (_context, _codec, _router, _participants) = (context, codec, router, participants);
+        _name = stream.Describe();
+        _openedAt = context.Now;
         _logLimiter = new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1));
         _consumer = streams.Consume(new ConsumerOptions<BroadcastEnvelope<T>>
         {
@@ -47,19 +50,22 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
         });
     }
 
-    public IEnumerable<PeerId> Senders => _consumer.Producers.Where(static channel => channel.IsConnected).Select(static channel => channel.ProducerId);
+    public IEnumerable<PeerId> Senders =>
+        _consumer.Producers.Where(static channel => channel.IsConnected).Select(static channel => channel.ProducerId);
 
     public Type MessageType => typeof(T);
 
-    /// <summary>Reads the next message or gap, if available. An envelope without a header marks a disconnect or a loss.</summary>
     public bool TryRead(out BroadcastMessage<T> message)
     {
         while (_consumer.TryRead(out var envelope))
         {
-            var action = envelope.Header is { } header ? _core.OnMessage(envelope.Sender, header, envelope.PredatesListener)
-                : !envelope.IsDisconnect ? ListenerOutput.Gap
-                : _isDisposed || _context.IsStopping ? ListenerOutput.Nothing // this node closed the connection itself
-                : _core.OnDisconnected(envelope.Sender);
+            var action = envelope switch
+            {
+                { Header: { } header } => _core.OnMessage(envelope.Sender, header, envelope.PredatesListener),
+                { IsDisconnect: false } => ListenerOutput.Gap, // a loss marker
+                _ when _isDisposed || _context.IsStopping => ListenerOutput.Nothing, // this node closed the connection itself
+                _ => _core.OnDisconnected(envelope.Sender),
+            };
             if (action == ListenerOutput.Nothing)
                 continue;
             var isGap = action != ListenerOutput.Message || !envelope.HasMessage;
@@ -82,9 +88,9 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
 
     public IBackChannel OnConnected(Link link, Signal wake) => _router.AddReceivingLink(link, wake);
 
-    public BroadcastEnvelope<T> CreateDisconnectMarker(PeerId producer) => new(producer, null) { IsDisconnect = true };
+    public BroadcastEnvelope<T> CreateDisconnectMarker(PeerId producer) => new(producer, Header: null) { IsDisconnect = true };
 
-    public BroadcastEnvelope<T> CreateLossMarker(PeerId producer) => new(producer, null);
+    public BroadcastEnvelope<T> CreateLossMarker(PeerId producer) => new(producer, Header: null);
 
     public ValueTask DisposeAsync()
     {
@@ -101,7 +107,8 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
             return CreateLossMarker(sender);
         }
 
-        // Senders replay their recent messages. Those that were first sent before this listener opened are not decoded.
+        // Senders replay their recent messages. Those that were first sent before this listener opened are not decoded. Opening and
+        // Departure, a connection's first and last frames, contain no message.
         var predatesListener = header.Kind != BroadcastFrameKind.Message && header.Age > _context.Now - _openedAt;
         var envelope = new BroadcastEnvelope<T>(sender, header) { PredatesListener = predatesListener };
         if (predatesListener || header.Kind is BroadcastFrameKind.Opening or BroadcastFrameKind.Departure)
@@ -115,7 +122,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            LogUndecodable(sender, $"the codec failed with {error.GetType().Name}: {error.Message}"); // a codec should return false instead of throwing
+            LogUndecodable(sender, $"the codec failed with {error.GetType().Name}: {error.Message}");
         }
 
         return envelope;
@@ -127,7 +134,8 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<BroadcastEnvelope<T>>
             BroadcastLog.Undecodable(_context.Logger, _name, sender, problem, suppressed);
     }
 
-    private sealed class Decoder(BroadcastListener<T> listener, PeerId sender, IDatumCodec<T> codec) : IDatumCodec<BroadcastEnvelope<T>>, ILayoutFallback<BroadcastEnvelope<T>>
+    private sealed class Decoder(BroadcastListener<T> listener, PeerId sender, IDatumCodec<T> codec)
+        : IDatumCodec<BroadcastEnvelope<T>>, ILayoutFallback<BroadcastEnvelope<T>>
     {
         public Layout? Layout => (codec as ILayoutSource)?.Layout;
 

@@ -16,10 +16,8 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     /// <summary>The end of the join period, during which the node may not have discovered the other participants yet.</summary>
     public TimeSpan JoinDeadline { get; } = context.Now + InitialSyncTracker.ResponseTimeout;
 
-    /// <summary>
-    /// Whether the node is still waiting for its first catalog, from a seed node or a discovered peer. Always false after the join period.
-    /// </summary>
-    public bool IsAwaitingFirstCatalog => context.Now < JoinDeadline && InitialSync.TimeSinceFirstSync is null && InitialSync.GetRemainingTime() != TimeSpan.Zero;
+    /// <summary>Whether the node is within the join period and still waits for its first catalog (peer list) from another node.</summary>
+    public bool IsAwaitingFirstCatalog => context.Now < JoinDeadline && IsIsolated;
 
     /// <summary>Whether the node has seed nodes and has reached none of them.</summary>
     public bool IsIsolated => InitialSync.TimeSinceFirstSync is null && InitialSync.GetRemainingTime() != TimeSpan.Zero;
@@ -39,7 +37,9 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
             }
 
             var advertiser = GetOrAddParticipant(peer);
-            (advertiser.ConnectDeadline, advertiser.HasConnected, advertiser.HasLeft) = (context.Now + InitialSyncTracker.ResponseTimeout, advertiser.ConnectionCount > 0, false);
+            advertiser.ConnectDeadline = context.Now + InitialSyncTracker.ResponseTimeout;
+            advertiser.HasConnected = advertiser.ConnectionCount > 0;
+            advertiser.HasLeft = false;
         }
     }
 
@@ -48,7 +48,9 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
         lock (_lock)
         {
             var participant = GetOrAddParticipant(peer);
-            (participant.ConnectionCount, participant.HasConnected, participant.HasLeft) = (participant.ConnectionCount + 1, true, false);
+            participant.ConnectionCount++;
+            participant.HasConnected = true;
+            participant.HasLeft = false;
         }
     }
 
@@ -57,7 +59,8 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
         lock (_lock)
         {
             var participant = GetOrAddParticipant(peer);
-            (participant.ConnectionCount, participant.HasLeft) = (participant.ConnectionCount - 1, hasLeft);
+            participant.ConnectionCount--;
+            participant.HasLeft = hasLeft;
         }
     }
 
@@ -67,19 +70,18 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     /// <summary>Returns the peers that advertise the broadcast and have never connected.</summary>
     public List<PeerId> GetNeverConnectedPeers() => FindDisconnected(static participant => !participant.HasConnected);
 
-    /// <summary>
-    /// Returns the peers that advertise the broadcast but are disconnected without having left gracefully. They have crashed or are
-    /// partitioned.
-    /// </summary>
-    public List<PeerId> GetUnreachablePeers() => FindDisconnected(participant => !participant.HasLeft && (participant.HasConnected || context.Now >= participant.ConnectDeadline));
+    /// <summary>Returns the advertising peers that are disconnected without having left gracefully. They have crashed or are partitioned.</summary>
+    public List<PeerId> GetUnreachablePeers() =>
+        FindDisconnected(participant => !participant.HasLeft && (participant.HasConnected || context.Now >= participant.ConnectDeadline));
 
     private IEnumerable<PeerId> GetAdvertisingPeers() => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id);
 
     private List<PeerId> FindDisconnected(Func<Participant, bool> predicate)
     {
         List<PeerId> disconnectedPeers = [.. GetAdvertisingPeers()];
+        bool IsMatch(Participant participant) => participant.ConnectionCount == 0 && predicate(participant);
         lock (_lock)
-            disconnectedPeers.RemoveAll(peer => peer == context.LocalId || GetOrAddParticipant(peer) is not { ConnectionCount: 0 } participant || !predicate(participant));
+            disconnectedPeers.RemoveAll(peer => peer == context.LocalId || !IsMatch(GetOrAddParticipant(peer)));
 
         // The rules are user code, so they run outside the lock.
         disconnectedPeers.RemoveAll(id => context.FindPeer(id) is not { } peer || !rules.Evaluate(peer.Entry, peer.Rtt).IsAllowed);

@@ -7,13 +7,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>
-/// Manages the connections of one broadcast. It selects each message's recipients, exchanges topic subscriptions and leases, and registers
-/// the connections with the failure detector. A lease is a period during which a sender may rely on its copy of a peer's subscriptions.
-/// Thread-safe.
+/// Selects the recipients of each message of one broadcast, and registers its connections (links) with the failure detector. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Each peer has a sending and a receiving link. Control messages travel against the data: they are written to the receiving link and
-/// arrive on the sending link. Lock order: the broadcast sender's lock, then this lock.
+/// <para>With topics, every node has two roles. As a subscriber (<see cref="SubscriberCore"/>), it sends its versioned subscriptions to each
+/// peer and grants leases. As a sender, it keeps a copy of each peer's subscriptions, called the route. While it holds the peer's lease, it
+/// may skip topics that are not in the route. Without a lease, it sends the peer everything. A new subscription is confirmed when every
+/// sender has acknowledged its version or holds no older lease.</para>
+/// <para>Each peer has a sending and a receiving link. The control messages of both roles travel against the data: they are written to the
+/// receiving link and arrive on the sending link. Lock order: the broadcast sender's lock, then this lock.</para>
 /// </remarks>
 internal sealed class BroadcastRouter
 {
@@ -38,7 +40,8 @@ internal sealed class BroadcastRouter
         if (!hasTopics)
             return;
         _subscriber = new SubscriberCore(context.Random.NextUInt64());
-        _timer = context.TimeProvider.StartTimer(static self => ((BroadcastRouter)self!).OnTick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer = context.TimeProvider.StartTimer(
+            static self => ((BroadcastRouter)self!).OnTick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     private SubscriberCore Subscriber => _subscriber ?? throw new InvalidOperationException("The broadcast was opened without topics.");
@@ -118,7 +121,8 @@ internal sealed class BroadcastRouter
         ReceivingLink receivingLink;
         lock (_lock)
         {
-            _receivingLinks.Add(receivingLink = new ReceivingLink(this, link, wake, _subscriber?.OpenSession()));
+            receivingLink = new ReceivingLink(this, link, wake, _subscriber?.OpenSession());
+            _receivingLinks.Add(receivingLink);
             ApplyEffects();
         }
 
@@ -135,18 +139,11 @@ internal sealed class BroadcastRouter
         {
             var now = _context.Now;
             if (message.Kind == ControlKind.Update)
-            {
                 sendingLink.Route.OnUpdate(message);
-            }
             else if (message.Kind == ControlKind.LeaseGrant)
-            {
                 sendingLink.Route.OnGrant(message, now);
-            }
-            else if (_receivingLinks.FindLast(receivingLink => receivingLink.Link.RemoteId == sendingLink.Link.RemoteId) is { SenderSession: { } session })
-            {
-                _subscriber.OnMessage(session, message, now);
-            }
-
+            else if (FindReceivingLink(sendingLink.Link.RemoteId) is { SenderSession: { } session })
+                _subscriber.OnMessage(session, message, now); // an acknowledgement or a lease request
             ApplyEffects();
         }
     }
@@ -201,24 +198,21 @@ internal sealed class BroadcastRouter
         ApplyEffects();
     }
 
-    /// <summary>
-    /// Wakes the writers that have a control message, completes confirmed subscriptions and starts the timer. The caller must hold the
-    /// lock.
-    /// </summary>
+    /// <summary>Wakes the links that have a control message, completes confirmed subscriptions and starts the timer. Requires the lock.</summary>
     private void ApplyEffects()
     {
         if (_subscriber is null || _isClosed)
             return;
         foreach (var receivingLink in _receivingLinks)
         {
-            if (receivingLink.SenderSession?.HasMessage == true)
+            if (receivingLink.SenderSession is { HasMessage: true })
                 receivingLink.Wake.Set();
         }
 
         foreach (var sendingLink in _sendingLinks)
         {
             if (sendingLink.Route.HasMessage)
-                _receivingLinks.FindLast(receivingLink => receivingLink.Link.RemoteId == sendingLink.Link.RemoteId)?.Wake.Set();
+                FindReceivingLink(sendingLink.Link.RemoteId)?.Wake.Set();
         }
 
         while (_confirmationsByVersion.TryPeek(out _, out var version) && version <= _subscriber.ConfirmedVersion)
@@ -227,13 +221,16 @@ internal sealed class BroadcastRouter
             _isTicking = _timer?.Change(TickInterval, Timeout.InfiniteTimeSpan) == true;
     }
 
+    private ReceivingLink? FindReceivingLink(PeerId peer) => _receivingLinks.FindLast(receivingLink => receivingLink.Link.RemoteId == peer);
+
     private ControlMessage? TakeMessage(ReceivingLink receivingLink)
     {
         lock (_lock)
         {
-            return receivingLink.SenderSession is null ? null
-                : _sendingLinks.Find(sendingLink => sendingLink.Route.HasMessage && sendingLink.Link.RemoteId == receivingLink.Link.RemoteId)?.Route.TakeMessage(_context.Now)
-                    ?? Subscriber.TakeMessage(receivingLink.SenderSession);
+            if (receivingLink.SenderSession is not { } session)
+                return null; // the broadcast has no topics
+            var sendingLink = _sendingLinks.Find(other => other.Route.HasMessage && other.Link.RemoteId == receivingLink.Link.RemoteId);
+            return sendingLink?.Route.TakeMessage(_context.Now) ?? Subscriber.TakeMessage(session);
         }
     }
 
@@ -249,10 +246,7 @@ internal sealed class BroadcastRouter
         }
     }
 
-    /// <summary>
-    /// A connection on which this node sends. <c>IsAddressable</c> is false for a peer on an earlier release. <c>Route</c> holds the copy
-    /// of the peer's subscriptions.
-    /// </summary>
+    /// <summary>A connection on which this node sends. <c>IsAddressable</c> is false for an older peer that must receive every message.</summary>
     internal sealed record SendingLink(Link Link, Backlog Backlog, bool IsAddressable, RouteCore Route);
 
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>
@@ -272,8 +266,12 @@ internal sealed class BroadcastRouter
             wake.Set();
         }
 
-        public byte[]? TakeMessage() =>
-            (Interlocked.Exchange(ref _isProbePending, 0) != 0 ? new ControlMessage(ControlKind.Probe, 0, 0) : router.TakeMessage(this))?.Encode();
+        public byte[]? TakeMessage()
+        {
+            var mustProbe = Interlocked.Exchange(ref _isProbePending, 0) != 0;
+            var message = mustProbe ? new ControlMessage(ControlKind.Probe, Epoch: 0, Value: 0) : router.TakeMessage(this);
+            return message?.Encode();
+        }
 
         public void OnClosed() => router.Remove(this);
     }

@@ -20,8 +20,8 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// </remarks>
 internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<ArraySegment<byte>>, ILayoutSource
 {
-    // The upper limit is far below the size of the replay buffer. A pooled message therefore stays in that buffer until SendAsync has
-    // passed the message to the producer, which copies it synchronously.
+    // A message of this size uses a pooled array, which is returned when the replay buffer evicts the message. The upper limit is far below
+    // that buffer's size, so a new message cannot be evicted before the producer has copied it.
     private const int MinPooledBytes = 1024, MaxPooledBytes = BroadcastSenderCore.MaxReplayBytes / 16;
 
     private readonly Lock _lock = new();
@@ -33,7 +33,8 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
     private readonly ITimer _joinTimer;
 
     public BroadcastSender(
-        NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options, BroadcastRouter router, BroadcastParticipants participants)
+        NetworkStreams streams, StreamContext context, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options,
+        BroadcastRouter router, BroadcastParticipants participants)
     {
         (_context, _codec, _router, _participants) = (context, codec, router, participants);
         _core = new BroadcastSenderCore(context.Random.NextUInt64())
@@ -49,8 +50,8 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
             StallTimeout = options.StallTimeout,
             AcceptIf = options.AcceptIf,
             Tickets = options.Tickets,
-            OnlineWhen = static listeners => listeners.AtLeast(0),
-            Codec = this,
+            OnlineWhen = static listeners => listeners.AtLeast(0), // always online
+            Codec = this, // passes the bytes through, because SendAsync has already encoded the message
             Framing = this,
         };
         if (!streams.TryProduceNew(producerOptions, out var producer))
@@ -62,8 +63,9 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         }
 
         Producer = producer;
+        var trimDelay = context.GetTimeUntil(participants.JoinDeadline) + TimeSpan.FromSeconds(1);
         _joinTimer = context.TimeProvider.StartTimer(
-            static self => ((BroadcastSender<T>)self!).OnJoinPeriodElapsed(), this, context.GetTimeUntil(participants.JoinDeadline) + TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan);
+            static self => ((BroadcastSender<T>)self!).OnJoinPeriodElapsed(), this, trimDelay, Timeout.InfiniteTimeSpan);
     }
 
     public Producer<ArraySegment<byte>> Producer { get; }
@@ -93,7 +95,9 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         {
             // A connection that opens later is not among the recipients, and receives the message as a replay.
             _core.Append(message, _context.Now, peers);
-            return Producer.WriteToAsync(peers is not null ? _router.GetRecipients(peers) : topics is null ? null : _router.GetRecipients(topics), message);
+            if (peers is not null)
+                return Producer.WriteToAsync(_router.GetRecipients(peers), message);
+            return Producer.WriteToAsync(topics is null ? null : _router.GetRecipients(topics), message);
         }
     }
 
@@ -165,7 +169,8 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
 
         public void OnMessage(ReadOnlySpan<byte> message) => sender._router.OnMessage(sendingLink, message);
 
-        public byte[] CreateFinalMessage(bool hasDiscardedMessages) => sender.CreateDepartureFrame(isComplete: sendingLink.IsAddressable && !hasDiscardedMessages);
+        public byte[] CreateFinalMessage(bool hasDiscardedMessages) =>
+            sender.CreateDepartureFrame(isComplete: sendingLink.IsAddressable && !hasDiscardedMessages);
 
         public void OnClosed(CloseCode? remoteCode)
         {
