@@ -108,7 +108,7 @@ internal sealed partial class DiscoveryCore
         {
             if (results[i] is not (UpsertResult.New or UpsertResult.Updated))
                 continue;
-            if (source != EntrySource.Application)
+            if (source.TriggersSync)
                 OnPeerLearned(entries[i].Id, now);
             if (results[i] == UpsertResult.New)
                 _announceCore?.ReannounceIfPartitionsMerged(entries[i].Version.Start, _catalog.SignedCount, now);
