@@ -137,6 +137,7 @@ public sealed class MalformedTests
 
     [Theory]
     [InlineData("2025-10-09 08:53")]
+    [InlineData("2025-10-09\u000008:53:20Z")]
     [InlineData("2025-13-09T08:53:20Z")]
     [InlineData("2025-02-29T08:53:20Z")]
     [InlineData("2025-10-09T24:53:20Z")]

@@ -11,7 +11,6 @@ internal static class Rfc3339
     public const int DateLength = 10, MinTimeLength = 8;
     private const int TimeStart = DateLength + 1;
     private const int MillisecondsLength = 4, MicrosecondsLength = 7, NanosecondsLength = 10; // of a fraction, with its decimal point
-    private const int LowercaseBit = 0x20;
     private const int TicksPerMillisecond = (int)TimeSpan.TicksPerMillisecond;
 
     public static void Write(ref PostcardWriter writer, long utcTicks) => Write(ref writer, utcTicks, "Z"u8);
@@ -81,7 +80,7 @@ internal static class Rfc3339
     private static bool TryParse(scoped ReadOnlySpan<byte> text, bool requireOffset, out long utcTicks)
     {
         utcTicks = 0;
-        if (text.Length < TimeStart || (text[DateLength] | LowercaseBit) is not ('t' or ' '))
+        if (text.Length < TimeStart || (char)text[DateLength] is not ('T' or 't' or ' '))
             return false;
         if (!TryParseDate(text, out var date) || !TryParseTime(text[TimeStart..], out var timeTicks, out var timeLength))
             return false;
@@ -116,7 +115,7 @@ internal static class Rfc3339
     {
         ticks = 0;
         if (text.Length == 1)
-            return (text[0] | LowercaseBit) == 'z';
+            return (char)text[0] is 'Z' or 'z';
         if (text is not [(byte)'+' or (byte)'-', _, _, (byte)':', _, _])
             return false;
         if (!TryParseDigits(text, 1, 2, out var hours) || !TryParseDigits(text, 4, 2, out var minutes) || hours > 23 || minutes > 59)
