@@ -5,7 +5,7 @@ using Mosaik.Streams.Driver.Broadcasting;
 
 namespace Mosaik.Streams;
 
-/// <content>Broadcasts.</content>
+/// <content>Joins broadcasts. A closing broadcast may linger: stay open so that connecting peers still receive its recent messages.</content>
 public sealed partial class NetworkStreams
 {
     private readonly OrderedDictionary<StreamId, ILingeringBroadcast> _broadcasts = [];

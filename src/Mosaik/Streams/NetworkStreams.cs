@@ -48,7 +48,10 @@ public sealed partial class NetworkStreams
     /// </example>
     public Producer<T> Produce<T>(ProducerOptions<T>? options = null)
     {
-        if (!TryProduceNew(options, out var producer) && options?.FindIgnoredOptions(producer.Options).ToArray() is [_, ..] ignoredOptions)
+        if (TryProduceNew(options, out var producer) || options is null)
+            return producer;
+        var ignoredOptions = options.FindIgnoredOptions(producer.Options).ToArray();
+        if (ignoredOptions.Length > 0)
             StreamsLog.ProducerOptionsIgnored(_context.Logger, producer.StreamId.Describe(), string.Join(", ", ignoredOptions));
         return producer;
     }
@@ -87,7 +90,7 @@ public sealed partial class NetworkStreams
     {
         if (TryProduceNew(options, out var producer))
             return producer;
-        producer.TryComplete();
+        producer.TryComplete(); // closes the extra handle
         throw new ProducerExistsException(this, producer.StreamId, producer.Options.Codec);
     }
 
@@ -105,6 +108,8 @@ public sealed partial class NetworkStreams
         options ??= new ProducerOptions<T>();
         options.Validate();
         var id = ResolveId<T>(options.StreamId);
+
+        // The format can change the stream id, so that only nodes with the same format connect.
         if (options.Codec is null && StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat) is { Codec: not null } format)
             (id, options) = (format.Id, options with { Codec = format.Codec, Format = null });
         lock (_lock)
@@ -230,12 +235,10 @@ public sealed partial class NetworkStreams
     {
         lock (_lock)
         {
-            return
-            [
-                .. _producers.Values.Select(static s => s.Counters)
-                    .Concat(_consumers.Select(static c => c.Counters).GroupBy(static t => t.Stream).Select(static g => g.Aggregate(StreamTrafficCounters.Add)))
-                    .OrderBy(static t => t.Stream).ThenByDescending(static t => t.IsProducer),
-            ];
+            var produced = _producers.Values.Select(static producer => producer.Counters);
+            var consumed = _consumers.Select(static consumer => consumer.Counters)
+                .GroupBy(static counters => counters.Stream).Select(static group => group.Aggregate(StreamTrafficCounters.Add));
+            return [.. produced.Concat(consumed).OrderBy(static c => c.Stream).ThenByDescending(static c => c.IsProducer)];
         }
     }
 

@@ -76,7 +76,7 @@ public sealed class Producer<T> : ChannelWriter<T>, IAsyncDisposable, IDisposabl
     /// <exception cref="DatumEncodingException">The message could not be serialized.</exception>
     /// <exception cref="DatumTooLargeException">The serialized message exceeds the stream's size limit.</exception>
     public override ValueTask WriteAsync(T item, CancellationToken cancellationToken = default) =>
-        Tracing.IsEnabled ? SendTracedAsync(item, null, cancellationToken) : _driver.SendAsync(item, _handle, cancellationToken);
+        Tracing.IsEnabled ? SendTracedAsync(item, recipients: null, cancellationToken) : _driver.SendAsync(item, _handle, cancellationToken);
 
     /// <inheritdoc/>
     public override async ValueTask<bool> WaitToWriteAsync(CancellationToken cancellationToken = default)

@@ -6,7 +6,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections;
 
 // Transactions that conflict on a hot (contended) key wait in a local queue. The head of the queue runs the waiting transactions, each on
-// the uncommitted result of the one before, and commits them together as a TransactionChain.
+// the uncommitted result of the one before, and commits them in one round trip as a TransactionChain. Running a transaction yields a
+// proposal: its reads and writes. A waiter that the chain does not commit stays queued, and runs again later.
 public sealed partial class Table<TKey, TValue>
 {
     /// <summary>
@@ -38,12 +39,12 @@ public sealed partial class Table<TKey, TValue>
     /// null after a conflict. Each chained caller receives its own revision through <c>Waiter.Turn</c>.
     /// </summary>
     private ValueTask<ulong?> CommitQueuedAsync(
-        ContentionManager.Waiter headWaiter, TableState state, Proposal proposal, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
+        ContentionManager.Waiter headWaiter, TableState state, Proposal proposal, TimeSpan timeout,
+        CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         var chain = TransactionChain.Start(state, headWaiter.Key, proposal, Math.Min(_maxCommandBytes, TableWriter.MaxBatchBytes));
-        var chainedWaiters = chain is null ? [] : _driver.Contention.GetChainCandidates(headWaiter)
-            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } nextProposal && chain.TryAdd(nextProposal)).ToList();
+        var chainedWaiters = chain is null ? [] : AppendWaitersToChain(chain, headWaiter);
         if (chain is null || chainedWaiters.Count == 0)
             return CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken);
 
@@ -68,7 +69,9 @@ public sealed partial class Table<TKey, TValue>
             catch (Exception error)
             {
                 outcome.TrySetException(error);
-                if (error is not (CollectionOfflineException { Outcome: OfflineOutcome.NotSubmitted } or QuotaExceededException or ObjectDisposedException))
+                var mayWaitersRetry = error is CollectionOfflineException { Outcome: OfflineOutcome.NotSubmitted }
+                    or QuotaExceededException or ObjectDisposedException; // after any other error, the chain may have been applied
+                if (!mayWaitersRetry)
                     chainedWaiters.ForEach(chainedWaiter => chainedWaiter.Turn.TrySetException(error));
             }
             finally
@@ -81,14 +84,15 @@ public sealed partial class Table<TKey, TValue>
         {
             try
             {
+                // The chain's proposals are what is sent. The combined proposal stands for them in checks such as size limits and quotas.
                 var chainedProposals = chain.CreateProposals();
-                var combinedProposal = new Proposal([.. chainedProposals.SelectMany(static chainedProposal => chainedProposal.Conditions)], [.. chainedProposals.SelectMany(static chainedProposal => chainedProposal.Writes)]);
+                var combinedProposal = new Proposal(
+                    [.. chainedProposals.SelectMany(static part => part.Conditions)], [.. chainedProposals.SelectMany(static part => part.Writes)]);
                 var revision = await CommitAsync(combinedProposal, chain, timeout, historyDiscarded, CancellationToken.None).ConfigureAwait(false);
                 if (revision is not null)
                     _driver.Outbox.OnCommitted(combinedProposal);
 
-                // If only a chained transaction's reads were stale, the first transaction has no conflict and must not wait or fail with
-                // it.
+                // If the chain was rejected although the first transaction's reads are current, commit that transaction alone below.
                 if (revision is not null || FindStaleKey(proposal) is not null)
                     return revision;
             }
@@ -101,4 +105,9 @@ public sealed partial class Table<TKey, TValue>
             return await CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken).ConfigureAwait(false);
         }
     }
+
+    /// <summary>Runs the waiting transactions in order, until one cannot join the chain. Returns the waiters that have joined.</summary>
+    private List<ContentionManager.Waiter> AppendWaitersToChain(TransactionChain chain, ContentionManager.Waiter headWaiter) =>
+        _driver.Contention.GetChainCandidates(headWaiter)
+            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } proposal && chain.TryAdd(proposal)).ToList();
 }

@@ -6,7 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections;
 
 // Optimistic transactions. Each attempt yields a proposal: its writes, and the reads that must still be valid at commit. After a conflict,
-// or if a key is known to be contended, the transaction waits for its turn in a local queue for that key.
+// or if a key is known to be contended, the transaction waits for its turn in a local queue for that key. The head of the queue may run the
+// waiting transactions and commit them with its own (a chain). Jobs that a transaction enqueues are committed to the table's outbox, and
+// forwarded to their work queues from there.
 public sealed partial class Table<TKey, TValue>
 {
     /// <summary>
@@ -36,9 +38,10 @@ public sealed partial class Table<TKey, TValue>
         {
             for (var conflictCount = 0u; ; conflictCount++)
             {
+                // 1. Run the function on the local replica. A read-only attempt is normally not validated by a commit, so it needs current data.
                 if (!Instance.Group.IsOnline || Instance.IsMigrating)
                     await EnsureCurrentAsync().ConfigureAwait(false);
-                var historyDiscarded = _driver.HistoryDiscarded;
+                var historyDiscarded = _driver.HistoryDiscarded; // canceled if the table's log is replaced, which invalidates the reads
                 var (state, proposal, error) = RunAttempt(transaction, conflictCount);
                 if (proposal.Writes.Length == 0 && !isCurrent)
                 {
@@ -47,33 +50,43 @@ public sealed partial class Table<TKey, TValue>
                         (state, proposal, error) = RunAttempt(transaction, conflictCount);
                 }
 
+                // 2. Commit, unless another transaction has priority on a written key.
                 var contention = _driver.Contention.FindContendedKey(proposal, isQueued: waiter is not null);
                 if (contention is null)
                 {
                     var hasJobs = proposal.HasJobs();
                     if (hasJobs)
                         await _driver.Writer.ActivateOutboxAsync(cancellationToken).ConfigureAwait(false);
-                    var outcome = !NeedsLogEntry(state, proposal, rejectedProposal) ? 0
-                        : waiter is null ? await CommitAsync(proposal, chain: null, GetRemainingTime(), historyDiscarded, cancellationToken).ConfigureAwait(false)
-                        : await CommitQueuedAsync(waiter, state, proposal, GetRemainingTime(), historyDiscarded, cancellationToken).ConfigureAwait(false);
-                    if (outcome is { } revision) // null means a conflict, and 0 means that nothing changed
+                    ulong? outcome = 0; // the revision, 0 if nothing changed, or null after a conflict
+                    if (NeedsLogEntry(state, proposal, rejectedProposal))
                     {
-                        error?.Throw();
+                        var commit = waiter is null
+                            ? CommitAsync(proposal, chain: null, GetRemainingTime(), historyDiscarded, cancellationToken)
+                            : CommitQueuedAsync(waiter, state, proposal, GetRemainingTime(), historyDiscarded, cancellationToken);
+                        outcome = await commit.ConfigureAwait(false);
+                    }
+
+                    if (outcome is { } revision)
+                    {
+                        error?.Throw(); // the reads were valid, so stale data did not cause the function's exception
                         if (hasJobs)
                             _driver.Outbox.OnCommitted(proposal);
                         return revision == 0 ? Revision : new Revision(revision);
                     }
 
-                    (isCurrent, rejectedProposal) = (true, proposal);
+                    isCurrent = true; // the replica has applied the log up to the rejection
+                    rejectedProposal = proposal;
                     _driver.RecordConflicts(1);
                 }
 
+                // 3. Wait for this transaction's turn before the next attempt.
                 if (conflictCount > 0 && _context.Now >= deadline)
                     throw new TableConflictException(StoreId, _writeTimeout);
                 if (contention is { Pause.Ticks: > 0 } backoff)
                     await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(backoff.Pause, cancellationToken).ConfigureAwait(false);
                 waiter ??= _driver.Contention.JoinQueue(
-                    contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From, CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
+                    key: contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From,
+                    CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
                 if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chainedRevision)
                     return new Revision(chainedRevision); // an earlier waiter has committed this transaction together with its own
             }
@@ -103,12 +116,15 @@ public sealed partial class Table<TKey, TValue>
     /// <typeparam name="TResult">The type of the function's result, which must not be a task.</typeparam>
     /// <returns>The result of the attempt that was committed.</returns>
     /// <inheritdoc cref="TransactAsync(Action{TableTransaction{TKey, TValue}}, CancellationToken)"/>
-    public async ValueTask<TResult> TransactAsync<TResult>(Func<TableTransaction<TKey, TValue>, TResult> transaction, CancellationToken cancellationToken = default)
+    public async ValueTask<TResult> TransactAsync<TResult>(
+        Func<TableTransaction<TKey, TValue>, TResult> transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
         var type = typeof(TResult);
-        if (type.IsAssignableTo(typeof(Task)) || type == typeof(ValueTask) || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ValueTask<>)))
-            throw new ArgumentException("The function of a transaction must be synchronous. Await other work before or after TransactAsync.", nameof(transaction));
+        var isValueTask = type == typeof(ValueTask) || (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ValueTask<>));
+        if (isValueTask || type.IsAssignableTo(typeof(Task)))
+            throw new ArgumentException(
+                "The function of a transaction must be synchronous. Await other work before or after TransactAsync.", nameof(transaction));
         var result = default(TResult);
         await TransactAsync(attempt => { result = transaction(attempt); }, cancellationToken).ConfigureAwait(false);
         return result!; // the last attempt has set it
@@ -124,7 +140,8 @@ public sealed partial class Table<TKey, TValue>
     {
         ArgumentNullException.ThrowIfNull(queueAddress);
         if (!queueAddress.Contains('@', StringComparison.Ordinal))
-            throw new ArgumentException("Several queues can have one name. Pass the address NAME@ID from the status finding outbox-stuck.", nameof(queueAddress));
+            throw new ArgumentException(
+                "Several queues can have one name. Pass the address NAME@ID from the status finding outbox-stuck.", nameof(queueAddress));
         ThrowIfDisposed();
         await Instance.ReadBarrier.WaitAsync(_writeTimeout, cancellationToken).ConfigureAwait(false);
         return await _driver.Outbox.DiscardAsync(queueAddress, cancellationToken).ConfigureAwait(false);
@@ -158,8 +175,14 @@ public sealed partial class Table<TKey, TValue>
     /// Rows that the previous, rejected attempt read are exempt, because the leader has just checked them. Otherwise, the transaction could
     /// retry forever while rows keep expiring.
     /// </remarks>
-    private bool NeedsLogEntry(TableState state, Proposal proposal, Proposal? rejectedProposal) => proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read =>
-        state.Items.GetOverdueRows(read, QuorumTimeMs).Any(row => rejectedProposal is not { } earlierProposal || !Array.Exists(earlierProposal.Conditions, checkedCondition => checkedCondition.Covers(row.KeyBytes))));
+    private bool NeedsLogEntry(TableState state, Proposal proposal, Proposal? rejectedProposal)
+    {
+        return proposal.Writes.Length > 0
+            || Array.Exists(proposal.Conditions, read => state.Items.GetOverdueRows(read, QuorumTimeMs).Any(row => !WasJustChecked(row)));
+
+        bool WasJustChecked(TableItem row) =>
+            rejectedProposal is not null && Array.Exists(rejectedProposal.Conditions, condition => condition.Covers(row.KeyBytes));
+    }
 
     private byte[]? FindStaleKey(Proposal proposal)
     {

@@ -16,7 +16,8 @@ namespace Mosaik.Collections;
 /// </summary>
 /// <remarks>
 /// Synchronous reads use this node's replica, which may be stale; <see cref="GetAsync"/> and <see cref="CollectionReader.CatchUpAsync"/> make
-/// them linearizable. A write is applied once, even across a leader change. The handle is thread-safe.
+/// them linearizable. A write is applied once, even across a leader change. An ephemeral row is a row whose lifetime is tied to the process that
+/// wrote it. The handle is thread-safe.
 /// </remarks>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
 /// <typeparam name="TValue">The type of the values.</typeparam>
@@ -33,7 +34,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     {
         const int BatchHeaderBytes = 64;
         _driver = ((TableMachine)Instance.CustomStateMachine!).Driver; // always set for a table
-        (_context, _writeTimeout) = (handle.Collections.Context, handle.Options.WriteTimeout);
+        _context = handle.Collections.Context;
+        _writeTimeout = handle.Options.WriteTimeout;
         _maxCommandBytes = Math.Min(handle.Options.MaxCommandBytes, RaftWire.MaxCommandBytes - BatchHeaderBytes);
         Codec = new RowCodec<TKey, TValue>(StoreId, GetValueCodec<TValue>());
     }
@@ -51,7 +53,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     }
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
-    public TableRow<TKey, TValue>? Find(TKey key) => State.Items.Find(Codec.EncodeSortKey(key)) is { } item ? new(item, Codec.ValueCodec, bypassesDecodeCache: false) : null;
+    public TableRow<TKey, TValue>? Find(TKey key) =>
+        State.Items.Find(Codec.EncodeSortKey(key)) is { } item ? new(item, Codec.ValueCodec, bypassesDecodeCache: false) : null;
 
     /// <inheritdoc cref="TableTransaction{TKey, TValue}.ContainsKey"/>
     public bool ContainsKey(TKey key) => Find(key) is not null;
@@ -79,9 +82,11 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     {
         var sortKey = Codec.EncodeSortKey(key);
         var item = (await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false)).Items.Find(sortKey);
-        return item is null ? null
-            : item.IsOverdue(QuorumTimeMs) ? await TransactAsync(transaction => transaction.Find(key), cancellationToken).ConfigureAwait(false)
-            : new(item, Codec.ValueCodec, bypassesDecodeCache: true);
+        if (item is null)
+            return null;
+        if (item.IsOverdue(QuorumTimeMs)) // the row looks expired, but the leader's clock decides, which takes a transaction
+            return await TransactAsync(transaction => transaction.Find(key), cancellationToken).ConfigureAwait(false);
+        return new TableRow<TKey, TValue>(item, Codec.ValueCodec, bypassesDecodeCache: true);
     }
 
     /// <summary>Adds or replaces a row.</summary>
@@ -220,7 +225,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         {
             var state = TableState.FromPublishedState(currentState);
             if (currentState == CollectionState.Unloaded)
-                continue;
+                continue; // the replica has released its rows to make space for an incoming snapshot
             foreach (var (item, checkpoint) in state.GetChangesAfter(after, previousState as TableState))
             {
                 cancellationToken.ThrowIfCancellationRequested();
@@ -250,12 +255,16 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 
     // Returns the revision, 0 if nothing changed, or null after a conflict. historyDiscarded is canceled when the history of the table is
     // replaced, which invalidates the revisions read earlier.
-    private ValueTask<ulong?> CommitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
+    private ValueTask<ulong?> CommitAsync(
+        Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
-        return Instance.MigrationGate is { IsOpen: false } gate ? gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken) : Submit();
+        if (Instance.MigrationGate is { IsOpen: false } gate) // writes wait until a migration into this table has finished
+            return gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken);
+        return Submit();
 
+        // Checks the quota before submitting. The second estimate is more precise, because it takes the existing rows into account.
         ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
             TableCore.EstimateGrowth(proposal),
             (Table: this, proposal, chain, timeout, historyDiscarded, cancellationToken),

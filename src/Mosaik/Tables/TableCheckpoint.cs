@@ -11,17 +11,26 @@ namespace Mosaik.Collections;
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct TableCheckpoint
 {
-    // A plain checkpoint is three numbers: the id of an epoch (leader term) and two revisions. Two other formats add the reader's progress:
-    // RemainingCount and the scan lag (TableRevision minus ScanStart). The extended format packs them into the high bits of the two
-    // revisions (docs/protocol/tables.md#change-feed). Older Mosaik versions do not understand those bits, and reset the feed.
+    // A checkpoint is three 64-bit numbers: the id of the epoch (leader term) in which it was issued, the table's revision at that time, and
+    // the revision up to which changes were delivered. The plain format has nothing else. A reader can also have partial progress:
+    // - remaining (14 bits): it is in the middle of a transaction, of which this many changes remain;
+    // - scan lag (24 bits): it is still receiving all rows (a scan) after a reset that happened this many revisions ago.
+    // Two more formats pack these into the high bits. Versions of Mosaik that do not know a format can thus parse it, and reset the feed.
+    //
+    // The extended format, from high to low bits (docs/protocol/tables.md#change-feed):
+    //   table revision:      1 | low part of scan lag (19) | revision (44)
+    //   delivered revision:  0 | high part of scan lag (5) | remaining (14) | revision (44)
     private const int RevisionBits = 44, RemainingBits = 14, LowLagBits = 19;
     private const ulong ExtendedFlag = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;
     private const ulong LowLagMask = (1 << LowLagBits) - 1, NoScanLag = (1 << 24) - 1;
 
-    // The wide format is for a table restored from a backup, whose revisions need 53 bits. It keeps only the timestamp bits of the epoch
-    // id, and spreads the progress over the high bits of all three numbers.
+    // The wide format is for a table restored from a backup, whose revisions need 53 bits. "Progress" is the scan lag followed by remaining:
+    //   epoch:               high part of progress (20) | timestamp part of the epoch id (44)
+    //   table revision:      01 | middle part of progress (9) | revision (53)
+    //   delivered revision:  00 | low part of progress (9) | revision (53)
     private const int WideRevisionBits = 53, SpareBits = 9, EpochTimeBits = 44;
-    private const ulong WideFlag = 1UL << 62, MaxWideRevision = (1UL << WideRevisionBits) - 1, SpareMask = (1 << SpareBits) - 1, EpochTimeMask = (1UL << EpochTimeBits) - 1;
+    private const ulong WideFlag = 1UL << 62, MaxWideRevision = (1UL << WideRevisionBits) - 1;
+    private const ulong SpareMask = (1 << SpareBits) - 1, EpochTimeMask = (1UL << EpochTimeBits) - 1;
 
     private readonly ulong _packedEpoch, _packedTableRevision, _packedDeliveredRevision;
 
@@ -30,8 +39,10 @@ public readonly record struct TableCheckpoint
         (_packedEpoch, _packedTableRevision, _packedDeliveredRevision) = (epoch, tableRevision, deliveredRevision);
         var isScanning = scanStart > deliveredRevision;
         var scanLag = isScanning ? tableRevision - scanStart : NoScanLag;
-        if (!(isScanning ? scanLag < NoScanLag : remainingCount > 0) || (ulong)remainingCount > MaxRemaining)
-            return; // keep the plain format: there is no progress to record, or it does not fit
+        var hasProgress = isScanning || remainingCount > 0;
+        var isTooLarge = (isScanning && scanLag >= NoScanLag) || (ulong)remainingCount > MaxRemaining;
+        if (!hasProgress || isTooLarge)
+            return; // keep the plain format
         if (tableRevision <= MaxRevision)
         {
             _packedTableRevision |= ExtendedFlag | ((scanLag & LowLagMask) << RevisionBits);
@@ -58,7 +69,8 @@ public readonly record struct TableCheckpoint
     internal ulong TableRevision => HasPackedProgress ? _packedTableRevision & RevisionMask : _packedTableRevision;
 
     /// <summary>The revision up to which changes have been delivered to the reader.</summary>
-    internal ulong DeliveredRevision => HasPackedProgress ? Math.Min(_packedDeliveredRevision & RevisionMask, TableRevision) : _packedDeliveredRevision;
+    internal ulong DeliveredRevision =>
+        HasPackedProgress ? Math.Min(_packedDeliveredRevision & RevisionMask, TableRevision) : _packedDeliveredRevision;
 
     /// <summary>
     /// If the reader is still receiving the full set of rows after a reset, the table's revision at that reset; otherwise, 0. The reader
@@ -69,14 +81,15 @@ public readonly record struct TableCheckpoint
     /// <summary>How many changes of the next revision have yet to be delivered. Zero means that the whole revision must be delivered.</summary>
     internal int RemainingCount => HasPackedProgress ? (int)((IsWide ? WideProgress : _packedDeliveredRevision >> RevisionBits) & MaxRemaining) : 0;
 
-    private bool HasPackedProgress => _packedTableRevision >= WideFlag;
+    private bool HasPackedProgress => (_packedTableRevision & (ExtendedFlag | WideFlag)) != 0;
 
     private bool IsWide => _packedTableRevision is >= WideFlag and < ExtendedFlag;
 
     private ulong RevisionMask => IsWide ? MaxWideRevision : MaxRevision;
 
-    private ulong WideProgress =>
-        ((_packedEpoch >> EpochTimeBits) << (2 * SpareBits)) | (((_packedTableRevision >> WideRevisionBits) & SpareMask) << SpareBits) | ((_packedDeliveredRevision >> WideRevisionBits) & SpareMask);
+    private ulong WideProgress => ((_packedEpoch >> EpochTimeBits) << (2 * SpareBits))
+        | (((_packedTableRevision >> WideRevisionBits) & SpareMask) << SpareBits)
+        | ((_packedDeliveredRevision >> WideRevisionBits) & SpareMask);
 
     private ulong ScanLag => IsWide
         ? WideProgress >> RemainingBits
@@ -96,12 +109,14 @@ public readonly record struct TableCheckpoint
     public static bool TryParse([NotNullWhen(true)] string? token, out TableCheckpoint checkpoint)
     {
         checkpoint = default;
-        if (token?.Trim().Split('-', 4).Select(ParseHex).ToArray() is not [{ } epoch, { } tableRevision, { } deliveredRevision] || deliveredRevision > tableRevision)
+        var numbers = token?.Trim().Split('-', 4).Select(ParseHex).ToArray();
+        if (numbers is not [{ } epoch, { } tableRevision, { } deliveredRevision] || deliveredRevision > tableRevision)
             return false;
-        checkpoint = new TableCheckpoint(epoch, tableRevision, deliveredRevision);
+        checkpoint = new TableCheckpoint(epoch, tableRevision, deliveredRevision); // the numbers are already packed, and are stored unchanged
         return true;
 
-        static ulong? ParseHex(string text) => ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number) ? number : null;
+        static ulong? ParseHex(string text) =>
+            ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number) ? number : null;
     }
 
     /// <summary>Returns the <see cref="Token"/>.</summary>

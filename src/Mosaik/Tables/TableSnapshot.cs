@@ -14,9 +14,10 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     private readonly Tree<StoredItem> _rows;
     private readonly RowCodec<TKey, TValue> _codec;
     private readonly int _start;
-    private readonly bool _bypassesDecodeCache;
+    private readonly bool _bypassesDecodeCache; // rows decode their own copies instead of sharing the node's cached values
 
-    internal TableSnapshot(Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool bypassesDecodeCache) =>
+    internal TableSnapshot(
+        Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool bypassesDecodeCache) =>
         (_rows, (_start, Count), _codec, Checkpoint, _bypassesDecodeCache) = (rows, range, codec, checkpoint, bypassesDecodeCache);
 
     /// <summary>Gets the number of rows, without enumerating them.</summary>
@@ -52,7 +53,7 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     public TableSnapshot<TKey, TValue> After(TKey key)
     {
         var bound = _codec.EncodeBound(key);
-        return Slice(_rows.IndexOf(bound with { SortKey = [.. bound.SortKey, 0] }), int.MaxValue);
+        return Slice(_rows.IndexOf(bound with { SortKey = [.. bound.SortKey, 0] }), int.MaxValue); // appending 0 gives the next possible key
     }
 
     /// <summary>Returns the rows before a key.</summary>

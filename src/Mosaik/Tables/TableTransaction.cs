@@ -19,7 +19,7 @@ public sealed class TableTransaction<TKey, TValue>
     private readonly RowCodec<TKey, TValue> _codec;
     private readonly int _maxCommandBytes;
     private readonly TableOutboxStore _outbox;
-    private readonly List<ReadCondition> _conditions = [];
+    private readonly List<ReadCondition> _conditions = []; // the keys and ranges that were read, which must be unchanged at the commit
     private readonly List<RowWrite> _writes = [];
 
     // The row that the transaction sees for each key that it has read or written. Most transactions never read their own writes, so a
@@ -36,7 +36,8 @@ public sealed class TableTransaction<TKey, TValue>
         (_state, _codec, _maxCommandBytes, _outbox) = (state, codec, maxCommandBytes, outbox);
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
-    public TableRow<TKey, TValue>? Find(TKey key) => Read(_codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesDecodeCache: true) : null;
+    public TableRow<TKey, TValue>? Find(TKey key) =>
+        Read(_codec.EncodeSortKey(key)) is { } item ? new(item, _codec.ValueCodec, bypassesDecodeCache: true) : null;
 
     /// <summary>Returns whether a key has a row.</summary>
     /// <param name="key">The key.</param>
@@ -73,7 +74,7 @@ public sealed class TableTransaction<TKey, TValue>
     {
         var sortKey = _codec.EncodeSortKey(key);
         if (!TryGetSeenRow(sortKey, out var originalRow) && _rangeReadView is not null && HasRead(sortKey))
-            originalRow = _state.Items.Find(sortKey);
+            originalRow = _state.Items.Find(sortKey); // the row was read as part of a range
         AddWrite(_codec.EncodeSet(sortKey, key, value, lifetime, originalRow));
     }
 
@@ -123,7 +124,12 @@ public sealed class TableTransaction<TKey, TValue>
     {
         var isSeen = _rowsByKey.TryGetValue(sortKey, out var seen);
         if (seen.WrittenContent is { } content)
-            _rowsByKey[sortKey] = seen = (TableItem.Create(new SavedRow(sortKey, content, 0, 0, 0, TableChangeKind.Set)), null);
+        {
+            var writtenRow = TableItem.Create(new SavedRow(sortKey, content, Revision: 0, ExpiresAt: 0, Owner: 0, TableChangeKind.Set));
+            seen = (writtenRow, null);
+            _rowsByKey[sortKey] = seen;
+        }
+
         row = seen.Row;
         return isSeen;
     }
@@ -139,7 +145,11 @@ public sealed class TableTransaction<TKey, TValue>
         }
 
         if (_rangeReadView is null)
-            (_rangeReadView = RowIndex.CreateKeyIndex()).Tree.Reset(_state.Items);
+        {
+            _rangeReadView = RowIndex.CreateKeyIndex();
+            _rangeReadView.Tree.Reset(_state.Items);
+        }
+
         for (; _writesAppliedToView < _writes.Count; _writesAppliedToView++)
         {
             if (_writes[_writesAppliedToView].Kind == WriteKind.Enqueue)
@@ -153,13 +163,16 @@ public sealed class TableTransaction<TKey, TValue>
 
         var rows = _rangeReadView.Tree.Freeze();
         var start = rows.IndexOf(range.From);
-        return new TableSnapshot<TKey, TValue>(rows, (start, Math.Max(0, rows.IndexOf(range.To) - start)), _codec, _state.Checkpoint, bypassesDecodeCache: true);
+        var count = Math.Max(0, rows.IndexOf(range.To) - start);
+        return new TableSnapshot<TKey, TValue>(rows, (start, count), _codec, _state.Checkpoint, bypassesDecodeCache: true);
     }
 
     private void AddCondition(ReadCondition condition)
     {
-        var (rows, bytes) = (_readRowCount + Math.Max(1, condition.Count), _commandBytes + condition.CountBytes());
-        _codec.ValidateLimit(rows, TableLimits.MaxTransactionRows, "rows read in a transaction", "Read a smaller range, or read a snapshot outside the transaction");
+        var rows = _readRowCount + Math.Max(1, condition.Count);
+        var bytes = _commandBytes + condition.CountBytes();
+        _codec.ValidateLimit(
+            rows, TableLimits.MaxTransactionRows, "rows read in a transaction", "Read a smaller range, or read a snapshot outside the transaction");
         _codec.ValidateCommandSize(bytes, _maxCommandBytes);
         (_readRowCount, _commandBytes) = (rows, bytes);
         _conditions.Add(condition);

@@ -23,7 +23,8 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
     private readonly Completion<InProcessCloseEvent> _closed; // shared by both sides; the first close wins
     private int _isStreamTaken;
 
-    private InProcessConnection(PeerId node, bool isDialler, InProcessPipe incoming, InProcessPipe outgoing, Completion<InProcessCloseEvent> closed) =>
+    private InProcessConnection(
+        PeerId node, bool isDialler, InProcessPipe incoming, InProcessPipe outgoing, Completion<InProcessCloseEvent> closed) =>
         (RemoteId, IsDialler, _incomingPipe, _outgoingPipe, _closed) = (node, isDialler, incoming, outgoing, closed);
 
     /// <inheritdoc cref="ITransportConnection.Id"/>
@@ -46,8 +47,11 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
 
     public static (InProcessConnection Dialler, InProcessConnection Acceptor) CreatePair(PeerId node, TaskScheduler scheduler)
     {
-        var (toAcceptor, toDialler, closed) = (new InProcessPipe(scheduler), new InProcessPipe(scheduler), new Completion<InProcessCloseEvent>(scheduler));
-        return (new InProcessConnection(node, isDialler: true, toDialler, toAcceptor, closed), new InProcessConnection(node, isDialler: false, toAcceptor, toDialler, closed));
+        var toAcceptor = new InProcessPipe(scheduler);
+        var toDialler = new InProcessPipe(scheduler);
+        var closed = new Completion<InProcessCloseEvent>(scheduler);
+        return (new InProcessConnection(node, isDialler: true, toDialler, toAcceptor, closed),
+            new InProcessConnection(node, isDialler: false, toAcceptor, toDialler, closed));
     }
 
     public ValueTask<ITransportStream> OpenStreamAsync(TransportStreamDirection direction, CancellationToken cancellationToken = default) =>

@@ -10,7 +10,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <content>The receive path: decodes and delivers messages, and reports losses.</content>
+/// <content>
+/// Runs an established connection (link) to the producer. One task decodes messages in batches into the queue that the application reads, and
+/// reports lost messages. A second task sends control messages back to the producer, and a third watches for a TooSlow disconnect.
+/// </content>
 internal sealed partial class IncomingSubscription<T>
 {
     /// <summary>
@@ -41,8 +44,9 @@ internal sealed partial class IncomingSubscription<T>
     public void ReportProgress()
     {
         var waitSequence = Volatile.Read(ref _waitSequence);
-        if (!_producerAcceptsProgressReports || (waitSequence == _reportedWaitSequence && waitSequence % 2 == 0))
-            return; // the producer does not accept reports, or no message has waited since the last report
+        var hasWaitedSinceLastReport = waitSequence != _reportedWaitSequence || waitSequence % 2 != 0;
+        if (!_producerAcceptsProgressReports || !hasWaitedSinceLastReport)
+            return;
         _reportedWaitSequence = waitSequence;
         Volatile.Write(ref _isProgressReportPending, 1);
         _sendSignal.Set();
@@ -73,7 +77,7 @@ internal sealed partial class IncomingSubscription<T>
         var tooSlowWatcher = WatchForTooSlowAsync(link, channel, receiveCancellation.Token);
         try
         {
-            await ReceiveAsync(link.Receiver, channel).ConfigureAwait(false);
+            await DeliverMessagesAsync(link.Receiver, channel).ConfigureAwait(false);
         }
         finally
         {
@@ -113,7 +117,8 @@ internal sealed partial class IncomingSubscription<T>
                 while (backChannel?.TakeMessage() is { } message)
                     await link.SendRawAsync(message, receiveCancellation).ConfigureAwait(false);
                 isCheckingLiveness = Interlocked.Exchange(ref _isLivenessCheckPending, 0) != 0;
-                if (Interlocked.Exchange(ref _isProgressReportPending, 0) == 0 && !isCheckingLiveness)
+                var isReportingProgress = Interlocked.Exchange(ref _isProgressReportPending, 0) != 0;
+                if (!isReportingProgress && !isCheckingLiveness)
                     continue;
                 // An empty message serves as both the progress report and the liveness check.
                 await link.SendRawAsync(ReadOnlyMemory<byte>.Empty, receiveCancellation).ConfigureAwait(false);
@@ -134,7 +139,7 @@ internal sealed partial class IncomingSubscription<T>
     }
 
     /// <summary>Decodes and delivers messages until the link closes. A full queue pauses reading.</summary>
-    private async ValueTask ReceiveAsync(LinkReceiver receiver, ChannelInfo channel)
+    private async ValueTask DeliverMessagesAsync(LinkReceiver receiver, ChannelInfo channel)
     {
         receiver.MaxPayload = _consumer.MaxMessageBytes;
         if (_consumer.Options.SkipUndecodable)
@@ -145,7 +150,9 @@ internal sealed partial class IncomingSubscription<T>
             try
             {
                 DecodeBatch(receiver, channel, payload);
-                for (var i = _consumer.Queue.PostMany(CollectionsMarshal.AsSpan(_batch), receiver.BufferedBytes <= SmallBatchBytes); i < _batch.Count; i++)
+                var isLittleLeftToDecode = receiver.BufferedBytes <= SmallBatchBytes;
+                var queuedCount = _consumer.Queue.PostMany(CollectionsMarshal.AsSpan(_batch), isLittleLeftToDecode);
+                for (var i = queuedCount; i < _batch.Count; i++) // the messages that did not fit
                 {
                     if (_consumer.TryDeliver(_batch[i], _readsAhead))
                         continue;
@@ -167,7 +174,8 @@ internal sealed partial class IncomingSubscription<T>
     /// <summary>Decodes a message and the buffered messages after it, up to the queue's free space.</summary>
     private void DecodeBatch(LinkReceiver receiver, ChannelInfo channel, ReadOnlyMemory<byte> payload)
     {
-        var (limit, count, bytes) = (Math.Min(MaxBatchCount, _consumer.Queue.FreeCapacity), 0, 0L);
+        var limit = Math.Min(MaxBatchCount, _consumer.Queue.FreeCapacity);
+        var (count, bytes) = (0, 0L);
         try
         {
             do
@@ -175,7 +183,7 @@ internal sealed partial class IncomingSubscription<T>
                 _receivedCount++;
                 count++;
                 bytes += payload.Length;
-                if (TryDecode(receiver, payload.Span, out var message) && _filter?.Matches(message) != false)
+                if (TryDecode(receiver, payload.Span, out var message) && (_filter is null || _filter.Matches(message)))
                     _batch.Add(new Delivery<T>(message, payload.Length));
             }
             while (count < limit && bytes < SmallBatchBytes && receiver.TryReceive(out payload));
@@ -192,10 +200,7 @@ internal sealed partial class IncomingSubscription<T>
         }
     }
 
-    /// <summary>
-    /// Queues the messages decoded so far. Called before a loss or an error is reported, so that earlier messages are still delivered, and
-    /// are queued before the report.
-    /// </summary>
+    /// <summary>Queues the messages decoded so far, even beyond the queue's capacity, so that they precede a reported loss or error.</summary>
     private void FlushBatch()
     {
         foreach (var delivery in _batch)
@@ -245,13 +250,14 @@ internal sealed partial class IncomingSubscription<T>
     private void RecordUndecodableEvent() => _context.RecordEvent(
         new NodeEvent(NodeEventKind.Undecodable, ProducerId) { Subject = _consumer.StreamId, SubjectName = _consumer.StreamId.Name ?? "" });
 
-    /// <summary>Describes why a message could not be decoded, using the codec's own explanation if it has one.</summary>
-    private string DescribeDecodeFailure(Exception? failure, ReadOnlySpan<byte> payload) =>
-        failure is not null ? $"the codec failed with {failure.GetType().Name}: {failure.Message}"
-        : _consumer.Codec is PostcardDatumCodec<T> postcard
-            ? $"{postcard.DescribeFailure(payload)} The producer and the consumer probably have incompatible versions of the type."
-        : _consumer.Codec is JsonDatumCodec<T> json && json.Decode(payload, out _) is { } error ? error.Message
-        : $"{_consumer.Codec.GetType().GetDisplayName()} could not decode it.";
+    private string DescribeDecodeFailure(Exception? failure, ReadOnlySpan<byte> payload) => _consumer.Codec switch
+    {
+        _ when failure is not null => $"the codec failed with {failure.GetType().Name}: {failure.Message}",
+        PostcardDatumCodec<T> postcard =>
+            $"{postcard.DescribeFailure(payload)} The producer and the consumer probably have incompatible versions of the type.",
+        JsonDatumCodec<T> json when json.Decode(payload, out _) is { } error => error.Message,
+        _ => $"{_consumer.Codec.GetType().GetDisplayName()} could not decode it.",
+    };
 
     private void OnTooLarge(uint size)
     {
@@ -280,8 +286,8 @@ internal sealed partial class IncomingSubscription<T>
         if (_consumer.Options.ReceiveHooks is { } hooks)
             EnqueueMarker(hooks.CreateDisconnectMarker(ProducerId));
 
-        // TooSlow is reported separately.
-        if (_consumer.Options.ReportDisconnects && code != CloseCode.GracefulShutdown && code != CloseCode.TooSlow && !_consumer.IsStopping)
+        var isUnexpected = code != CloseCode.GracefulShutdown && code != CloseCode.TooSlow; // TooSlow is reported separately
+        if (_consumer.Options.ReportDisconnects && isUnexpected && !_consumer.IsStopping)
         {
             _consumer.ReportLoss(
                 ProducerId, DatumLossCause.Disconnected,

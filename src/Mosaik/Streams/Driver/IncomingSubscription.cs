@@ -12,7 +12,8 @@ namespace Mosaik.Streams.Driver;
 /// <remarks>
 /// Each attempt connects to the producer's current address, sends the handshake, validates the StartStream response, and receives until the
 /// connection closes. The close reason and the connection's health determine the delay before the next attempt
-/// (<see cref="ReconnectCore"/>). The loop runs until the consumer stops the subscription, and never throws.
+/// (<see cref="ReconnectCore"/>). The loop runs until the consumer stops the subscription, and never throws. The application sees the
+/// subscription as a "channel" (<see cref="ChannelInfo"/>), which survives transient failures and is terminated by persistent ones.
 /// </remarks>
 internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 {
@@ -123,11 +124,13 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         {
             await _retrySignal.WaitAsync(TimeSpan.Zero).ConfigureAwait(false); // clear earlier triggers, which this attempt covers
             var (outcome, code, wasHealthy) = await AttemptAsync().ConfigureAwait(false);
-            var disconnectSignal = _disconnectSignal;
-            _disconnectSignal = null;
-            disconnectSignal?.Set();
-            if (disconnectSignal is not null)
+            if (_disconnectSignal is { } disconnectSignal) // the attempt had connected
+            {
+                _disconnectSignal = null;
+                disconnectSignal.Set();
                 OnDisconnected(code);
+            }
+
             if (_isStopping)
             {
                 TerminateChannel(code ?? CloseCode.Cancelled);
@@ -136,18 +139,10 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 
             if (_stop.IsCancellationRequested || outcome == SubscriptionEndReason.Unsuitable)
                 break;
-            var nextAttempt = PlanNextAttempt(() => _schedule.OnAttemptEnded(_context.Now, outcome, code, wasHealthy));
-            if (_livenessCheckFailed)
-                nextAttempt = nextAttempt with { Delay = TimeSpan.Zero }; // the producer has restarted
-            _livenessCheckFailed = false;
-            StreamsLog.ProducerLost(
-                _context.Logger, _isRepeatedFailure ? LogLevel.Debug : LogLevel.Information, _consumer.Name, ProducerId,
-                outcome, code, nextAttempt.Delay);
-            _isRepeatedFailure = true;
-            if (code == CloseCode.TooSlow && !_hasReportedTooSlow)
-                ReportTooSlow();
-            _hasReportedTooSlow = false;
+            var nextAttempt = ReportFailureAndPlanRetry(outcome, code, wasHealthy);
             UpdateChannelAfterDisconnect(nextAttempt.TerminatesChannel, code);
+
+            // A producer refuses nodes that are not in its catalog (membership list). A catalog sync introduces this node.
             if (nextAttempt.NeedsCatalogSync && !await TrySyncCatalogAsync().ConfigureAwait(false))
             {
                 nextAttempt = PlanNextAttempt(() => _schedule.OnSyncFailed(_context.Now));
@@ -158,6 +153,22 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
 
         TerminateChannel(CloseCode.Cancelled);
+    }
+
+    private NextAttempt ReportFailureAndPlanRetry(SubscriptionEndReason outcome, CloseCode? code, bool wasHealthy)
+    {
+        var nextAttempt = PlanNextAttempt(() => _schedule.OnAttemptEnded(_context.Now, outcome, code, wasHealthy));
+        if (_livenessCheckFailed)
+            nextAttempt = nextAttempt with { Delay = TimeSpan.Zero }; // the producer has restarted
+        _livenessCheckFailed = false;
+
+        var logLevel = _isRepeatedFailure ? LogLevel.Debug : LogLevel.Information;
+        StreamsLog.ProducerLost(_context.Logger, logLevel, _consumer.Name, ProducerId, outcome, code, nextAttempt.Delay);
+        _isRepeatedFailure = true;
+        if (code == CloseCode.TooSlow && !_hasReportedTooSlow)
+            ReportTooSlow();
+        _hasReportedTooSlow = false;
+        return nextAttempt;
     }
 
     /// <summary>Runs a scheduling decision. The backoff may be user code, and if it throws, it is treated as exhausted.</summary>
@@ -188,17 +199,20 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             {
                 await link.CloseAsync(CloseCode.Cancelled).ConfigureAwait(false);
                 _consumer.OnIneligible(this);
-                return (SubscriptionEndReason.Unsuitable, null, false);
+                return (SubscriptionEndReason.Unsuitable, Code: null, Healthy: false);
             }
 
+            // The handshake carries the consumer's filter (criteria). A broadcast, which alone has receive hooks, announces instead that the
+            // producer may omit messages that are addressed to other nodes.
             _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _producerEntry));
+            var announcesAddressing = _consumer.Options.ReceiveHooks is not null && !_context.Options.EmulatesRust;
             var handshake = new StreamHandshake(_context.NetworkId, _requestedStreamId).Encode(
-                _consumer.Options.ReceiveHooks is null || _context.Options.EmulatesRust ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressingMarker);
+                announcesAddressing ? StreamHandshake.AddressingMarker : _consumer.Options.Criteria.Encoded.Span);
             await link.SendRawAsync(handshake, _stop.Token).ConfigureAwait(false);
             if (await ReadStartAsync(link).ConfigureAwait(false) is { } errorCode)
             {
                 await link.CloseAsync(errorCode).ConfigureAwait(false);
-                return (SubscriptionEndReason.Refused, errorCode, false);
+                return (SubscriptionEndReason.Refused, errorCode, Healthy: false);
             }
 
             connectedAt = _context.TimeProvider.GetTimestamp();
@@ -216,7 +230,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
         catch (LinkException error) when (error.Kind == LinkErrorKind.Decode)
         {
-            // A message could not be decoded, and the link has closed with code 400.
+            // A message could not be decoded, and the link has closed with ProtocolViolation.
             _context.Metrics.RecordUndecodable(_consumer.Labels);
             StreamsLog.Undecodable(_context.Logger, _consumer.Name, ProducerId, error.Message);
             RecordUndecodableEvent();
@@ -333,7 +347,8 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         {
             if (nextAttempt.Delay <= TimeSpan.Zero)
                 return;
-            if (await _retrySignal.WaitAsync(nextAttempt.Delay, _stop.Token).ConfigureAwait(false))
+            var wasTriggered = await _retrySignal.WaitAsync(nextAttempt.Delay, _stop.Token).ConfigureAwait(false);
+            if (wasTriggered) // TriggerRetry replaces the rest of the delay with a short random one
                 await _retrySignal.WaitAsync(_schedule.OnTriggered(), _stop.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)

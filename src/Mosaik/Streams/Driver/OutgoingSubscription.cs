@@ -9,17 +9,15 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>
-/// The producer's side of one subscription: the long-lived loop that writes to one consumer.
-/// </summary>
+/// <summary>The producer's side of one subscription: the long-lived loop that writes to one consumer's connection (link).</summary>
 /// <remarks>
 /// <para>The loop sends the StartStream response, and then repeatedly writes the queued messages (the backlog) as a batch. It never waits
-/// for a batch to fill. Statistics are updated before the write, so the counters include every message that the consumer has
-/// received.</para> <para>The subscription closes exactly once, for the first reason that occurs: lag, a close by the consumer, a lost
-/// connection or a drain. Closing the link with that reason also aborts a pending write. Writes are never cancelled by token, because that
-/// would close the link with code 102 (Cancelled).</para> <para>After an idle period, the sending thread writes its message itself (an
-/// inline write) while the loop sleeps, which avoids a thread switch. The loop completes any write that the transport does not accept
-/// immediately.</para>
+/// for a batch to fill. The application sees the subscription's state and counters as a "channel" (<see cref="ChannelInfo"/>).</para>
+/// <para>After an idle period, the sending thread writes its message itself (an inline write) while the loop sleeps, which avoids a thread
+/// switch. The loop completes any write that the transport does not accept immediately.</para>
+/// <para>The subscription closes once, for the first reason that occurs: lag, a close by the consumer, a lost connection, or a drain (the
+/// producer closes after sending the backlog). Closing the link also aborts a pending write. Writes are never cancelled by token, because
+/// the consumer would then receive the close code Cancelled instead of the real reason.</para>
 /// </remarks>
 internal sealed class OutgoingSubscription<T> : IBacklogOwner
 {
@@ -75,7 +73,8 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public bool IsDrainIncomplete(CloseCode reason) =>
         _isDraining && !_isDrainAcknowledged && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
 
-    public long AcknowledgedBytes => (_link.Sender.State.Stream.AcknowledgedBytes - _preambleBytes) ?? long.MaxValue;
+    /// <summary>The backlog bytes that the consumer has acknowledged. If the transport cannot tell, all bytes count as acknowledged.</summary>
+    public long AcknowledgedBytes => _link.Sender.State.Stream.AcknowledgedBytes is { } total ? total - _preambleBytes : long.MaxValue;
 
     private bool IsClosing => Volatile.Read(ref _isClosing) != 0;
 
@@ -94,7 +93,8 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
 
         Backlog.Batch.Release();
-        if (_producer.OnBatchWritten(this) || _isDraining || IsClosing)
+        var hasMoreMessages = _producer.OnBatchWritten(this);
+        if (hasMoreMessages || _isDraining || IsClosing)
             _wake.Set();
     }
 
@@ -167,10 +167,13 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             _producer.EntryTracker.Add(_channel);
             _producer.Channels.Add(_channel);
             await RunWriteLoopAsync(preamble).ConfigureAwait(false);
-            if (!IsClosing)
+            if (!IsClosing) // the loop has finished a drain
             {
                 if (_framedConnection is not null)
-                    await _link.SendRawAsync(_framedConnection.CreateFinalMessage(_producer.HasDiscardedMessages), CancellationToken.None).ConfigureAwait(false);
+                {
+                    var finalMessage = _framedConnection.CreateFinalMessage(_producer.HasDiscardedMessages);
+                    await _link.SendRawAsync(finalMessage, CancellationToken.None).ConfigureAwait(false);
+                }
 
                 // Wait until the consumer has acknowledged everything. The drain timeout interrupts this wait.
                 await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
@@ -192,14 +195,20 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
     }
 
+    /// <summary>Encodes StartStream, followed by a fixed marker for each supported protocol extension, and the message schema (layout).</summary>
+    private byte[] EncodeStartMessage()
+    {
+        var handshake = new StreamHandshake(_producer.Context.NetworkId, _requestedStreamId);
+        if (_producer.Context.Options.EmulatesRust)
+            return handshake.Encode(); // Rust nodes have no extensions
+        var filterMarker = Backlog.FilterIndex == Backlog.NoFilter ? default : CriteriaCodec.BlockPrefix;
+        return handshake.Encode(
+            [.. filterMarker, .. StreamHandshake.BackpressureMarker, .. StreamHandshake.ProgressReportsMarker, .. _producer.LayoutBlock]);
+    }
+
     private async Task RunWriteLoopAsync(Queue<byte[]> preamble)
     {
-        var context = _producer.Context;
-        // Each marker announces a protocol extension that Rust nodes lack. The layout block is the schema of the message type.
-        var startMessage = new StreamHandshake(context.NetworkId, _requestedStreamId).Encode(
-            context.Options.EmulatesRust ? []
-                : [.. Backlog.FilterIndex == Backlog.NoFilter ? [] : CriteriaCodec.BlockPrefix, .. StreamHandshake.BackpressureMarker,
-                    .. StreamHandshake.ProgressReportsMarker, .. _producer.LayoutBlock]);
+        var startMessage = EncodeStartMessage();
         _preambleBytes = SharedFrame.HeaderLength + startMessage.Length;
         await _link.SendRawAsync(startMessage, CancellationToken.None).ConfigureAwait(false);
         while (preamble.TryDequeue(out var message))
@@ -210,10 +219,9 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
 
         _producer.OnSubscriptionConnected(_channel);
         _framedConnection?.OnConnected();
-        StreamsLog.ConsumerConnected(context.Logger, _producer.Name, _link.RemoteId);
+        StreamsLog.ConsumerConnected(_producer.Context.Logger, _producer.Name, _link.RemoteId);
         while (true)
         {
-            int count;
             if (_hasInlineWrite)
             {
                 _hasInlineWrite = false;
@@ -223,28 +231,27 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             {
                 if (_producer.TryStopWriter(Backlog))
                     return;
-                await _wake.WaitAsync().ConfigureAwait(false);
-            }
-            else if ((count = _producer.TakeBatch(Backlog, MaxBatchBytes)) > 0)
-            {
-                await FinishWriteAsync(BeginWrite()).ConfigureAwait(false);
-            }
-            else if (_isDraining && count != Backlog.InlineWritePending)
-            {
-                return;
+                await _wake.WaitAsync().ConfigureAwait(false); // a sender is writing inline, and wakes the loop afterwards
             }
             else
             {
-                await _wake.WaitAsync().ConfigureAwait(false);
+                var count = _producer.TakeBatch(Backlog, MaxBatchBytes);
+                if (count > 0)
+                    await FinishWriteAsync(BeginWrite()).ConfigureAwait(false);
+                else if (_isDraining && count != Backlog.InlineWritePending)
+                    return;
+                else
+                    await _wake.WaitAsync().ConfigureAwait(false);
             }
         }
     }
 
-    /// <summary>Adds the batch to the statistics and passes it to the transport.</summary>
+    /// <summary>Passes the batch to the transport. It is counted first, so that the counters include all that the consumer has received.</summary>
     private ValueTask BeginWrite()
     {
-        var batch = Backlog.Batch;
-        var (count, payloadBytes, bytes) = (batch.Count, batch.PayloadLength, batch.Join());
+        var count = Backlog.Batch.Count;
+        var payloadBytes = Backlog.Batch.PayloadLength;
+        var bytes = Backlog.Batch.Join();
         _channel.RecordBatch(count, payloadBytes);
         _producer.Context.Metrics.RecordSent(_producer.Labels, count, payloadBytes);
         return bytes.Length <= ChunkBytes
@@ -258,7 +265,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         for (var offset = 0; offset < frame.Length; offset += ChunkBytes)
         {
             var chunk = frame.Slice(offset, Math.Min(ChunkBytes, frame.Length - offset));
-            await _link.Sender.SendFramedAsync(chunk, offset == 0 ? 1 : 0, CancellationToken.None).ConfigureAwait(false);
+            await _link.Sender.SendFramedAsync(chunk, frameCount: offset == 0 ? 1 : 0, CancellationToken.None).ConfigureAwait(false);
             _producer.OnConsumerProgress(this);
         }
     }

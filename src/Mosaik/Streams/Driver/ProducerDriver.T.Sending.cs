@@ -6,9 +6,10 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Streams.Driver;
 
 /// <content>
-/// The send path: a message is accepted immediately or waits in the send queue. Encoding is user code, so it runs before the lock is taken,
-/// and it is skipped while there are no subscribers. If a consumer subscribes meanwhile or the send must be queued, the sender releases the
-/// lock, encodes the message and retries.
+/// <para>The send path. A message is encoded once into a reference-counted frame, and published: added to each subscription's outgoing queue
+/// (backlog). While the producer is offline or the backlogs are full, sends wait in the send queue.</para>
+/// <para>Encoding is user code, so it runs before the lock is taken. It is skipped while there are no subscribers, which leaves the frame null.
+/// If a consumer subscribes meanwhile or the send must be queued, the sender releases the lock, encodes the message and retries.</para>
 /// </content>
 internal sealed partial class ProducerDriver<T>
 {
@@ -22,7 +23,7 @@ internal sealed partial class ProducerDriver<T>
         PublishEffects effects = default; // work deferred until the lock is released, such as waking the subscriptions' write loops
         SendResult result;
         var frame = EncodeIfSubscribed(message);
-        for (; ; frame = Encode(message))
+        while (true)
         {
             lock (_lock)
             {
@@ -32,6 +33,8 @@ internal sealed partial class ProducerDriver<T>
                 if (result != SendResult.Accepted || TryPublish(message, frame, ref effects))
                     break;
             }
+
+            frame = Encode(message); // a consumer has subscribed meanwhile
         }
 
         ApplyEffects(ref effects, message);
@@ -130,7 +133,7 @@ internal sealed partial class ProducerDriver<T>
             {
                 if (_sendQueue.First is not { } first || !_isOnline || !_core.HasCapacity)
                 {
-                    // Freeing space may have stopped the stall timer. Restart it for the senders that are still waiting.
+                    // Freeing space may have stopped the timer that detects stalled consumers. Restart it for the remaining senders.
                     if (_sendQueue.Count > 0 && _isOnline)
                         OnSenderBlocked();
                     return;
@@ -138,12 +141,12 @@ internal sealed partial class ProducerDriver<T>
 
                 pending = first.Value;
                 frame = pending.Frame;
-                pending.Frame = null;
+                pending.Frame = null; // take ownership, so that Withdraw does not release the frame
                 Withdraw(pending);
                 if (frame is not null && pending.Recipients is { } recipients)
                     _core.PublishTo(recipients, frame, ref effects);
                 else if (frame is not null)
-                    Publish(pending.Message!, frame, ref effects); // a send with a frame has a message
+                    Publish(pending.Message!, frame, ref effects); // only WaitForCapacityAsync queues no frame and no message
             }
 
             // Complete this send first, because the effects may complete later sends.
@@ -153,15 +156,15 @@ internal sealed partial class ProducerDriver<T>
         }
     }
 
-    /// <summary>
-    /// Returns whether a message can be accepted now, which requires an empty send queue and free buffer space. The caller must hold the
-    /// lock.
-    /// </summary>
-    private SendResult CheckAdmission(ProducerHandle handle) =>
-        _isClosed || handle.IsClosed ? SendResult.Closed
-        : !_isOnline ? SendResult.Offline
-        : _sendQueue.Count == 0 && _core.HasCapacity ? SendResult.Accepted
-        : SendResult.Full;
+    /// <summary>Returns whether a message can be accepted now, without overtaking queued sends. The caller must hold the lock.</summary>
+    private SendResult CheckAdmission(ProducerHandle handle)
+    {
+        if (_isClosed || handle.IsClosed)
+            return SendResult.Closed;
+        if (!_isOnline)
+            return SendResult.Offline;
+        return _sendQueue.Count == 0 && _core.HasCapacity ? SendResult.Accepted : SendResult.Full;
+    }
 
     /// <summary>
     /// Publishes on the sender's own thread. Returns false if encoding was skipped but a consumer has since subscribed. The caller must
@@ -173,13 +176,11 @@ internal sealed partial class ProducerDriver<T>
             return effects.IsUndelivered = _core.ActiveCount == 0; // without subscribers, the message is accepted but undelivered
         Publish(message, frame, ref effects);
         if (effects.HasWritersToWake)
-            effects.PreferInlineWrite(_context.Now);
+            effects.PreferInlineWrite(_context.Now); // this thread may write to the transport itself, which saves a thread switch
         return true;
     }
 
-    /// <summary>
-    /// Adds a message to the backlog (outgoing queue) of each subscription whose filter matches. The caller must hold the lock.
-    /// </summary>
+    /// <summary>Adds a message to the backlog of each subscription whose filter matches. The caller must hold the lock.</summary>
     private void Publish(T message, SharedFrame frame, ref PublishEffects effects)
     {
         effects.IsUndelivered = _core.Publish(frame, _criteria.Evaluate(message), ref effects) == 0;
@@ -198,7 +199,6 @@ internal sealed partial class ProducerDriver<T>
             OnUndelivered(message);
     }
 
-    /// <summary>Handles a message that no consumer received.</summary>
     private void OnUndelivered(T message)
     {
         _context.Metrics.RecordUndelivered(Labels);
@@ -254,7 +254,7 @@ internal sealed partial class ProducerDriver<T>
         if (pending.QueueNode is { } node)
         {
             _sendQueue.Remove(node);
-            OnSendQueueChanged(pending.Recipients, -1);
+            OnSendQueueChanged(pending.Recipients, delta: -1);
         }
 
         pending.QueueNode = null;

@@ -17,9 +17,11 @@ namespace Mosaik.Streams.Driver;
 /// (backlog) under the lock. Each subscription has a writer loop (<see cref="OutgoingSubscription{T}"/>) that sends its backlog in batches.
 /// The sender wakes the idle writers, and may write one subscription's batch itself (an inline write). When the buffer is full, senders
 /// wait in a FIFO send queue, which is processed by whichever thread frees space. <see cref="FanOutCore"/> decides which subscriptions get
-/// each message; this class adds the lock, the send queue, the online flag and the lifecycle.</para> <para>The driver starts with one
-/// handle. To close the driver, call <see cref="MarkClosed"/> and then <see cref="CloseAsync"/>, once each.</para> <para>Lock order: the
-/// channel set's lock, then <see cref="_lock"/>. Do not await or run user callbacks under the lock.</para>
+/// each message; this class adds the lock, the send queue, the online flag and the lifecycle.</para>
+/// <para>A "channel" is the application's view of one subscription. The producer is online, and accepts messages, while its channels meet a
+/// condition: by default, that one is connected. A consumer stalls if it blocks senders for too long without making progress.</para>
+/// <para>The driver starts with one handle. To close it, call <see cref="MarkClosed"/> and then <see cref="CloseAsync"/>, once each.</para>
+/// <para>Lock order: the channel set's lock, then <see cref="_lock"/>. Do not await or run user callbacks under the lock.</para>
 /// </remarks>
 internal sealed partial class ProducerDriver<T> : ProducerDriver
 {
@@ -53,8 +55,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _options = options;
         _codec = StreamContext.GetCodecOrDefault(options.Codec);
         _maxMessageBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
-        _core = new FanOutCore(
-            options.BufferSize, options.MaxBufferedBytes, options.Lagging, options.StallTimeout);
+        _core = new FanOutCore(options.BufferSize, options.MaxBufferedBytes, options.Lagging, options.StallTimeout);
         _backgroundLoopSignal = new Signal(context.Scheduler, context.TimeProvider);
         _whenClosed = new Completion(context.Scheduler);
         Labels = context.Metrics.CreateLabels(streamId);
@@ -127,10 +128,9 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     {
         CriteriaMatcher<T>? matcher = null;
         var refusal = _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity : CompileFilter(criteria, out matcher);
-        if (refusal is null && _authorizationGate?.TryEnter(peer) == false)
+        if (refusal is null && _authorizationGate is not null && !_authorizationGate.TryEnter(peer))
             refusal = CloseCode.NotAllowed;
-        else if (refusal is null)
-            refusal = await ServeAllowedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
+        refusal ??= await ServeAllowedAsync(link, peer.Entry, requestedStreamId, criteria, matcher, isAddressable).ConfigureAwait(false);
         if (refusal is not { } code)
             return;
         _context.Metrics.OnSubscriptionRejected(Labels);
@@ -153,7 +153,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>Completes when a closed stream has drained and all its links are closed.</summary>
     public ValueTask WhenClosedAsync() => _whenClosed.WaitAsync();
 
-    public ChannelClosedException CreateClosedException() => StreamClosedException.CreateChannelClosedException(StreamId, Name, _context.IsStopping, _context.GetFailure());
+    public ChannelClosedException CreateClosedException() =>
+        StreamClosedException.CreateChannelClosedException(StreamId, Name, _context.IsStopping, _context.GetFailure());
 
     /// <summary>Waits until the current consumers have acknowledged all messages accepted before the call.</summary>
     public async ValueTask FlushAsync(CancellationToken cancellationToken)
@@ -162,7 +163,10 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         lock (_lock)
         {
             foreach (var subscription in _subscriptions)
-                waits.Add((subscription, subscription.Backlog.Count > 0 ? subscription.Flushes.GetOrAddWaiter(subscription.Backlog.TotalEnqueued) : null));
+            {
+                var backlog = subscription.Backlog;
+                waits.Add((subscription, backlog.Count > 0 ? subscription.Flushes.GetOrAddWaiter(backlog.TotalEnqueued) : null));
+            }
         }
 
         foreach (var (subscription, written) in waits)
@@ -260,6 +264,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         long missedCount;
         lock (_lock)
         {
+            // The consumer has missed the messages that were still queued or were dropped, and, if it was too slow, those still in flight.
             missedCount = _core.Remove(subscription.Backlog);
             if (_options.Lagging != LagPolicy.Skip)
                 missedCount += subscription.Backlog.DroppedCount; // with LagPolicy.Skip, these were counted when they were skipped
@@ -269,7 +274,10 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _criteria.Remove(subscription.Backlog.FilterIndex);
             _subscriptions.Remove(subscription);
             channel.SetDropped(reason == CloseCode.TooSlow ? missedCount : subscription.Backlog.DroppedCount);
-            _closedSubscriptionTotals = subscription.AddToTotals(_closedSubscriptionTotals.Datums + lostMessages.Count, _closedSubscriptionTotals.Bytes + lostMessages.Bytes, _closedSubscriptionTotals.Missed); // totals must never decrease
+
+            // SetUndelivered subtracted the lost messages from the channel's counters. Add them back, because totals must never decrease.
+            var (totalCount, totalBytes, totalMissed) = _closedSubscriptionTotals;
+            _closedSubscriptionTotals = subscription.AddToTotals(totalCount + lostMessages.Count, totalBytes + lostMessages.Bytes, totalMissed);
             subscription.Flushes.CompleteAll();
             if (reason == CloseCode.TooSlow)
                 RecordMissed(channel.ConsumerId, missedCount);
@@ -345,10 +353,10 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private static CloseCode? CompileFilter(Criteria criteria, out CriteriaMatcher<T>? matcher)
     {
         matcher = null;
-        return !criteria.MatchesAll
-            && CriteriaMatcher<T>.TryCompile(criteria, out matcher, out _) == CriteriaOutcome.Malformed
-            ? CloseCode.ProtocolViolation
-            : null;
+        if (criteria.MatchesAll)
+            return null;
+        var outcome = CriteriaMatcher<T>.TryCompile(criteria, out matcher, out _);
+        return outcome == CriteriaOutcome.Malformed ? CloseCode.ProtocolViolation : null;
     }
 
     /// <summary>Registers an authorized consumer and runs its subscription. Returns a close code if the consumer is refused.</summary>
@@ -359,17 +367,15 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         lock (_lock)
         {
             // Check the state and the capacity again, this time under the lock.
-            CloseCode? refusal = _isClosed ? CloseCode.StreamNotFound
-                : _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity
-                : null;
-            if (refusal is not null)
+            if (_isClosed || _core.ActiveCount >= _options.MaxConsumers)
             {
                 _authorizationGate?.Leave(link.RemoteId);
-                return refusal;
+                return _isClosed ? CloseCode.StreamNotFound : CloseCode.NoCapacity;
             }
 
             var filterIndex = _criteria.Add(matcher);
-            _subscriptions.Add(subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filterIndex));
+            subscription = new OutgoingSubscription<T>(this, link, peer, _core, requestedStreamId, criteria, filterIndex);
+            _subscriptions.Add(subscription);
         }
 
         _context.Metrics.OnSubscriptionAccepted(Labels);
@@ -417,9 +423,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _backgroundLoopSignal.Set();
     }
 
-    /// <summary>
-    /// The background loop. It processes the send queue when the producer comes online, handles stalls, and applies peer entry updates.
-    /// </summary>
+    /// <summary>Processes the send queue when the producer comes online, handles stalls, and applies peer entry updates.</summary>
     private async Task RunBackgroundLoopAsync()
     {
         while (!_isClosed)

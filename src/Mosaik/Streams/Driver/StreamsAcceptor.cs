@@ -124,7 +124,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         // Include this connection's sample in the smoothed round-trip time before checking the limit.
         var smoothedRtt = context.Discovery.PreviewSmoothedRtt(inbound.RemoteId, rtt);
         context.Discovery.RecordRttSample(inbound.RemoteId, rtt);
-        return smoothedRtt > context.MaxRtt ? CloseCode.NotAllowed : null;
+        return context.MaxRtt is { } limit && smoothedRtt > limit ? CloseCode.NotAllowed : null;
     }
 
     private CloseCode? CheckHandshake(

@@ -120,6 +120,8 @@ internal static partial class StreamsLog
     [LoggerMessage(3200, LogLevel.Error, "Stream {Stream}: this node receives nothing from {Peer:N}, whose release has an incompatible type. {Conflict}")]
     public static partial void ProducerIncompatible(ILogger logger, string stream, PeerId peer, string conflict);
 
-    [LoggerMessage(3201, LogLevel.Warning, "Stream {Stream}: the layout of its type ({Bytes} bytes) does not fit into the handshake, so consumers cannot detect an incompatible type. Split the stream, or check the type with LayoutAssert in a test.")]
+    [LoggerMessage(3201, LogLevel.Warning,
+        "Stream {Stream}: the layout of its type ({Bytes} bytes) does not fit into the handshake, so consumers cannot detect an "
+        + "incompatible type. Split the stream, or check the type with LayoutAssert in a test.")]
     public static partial void LayoutTooLarge(ILogger logger, string stream, int bytes);
 }

@@ -118,7 +118,11 @@ internal sealed class Backlog
         ref var entry = ref _ring[(_head + _waitingCount) % _ring.Length];
         entry.Length = frame.Length;
         if (!_smallFrames.TryAdd(frame.Bytes.Span))
-            (entry.Frame = frame).AddReference();
+        {
+            entry.Frame = frame;
+            frame.AddReference();
+        }
+
         _waitingCount++;
         TotalEnqueued++;
         _waitingBytes += frame.Length;
@@ -150,7 +154,9 @@ internal sealed class Backlog
     /// </summary>
     public bool TryBeginInlineWrite(TimeSpan now)
     {
-        if (_isWriterStopped || _batchCount > 0 || _waitingBytes > MaxInlineBytes || _nextInlineAt > now + InlineBurst)
+        if (_isWriterStopped || _batchCount > 0)
+            return false;
+        if (_waitingBytes > MaxInlineBytes || _nextInlineAt > now + InlineBurst)
             return false;
         _isWritingInline = FillBatch(MaxInlineBytes) > 0;
         _nextInlineAt = (_nextInlineAt > now ? _nextInlineAt : now) + InlineInterval;
@@ -167,7 +173,8 @@ internal sealed class Backlog
         (_batchCount, _batchBytes) = (0, 0);
         _smallFrames.FreeTaken();
         if (_isWritingInline)
-            (_isWritingInline, _isIdle) = (false, _waitingCount == 0);
+            _isIdle = _waitingCount == 0; // the writer has slept through the inline write
+        _isWritingInline = false;
         CheckInvariants();
         return _waitingCount > 0;
     }
@@ -193,8 +200,9 @@ internal sealed class Backlog
 
     private int FillBatch(int maxBytes)
     {
-        var (count, bytes, smallFrameCount, smallFrameBytes) = (0, 0L, 0, 0);
-        _unacknowledgedFrames.Acknowledge(Owner.AcknowledgedBytes);
+        var (count, bytes) = (0, 0L);
+        var (smallFrameCount, smallFrameBytes) = (0, 0); // consecutive small frames are moved into the batch together
+        _unacknowledgedFrames.Acknowledge(Owner.AcknowledgedBytes); // stop tracking the frames that have arrived
         while (_waitingCount > 0 && count < MaxBatchFrames)
         {
             ref var entry = ref _ring[_head];
@@ -207,13 +215,15 @@ internal sealed class Backlog
             _unacknowledgedFrames.Add(entry.Length);
             if (entry.Frame is null)
             {
-                (smallFrameCount, smallFrameBytes) = (smallFrameCount + 1, smallFrameBytes + entry.Length);
+                smallFrameCount++;
+                smallFrameBytes += entry.Length;
                 continue;
             }
 
             _smallFrames.Take(smallFrameCount, smallFrameBytes, Batch);
+            (smallFrameCount, smallFrameBytes) = (0, 0);
             Batch.Add(entry.Frame);
-            (smallFrameCount, smallFrameBytes, entry.Frame) = (0, 0, null);
+            entry.Frame = null;
         }
 
         _smallFrames.Take(smallFrameCount, smallFrameBytes, Batch);
@@ -235,7 +245,7 @@ internal sealed class Backlog
     private void CheckInvariants()
     {
         Invariant.Holds(_waitingCount <= _ring.Length && Count <= TotalEnqueued);
-        Invariant.Holds(_waitingCount == 0 == (_waitingBytes == 0) && _batchCount == 0 == (_batchBytes == 0));
+        Invariant.Holds((_waitingCount == 0) == (_waitingBytes == 0) && (_batchCount == 0) == (_batchBytes == 0));
         Invariant.Holds(!_isIdle || _waitingCount == 0, "an idle writer has no waiting frames");
         Invariant.Holds(!_isWritingInline || (_batchCount > 0 && !_isWriterStopped), "an inline write has a batch and a running writer");
     }

@@ -20,8 +20,7 @@ namespace Mosaik.Streams.Protocol;
 /// </remarks>
 internal static class CriteriaCodec
 {
-    private const uint VariantCount = 2;
-    private const uint AnyOfVariant = 0;
+    private const uint AnyOfVariant = 0, RangeVariant = 1, VariantCount = 2;
 
     /// <summary>The prefix of a block. A producer sends the prefix alone to confirm the filter.</summary>
     public static ReadOnlySpan<byte> BlockPrefix => "crit\x01"u8;
@@ -58,7 +57,7 @@ internal static class CriteriaCodec
     private static void Write(ref PostcardWriter writer, Criterion condition)
     {
         writer.WriteString(condition.Member);
-        writer.WriteVariant(condition.AnyOf.IsEmpty ? 1u : AnyOfVariant);
+        writer.WriteVariant(condition.AnyOf.IsEmpty ? RangeVariant : AnyOfVariant);
         if (condition.AnyOf.IsEmpty)
         {
             WriteBound(ref writer, condition.From);

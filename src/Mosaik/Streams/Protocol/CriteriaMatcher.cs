@@ -84,7 +84,7 @@ internal sealed class CriterionCompiler<T>(Criterion criterion) : TypeShapeVisit
     /// <summary>Sets <see cref="Outcome"/> and either <see cref="Matcher"/> or <see cref="Problem"/>.</summary>
     public void Run()
     {
-        if (criterion.Member.Length == 0)
+        if (criterion.Member.Length == 0) // the condition compares the message itself
         {
             Compile(static (ref T message) => message, PostcardSerializer.Default.GetConverter<T>());
             return;

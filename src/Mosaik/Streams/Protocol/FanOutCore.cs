@@ -6,14 +6,13 @@ namespace Mosaik.Streams.Protocol;
 
 /// <summary>A producer's fan-out logic, without I/O: it distributes messages to subscriptions, applies backpressure and detects lag.</summary>
 /// <remarks>
-/// <para>Each subscription has a backlog of frames that its transport has not yet accepted. A message is added to all active backlogs in
-/// one step. Backpressure depends on the policy. With SlowProducer, senders wait as soon as any backlog is full. With the other policies,
-/// senders wait only when all backlogs are full, not counting subscriptions whose filters rarely match. A subscription is lagging if its
-/// backlog has reached twice the buffer size when a message is published, or if it blocks senders without making progress for the stall
-/// timeout. Depending on the policy, a lagging subscription is disconnected or misses the message.</para> <para>Call order per
-/// subscription: <see cref="Add"/>; then any number of <see cref="Publish"/>,
-/// <see cref="OnConsumerProgress"/>, and <see cref="Backlog.TakeBatch"/> followed by <see cref="OnBatchWritten"/>; then <see cref="Remove"/>.
-/// The caller serializes all calls, passes the current time, and handles encoding, waiting senders, links and conditions.</para>
+/// <para>Each subscription has a backlog of encoded messages (frames) that its transport has not yet accepted. A backlog is <i>full</i> at the
+/// buffer size, and <i>lagging</i> at twice that size. It is <i>stalled</i> if it blocks senders for the stall timeout without progress.</para>
+/// <para>With the SlowProducer policy, senders wait while any backlog is full. With Disconnect and Skip, they wait only while all are full, so
+/// slower subscriptions can fall behind. A lagging or stalled subscription is disconnected, or with Skip misses messages.</para>
+/// <para>Call order per subscription: <see cref="Add"/>; then any number of <see cref="Publish"/>, <see cref="OnConsumerProgress"/>, and
+/// <see cref="Backlog.TakeBatch"/> followed by <see cref="OnBatchWritten"/>; then <see cref="Remove"/>. The caller serializes all calls and
+/// queues the waiting sends. A send goes to all subscriptions, unless it names its recipients.</para>
 /// </remarks>
 internal sealed class FanOutCore
 {
@@ -30,7 +29,7 @@ internal sealed class FanOutCore
     private readonly List<Backlog> _activeBacklogs = [];
 
     private TimeSpan? _blockedSince;
-    private bool _isBackpressureSuspended;
+    private bool _isBackpressureSuspended; // after a stall under the Skip policy, full backlogs miss messages instead of blocking senders
     private List<Backlog>? _nextRecipients; // the recipients of the first queued send; null means all subscriptions
 
     public FanOutCore(int bufferSize, long maxBufferedBytes, LagPolicy policy, TimeSpan stallTimeout)
@@ -45,9 +44,7 @@ internal sealed class FanOutCore
 
     public int ActiveCount => _activeBacklogs.Count;
 
-    /// <summary>
-    /// Whether a message may be published: there are no subscriptions, the policy allows it, or stalled subscriptions are being skipped.
-    /// </summary>
+    /// <summary>Whether the next message may be published now. If not, its sender must wait.</summary>
     public bool HasCapacity
     {
         get
@@ -67,7 +64,9 @@ internal sealed class FanOutCore
             {
                 if (!IsBelowLimit(backlog))
                     maxFullRate = Math.Max(maxFullRate, backlog.MatchRate);
-                else if ((availableRate += backlog.MatchRate) >= 0.5f)
+                else
+                    availableRate += backlog.MatchRate;
+                if (availableRate >= 0.5f)
                     return true;
             }
 
@@ -85,12 +84,12 @@ internal sealed class FanOutCore
             TimeSpan? deadline = null;
             foreach (var backlog in _activeBacklogs)
             {
-                if (IsBelowLimit(backlog) || _nextRecipients?.Contains(backlog) == false)
+                var blocksSenders = !IsBelowLimit(backlog) && (_nextRecipients is null || _nextRecipients.Contains(backlog));
+                if (!blocksSenders)
                     continue;
                 var stalledAt = GetStallDeadline(backlog, blockedSince);
 
-                // With SlowProducer, the first subscription to stall sets the deadline. Otherwise, progress by any subscription postpones
-                // it.
+                // With SlowProducer, the first subscription to stall sets the deadline. With the other policies, the last one does.
                 if (deadline is null || (_policy == LagPolicy.SlowProducer ? stalledAt < deadline : stalledAt > deadline))
                     deadline = stalledAt;
             }

@@ -34,12 +34,12 @@ internal enum SubscriptionEndReason
 /// The retry schedules of one subscription (one consumer, one producer).
 /// </summary>
 /// <remarks>
-/// <para>The cause of the last failure selects one of four schedules. Transient failures use the <i>normal</i> backoff. UnknownPeer (401)
-/// causes a catalog sync and one immediate attempt. NoCapacity (10509) uses the <i>capacity</i> schedule, which at first retries at least
-/// every two seconds. Persistent failures, such as a rejection, use the <i>slow</i> schedule indefinitely. A producer's shutdown does too,
-/// after one early attempt. A healthy connection resets the normal and slow schedules. After a trigger, such as a change in the producer's
-/// peer entry, the next slow attempt starts within 250 ms.</para> <para>The class performs no I/O and does not sleep: the caller supplies
-/// time and randomness. Call <see cref="OnAttemptEnded"/> after every attempt, optionally followed by <see cref="OnSyncFailed"/> or
+/// <para>The cause of the last failure selects the schedule. Transient failures use the <i>normal</i> backoff, which the application can
+/// configure. A producer that has no capacity for another consumer uses the <i>capacity</i> schedule, which at first retries at least every two
+/// seconds. Persistent failures, such as a rejection or a shutdown, use the <i>slow</i> schedule indefinitely.</para>
+/// <para>A healthy connection resets the normal and slow schedules. After a trigger, such as a change in the producer's peer entry, the next
+/// slow attempt starts within 250 ms.</para>
+/// <para>The class does not sleep. Call <see cref="OnAttemptEnded"/> after every attempt, optionally followed by <see cref="OnSyncFailed"/> or
 /// <see cref="OnBackoffFailed"/>, and <see cref="OnTriggered"/> while waiting.</para>
 /// </remarks>
 internal sealed class ReconnectCore(IBackoff backoff, RandomSource random)

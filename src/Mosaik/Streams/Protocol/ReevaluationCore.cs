@@ -22,7 +22,9 @@ internal sealed class ReevaluationCore<TKey>
     private long _nextOrder;
 
     /// <summary>The time at which the next peer is due, or null if none is scheduled.</summary>
-    public TimeSpan? NextDueAt => _immediateQueue.Count > 0 ? TimeSpan.MinValue : _schedule.Count > 0 ? _schedule.Min.At : null;
+    public TimeSpan? NextDueAt => _immediateQueue.Count > 0 ? TimeSpan.MinValue : NextScheduledAt;
+
+    private TimeSpan? NextScheduledAt => _schedule.Count > 0 ? _schedule.Min.At : null;
 
     /// <summary>Records an evaluation, replacing any pending re-evaluation of the peer. Both times are monotonic.</summary>
     public void OnEvaluated(TKey key, TimeSpan now, bool dependsOnRtt, TimeSpan? ticketExpiresAt)

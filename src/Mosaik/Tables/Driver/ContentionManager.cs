@@ -10,9 +10,10 @@ namespace Mosaik.Tables.Driver;
 /// results.
 /// </summary>
 /// <remarks>
-/// On one node, transactions that have conflicted on a key wait in a per-key queue and retry together in one batch (a chain). Across nodes,
-/// the leader would always win, because it sees each commit first. Every node therefore watches the log for rejected transactions, and
-/// pauses its own transactions in favor of a transaction that has had more conflicts.
+/// <para>Within a node, transactions that have conflicted on a key wait in that key's queue. The transaction at the front retries, and may
+/// commit the transactions behind it in the same round trip. Transactions that commit together in this way are called a chain.</para>
+/// <para>Across nodes, the leader would always win, because it sees each commit first. Every node therefore watches the log for starving
+/// transactions, which were rejected repeatedly. For a short time, local transactions with fewer conflicts do not write their keys.</para>
 /// </remarks>
 internal sealed class ContentionManager(GroupsContext context)
 {
@@ -24,6 +25,7 @@ internal sealed class ContentionManager(GroupsContext context)
     private readonly Dictionary<byte[], LinkedList<Waiter>> _queues = new(EncodedKeyComparer.Instance);
     private readonly List<(ReadCondition Keys, uint Conflicts, TimeSpan Until)> _starvingTransactions = [];
 
+    /// <summary>Called when the replica rejects any node's transaction. A starving one gets priority for one round trip per conflict.</summary>
     public void OnTransactionRejected(uint conflictCount, ReadCondition condition, TimeSpan roundTrip)
     {
         if (conflictCount < StarvationThreshold)
@@ -53,8 +55,10 @@ internal sealed class ContentionManager(GroupsContext context)
             {
                 if (!isQueued && _queues.ContainsKey(write.SortKey))
                     return (write.SortKey, TimeSpan.Zero);
-                if (_starvingTransactions.FindLastIndex(other => other.Conflicts > proposal.Conflicts && other.Keys.Covers(write.SortKey)) is >= 0 and var index)
-                    return (write.SortKey, _starvingTransactions[index].Until - now);
+                var starvingIndex = _starvingTransactions.FindLastIndex(
+                    other => other.Conflicts > proposal.Conflicts && other.Keys.Covers(write.SortKey));
+                if (starvingIndex >= 0)
+                    return (write.SortKey, _starvingTransactions[starvingIndex].Until - now);
             }
 
             return null;
@@ -62,8 +66,8 @@ internal sealed class ContentionManager(GroupsContext context)
     }
 
     /// <summary>
-    /// Adds a transaction to a key's queue. The caller must call <see cref="LeaveQueue"/> afterwards. A transaction joins at most one queue,
-    /// which rules out deadlocks.
+    /// Adds a transaction to a key's queue. The caller awaits <see cref="Waiter.Turn"/>, where null means "retry now", and must call
+    /// <see cref="LeaveQueue"/> afterwards. A transaction joins at most one queue, which rules out deadlocks.
     /// </summary>
     public Waiter JoinQueue(byte[] key, Func<TableState, Proposal?> attempt, CancellationToken cancellationToken)
     {

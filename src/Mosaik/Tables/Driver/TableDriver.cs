@@ -12,10 +12,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
 
-/// <summary>
-/// Owns a table's replica on this node and publishes its states. On the leader, it expires rows. It also tracks the lease of this process's
-/// ephemeral rows, which are suspended (hidden until the process reconnects) if the lease expires.
-/// </summary>
+/// <summary>Owns a table's replica (<see cref="TableCore"/>): applies committed commands, and publishes immutable states to readers.</summary>
+/// <remarks>
+/// <para>An ephemeral row lives as long as the process that wrote it keeps renewing a lease. If the lease expires, the row is suspended:
+/// hidden until the process reconnects. The leader expires overdue rows and leases by committing a command, which is called a sweep.</para>
+/// <para>The driver has no loop. The loop of <see cref="Writer"/> submits transactions, calls <see cref="RunExpiration"/>, and starts forwarding
+/// the jobs that transactions have enqueued (the outbox). The driver therefore wakes the writer whenever such work may be due.</para>
+/// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The CancellationTokenSource has no timer, and calls may use its token after shutdown.")]
 internal sealed class TableDriver
 {
@@ -87,23 +90,29 @@ internal sealed class TableDriver
     {
         lock (_lock)
         {
-            var (revision, previousExpiry, previousExpiredCount, hadLeases) = (_core.Revision, _core.NextExpiry, _core.ExpiredRowCount, _core.Leases.Count > 0);
+            var previousRevision = _core.Revision;
+            var previousExpiry = _core.NextExpiry;
+            var previousExpiredCount = _core.ExpiredRowCount;
+            var hadLeases = _core.Leases.Count > 0;
             var previousTime = _core.Time;
             foreach (var command in commands)
                 _core.Apply(command.Span, context.Term.Value, context.Time.ToUnixTimeMilliseconds());
             if (_core.Time < previousTime)
             {
+                // The group has set its clock back, so stored expiration times are too late. Ttls tracks the correct deadlines.
                 TablesLog.TimeRewound(_logger, _instance.StoreId, DateTimeOffset.FromUnixTimeMilliseconds(previousTime), context.Time);
                 _expiration.Ttls.OnClockRewound(_core, _context.Now);
                 Writer.Wake();
             }
 
             _expiration.Ttls.Prune(_core);
-            if (_core.Revision != revision)
+            if (_core.Revision != previousRevision)
                 _instance.Publish(_core.Freeze());
             if (_core.ExpiredRowCount != previousExpiredCount)
                 _recordExpiredRows(_core.ExpiredRowCount - previousExpiredCount);
-            if (_core.NextExpiry >= previousExpiry && !hadLeases && _core.Leases.Count == 0 && _core.Outbox.IsEmpty)
+            var involvesLeases = hadLeases || _core.Leases.Count > 0;
+            var writerMayHaveWork = _core.NextExpiry < previousExpiry || involvesLeases || !_core.Outbox.IsEmpty;
+            if (!writerMayHaveWork)
                 return;
         }
 
@@ -118,13 +127,17 @@ internal sealed class TableDriver
             core.Load(snapshot);
         _instance.Publish(core.Freeze());
         lock (_lock)
-            (_core, _expiration.Ttls) = (core, new());
+        {
+            _core = core;
+            _expiration.Ttls = new TtlTracker();
+        }
+
         if (snapshot is null)
             Interlocked.Exchange(ref _historyDiscarded, new()).Cancel();
         Writer.Wake();
     }
 
-    /// <inheritdoc cref="TableCore.SkipNumbers"/>
+    /// <summary>Advances the revision after a restore from backup, so that revisions issued after the backup are not reused.</summary>
     public void SkipNumbers(NumberSkip skip)
     {
         lock (_lock)
@@ -155,10 +168,11 @@ internal sealed class TableDriver
         if (!OwnsRows())
             return;
         using var timeoutSource = new CancellationTokenSource(ReleaseTimeout, _context.TimeProvider);
-        var (releaseCommand, retryOptions) = (new TableCommand.Release(SessionId).Encode(), new CallOptions { Retry = RetryPolicy.Idempotent });
+        var releaseCommand = new TableCommand.Release(SessionId).Encode();
+        var retryOptions = new CallOptions { Retry = RetryPolicy.Idempotent };
         try
         {
-            while (OwnsRows())
+            while (OwnsRows()) // one command removes a limited number of rows
                 await Writer.Group.ExecuteAsync(releaseCommand, retryOptions, timeoutSource.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException or ObjectDisposedException)
@@ -181,7 +195,8 @@ internal sealed class TableDriver
             var isSuspended = _core.HasSuspendedRows(SessionId);
             if (isSuspended && !_wasSuspended)
                 TablesLog.LeaseExpired(_logger, _instance.StoreId);
-            (_wasSuspended, needsLease) = (isSuspended, isSuspended || _core.Leases.ContainsKey(SessionId));
+            _wasSuspended = isSuspended;
+            needsLease = isSuspended || _core.Leases.ContainsKey(SessionId); // renewing the lease also restores suspended rows
             if (!status.IsLeader || _isSweeping)
                 return TimeSpan.MaxValue;
 
@@ -194,7 +209,8 @@ internal sealed class TableDriver
             }
 
             _expiration.SetSoleHolder(Writer.IsSoleMember ? SessionId : null);
-            var command = _expiration.GetNextCommand(_core, status.Core.Term.Value, _instance.Group.Time.NextTimestamp, _context.Now, out var nextRunAt);
+            var timestamp = _instance.Group.Time.NextTimestamp;
+            var command = _expiration.GetNextCommand(_core, status.Core.Term.Value, timestamp, _context.Now, out var nextRunAt);
             if (command is not null)
                 _ = SweepAsync(command, status.Core.Term); // not awaited, so that a mass expiration does not delay writes
             return nextRunAt;

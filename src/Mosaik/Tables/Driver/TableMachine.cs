@@ -15,11 +15,12 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomStateMachine, IInPlaceMachine<bool>, IWallClockStateMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState, ISkippableCounters, IFeatureLevels<byte[]>
+    : ICustomStateMachine, IInPlaceMachine<bool>, IWallClockStateMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState,
+        ISkippableCounters, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
 
-    public int MaxFeatureLevel => TableOutbox.RequiredFeatureLevel;
+    public int MaxFeatureLevel => TableOutbox.RequiredFeatureLevel; // the newest version of the command set
 
     public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.MaxRetainedCommands };
 
@@ -49,6 +50,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public Task PrepareToLeaveAsync() => driver.RemoveEphemeralRowsAsync();
 
+    /// <summary>For a migration's dry run: returns a function that applies a command to a throwaway table and returns the row count.</summary>
     public Func<byte[], int> CreateScratchReplica()
     {
         var table = new TableCore(TableLimits.Default);
@@ -80,6 +82,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public bool IsWellFormed(ReadOnlySpan<byte> command) => EncodedProposal.IsValidBatch(command) || TableCommand.Decode(command) is not null;
 
+    /// <summary>Whether a command stores no application data, as is the case for lease renewals and expirations.</summary>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
     {
         TableCommand.Batch batch => Array.TrueForAll(batch.Proposals, static proposal => proposal.Writes.Length == 0),

@@ -12,8 +12,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Tables.Driver;
 
 /// <summary>
-/// Gives a forwarder access to a table's outbox, which holds committed jobs until their work queues accept them. The forwarder starts with
-/// the first job, so a table without jobs runs no polling timer.
+/// Connects a table's outbox to the <see cref="OutboxForwarder"/>. The outbox holds the jobs that transactions have committed, one per row,
+/// grouped by the address (name and id) of their work queue. The forwarder reads a page of rows, enqueues the jobs, and acknowledges the rows,
+/// which deletes them. The forwarder starts with the first job, so a table without jobs runs no polling timer.
 /// </summary>
 internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance instance, ServiceRegistry services, ILogger logger) : IOutboxStore
 {
@@ -24,7 +25,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
 
     public string Name => $"the table {instance.StoreId:N}";
 
-    public bool SharesQuota => true;
+    public bool SharesQuota => true; // the rows count against the same node quotas as the work queues
 
     public TimeSpan PollInterval => TimeSpan.FromSeconds(1);
 
@@ -34,13 +35,15 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
     public bool IsAddressedTo(string address, JobDriver queue) => address == GetAddress(queue);
 
     public string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues) =>
-        "This node has not opened the queue with the format and secret that the jobs were written for. If that queue is gone, call DiscardOutboxJobsAsync on the table.";
+        "This node has not opened the queue with the format and secret that the jobs were written for. "
+        + "If that queue is gone, call DiscardOutboxJobsAsync on the table.";
 
-    /// <summary>Deletes the local replica's rows for an address (a queue's name and id), and returns whether there were any.</summary>
+    /// <summary>Deletes the rows of an address by acknowledging them without forwarding them. Returns whether there were any.</summary>
     public async ValueTask<bool> DiscardAsync(string address, CancellationToken cancellationToken)
     {
         if (services.GetInstances<QueueInstance>().Exists(queueInstance => IsAddressedTo(address, queueInstance.Driver)))
-            throw new InvalidOperationException($"The work queue {address} is open on this node, so its jobs are still forwarded. Purge the jobs in the queue instead.");
+            throw new InvalidOperationException(
+                $"The work queue {address} is open on this node, so its jobs are still forwarded. Purge the jobs in the queue instead.");
         var hadRows = false;
         while (driver.ReadLocked(core => core.Outbox.Read(address, OutboxBatch.MaxJobs)) is { } page)
         {
@@ -57,8 +60,9 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
     {
         if (queue.Driver.Context != services.Groups.Context)
             throw new ArgumentException("The work queue must have been opened on the same node as the table.", nameof(queue));
-        options = OutboxOrigin.AddHeader(options, instance.Group.Definition.IdWithoutSafety);
-        return TableOutbox.CreateWrite(GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), queue.EncodeJob(value, options));
+        options = OutboxOrigin.AddHeader(options, instance.Group.Definition.IdWithoutSafety); // records which table committed the job
+        return TableOutbox.CreateWrite(
+            GetAddress(queue.Driver), OutboxForwarder.CreateRandomId(queue.Driver.Context), queue.EncodeJob(value, options));
     }
 
     public OutboxForwarder StartForwarder()
@@ -87,6 +91,7 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
     public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) =>
         new(instance.Group.IsOnline ? driver.ReadLocked(core => core.Outbox.Read(queue, maxRows)) : null);
 
+    /// <summary>Deletes forwarded rows. Returns true if they did not match the outbox, which reveals a restore from backup.</summary>
     public async ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken)
     {
         await driver.Writer.Group.ExecuteAsync(new TableCommand.Acknowledge(ack).Encode(), IdempotentRetry, cancellationToken).ConfigureAwait(false);

@@ -12,12 +12,19 @@ using Mosaik.Waiting;
 namespace Mosaik.Tables.Driver;
 
 /// <summary>
-/// The client session that submits this node's table transactions, in order and in batches. Each transaction is a <see cref="Proposal"/>:
-/// its read conditions and its writes. Every batch also renews the lease that keeps this process's ephemeral rows alive.
+/// Submits this node's table transactions to the Raft group, in order and in batches. Each transaction is a <see cref="Proposal"/>: its read
+/// conditions and its writes. Every batch, even an empty one, also renews the lease that keeps this process's ephemeral rows alive.
 /// </summary>
+/// <remarks>
+/// <see cref="SubmitAsync"/> queues a call. The base class's loop runs <see cref="Advance"/> whenever it wakes, and <see cref="SendAsync"/> at
+/// <see cref="NextBatchAt"/>. One batch is in flight at a time, and is retried until it is applied. The state machine deduplicates retries by
+/// command number, and stores a reply with one outcome per proposal, which the writer then reads from the local replica.
+/// </remarks>
 internal sealed class TableWriter(TableDriver driver, CollectionInstance instance, GroupsContext context) : SessionDriver<byte[], Unit>(context)
 {
     public const int MaxBatchBytes = 256 * 1024;
+
+    private const int RenewalsPerLeaseDuration = 10;
 
     private static readonly Proposal NoOp = new([], []);
 
@@ -35,15 +42,16 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     public TimeSpan LastCommitLatency { get; private set; }
 
-    protected override TimeSpan NextBatchAt => Calls.WaitingCount > 0 ? TimeSpan.Zero : _needsLease ? _renewLeaseAt : TimeSpan.MaxValue;
+    protected override TimeSpan NextBatchAt => Calls.WaitingCount > 0 ? TimeSpan.Zero : NextRenewalAt;
+
+    private TimeSpan NextRenewalAt => _needsLease ? _renewLeaseAt : TimeSpan.MaxValue;
 
     private SessionCore<PendingCall> Calls => field ??= new(Fail);
 
-    /// <summary>
-    /// Whether progress has stopped: the group is offline or sealed (read-only), or the batch in flight is being retried or was sent in an
-    /// earlier term. Calls time out only while stalled, and not while they wait behind batches that are committing normally.
-    /// </summary>
-    private bool IsStalled => !Group.IsOnline || Group.IsSealed || (IsSending && (_isRetrying || Group.When.Status.Current.Core.Term != _sentInTerm));
+    private bool IsBatchStalled => IsSending && (_isRetrying || Group.When.Status.Current.Core.Term != _sentInTerm);
+
+    /// <summary>Calls time out only while stalled, not behind batches that commit normally. A sealed group is read-only for a migration.</summary>
+    private bool IsStalled => !Group.IsOnline || Group.IsSealed || IsBatchStalled;
 
     /// <summary>Submits a transaction. Returns null if it was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     /// <remarks>
@@ -52,23 +60,28 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     /// transactions that commit together), the chain's proposals are sent, and <paramref name="proposal"/> must list all their conditions
     /// and writes.
     /// </remarks>
-    public ValueTask<ulong?> SubmitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
+    public ValueTask<ulong?> SubmitAsync(
+        Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
         var hasRevisions = Array.Exists(proposal.Conditions, static condition => condition.Revision > 0);
-        var call = new PendingCall(proposal, chain, Context.Scheduler, cancellationToken, hasRevisions ? historyDiscarded : default) { StartedAt = Context.Now, Timeout = timeout };
+        var call = new PendingCall(proposal, chain, Context.Scheduler, cancellationToken, hasRevisions ? historyDiscarded : default)
+        {
+            StartedAt = Context.Now,
+            Timeout = timeout,
+        };
         lock (SyncRoot)
         {
             Calls.Add(call);
             if (IsClosed)
                 OnClosed();
             else if (Calls.WaitingCount == 1 && (!IsSending || IsStalled))
-                Wake();
+                Wake(); // the loop must send the first waiting call, or watch its timeout
         }
 
         return call.Outcome.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Activates the feature level that lets transactions enqueue jobs (the outbox). Throws the same exceptions as a write.</summary>
+    /// <summary>Enables the command set version (feature level) that lets transactions enqueue jobs. Fails as a write would.</summary>
     public async ValueTask ActivateOutboxAsync(CancellationToken cancellationToken)
     {
         try
@@ -81,6 +94,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         }
     }
 
+    /// <summary>Starts the table's background work, fails timed-out calls, and returns when to run again.</summary>
     protected override TimeSpan Advance()
     {
         if (driver.HasOutboxJobs)
@@ -95,32 +109,30 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     protected override async ValueTask SendAsync()
     {
-        var (startedAt, commandNumber) = (Context.Now, driver.ReadLocked(core => core.Sessions.CreateCommandNumber(driver.SessionId, _commandNumber.Number + 1)));
-        PendingCall? clearCall = null;
+        var startedAt = Context.Now;
+        var commandNumber = driver.ReadLocked(core => core.Sessions.CreateCommandNumber(driver.SessionId, _commandNumber.Number + 1));
+        PendingCall? clearCall;
         lock (SyncRoot)
         {
-            (_commandNumber, _sentInTerm, _renewLeaseAt) = (commandNumber, Group.When.Status.Current.Core.Term, startedAt + (TableLimits.LeaseDuration / 10));
-            _proposalCount = 0;
-            for (long bytes = 0, rows = 0; Calls.NextRequest is { Proposal: var next } nextCall && _proposalCount + nextCall.Proposals.Length <= TableLimits.MaxBatchProposals;)
-            {
-                (bytes, rows) = (bytes + next.CountBytes(), rows + next.CountReadRows() + next.Writes.Length);
-                if (Calls.BatchCount > 0 && (bytes > MaxBatchBytes || rows > TableLimits.MaxTransactionRows || clearCall is not null || ReferenceEquals(next, ClearSentinel)))
-                    break;
-                clearCall = ReferenceEquals(next, ClearSentinel) ? nextCall : null;
-                var previousBatchCount = Calls.BatchCount;
-                Calls.MoveNextToBatch();
-                if (Calls.BatchCount > previousBatchCount)
-                    (nextCall.FirstProposalIndex, _proposalCount) = (_proposalCount, _proposalCount + nextCall.Proposals.Length);
-            }
+            _commandNumber = commandNumber;
+            _sentInTerm = Group.When.Status.Current.Core.Term;
+            _renewLeaseAt = startedAt + (TableLimits.LeaseDuration / RenewalsPerLeaseDuration);
+            FillBatch(out clearCall);
         }
 
         try
         {
             // Unlike batches, clear commands are not deduplicated, so retry a clear only if it is known not to have been executed.
-            var options = clearCall is null ? RetryUntilAppliedOptions : RetryUntilAppliedOptions with { Retry = RetryPolicy.IfNotExecuted, Timeout = clearCall.Timeout };
+            var options = RetryUntilAppliedOptions;
+            if (clearCall is not null)
+                options = options with { Retry = RetryPolicy.IfNotExecuted, Timeout = clearCall.Timeout };
             var command = BuildCommand(isRetry: false).EncodeWithTimestampPlaceholder();
-            await Group.ExecuteEncodedWhileOpenAsync(command, command, options).ConfigureAwait(false);
-            var reply = clearCall is not null ? null : driver.ReadLocked(core => core.Sessions.FindReply(commandNumber)) ?? throw CreateOfflineException(OfflineOutcome.Unknown, OfflineReason.Overwritten);
+            await Group.ExecuteEncodedWhileOpenAsync(command, encoded: command, options).ConfigureAwait(false);
+
+            var expectsReply = clearCall is null;
+            var reply = expectsReply ? driver.ReadLocked(core => core.Sessions.FindReply(commandNumber)) : null;
+            if (expectsReply && reply is null)
+                throw CreateOfflineException(OfflineOutcome.Unknown, OfflineReason.Overwritten);
             LastCommitLatency = Context.Now - startedAt;
             lock (SyncRoot)
             {
@@ -138,12 +150,39 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     protected override byte[][] RebuildBatch()
     {
         var batch = BuildCommand(isRetry: true);
-        Wake();
+        Wake(); // a retry counts as a stall, so the loop must now watch the timeouts
         return [batch.Encode()];
     }
 
-    protected override void OnClosed() => Calls.ExpireRequests(TimeSpan.MaxValue);
+    protected override void OnClosed() => Calls.ExpireRequests(now: TimeSpan.MaxValue); // fails every call
 
+    /// <summary>Moves waiting calls into the batch up to its limits. A clear is sent alone, and is returned in <paramref name="clearCall"/>.</summary>
+    private void FillBatch(out PendingCall? clearCall)
+    {
+        clearCall = null;
+        _proposalCount = 0;
+        long bytes = 0, rows = 0;
+        while (Calls.NextRequest is { } call && _proposalCount + call.Proposals.Length <= TableLimits.MaxBatchProposals)
+        {
+            bytes += call.Proposal.CountBytes();
+            rows += call.Proposal.CountReadRows() + call.Proposal.Writes.Length;
+            var isClear = ReferenceEquals(call.Proposal, ClearSentinel);
+            var exceedsLimits = bytes > MaxBatchBytes || rows > TableLimits.MaxTransactionRows;
+            var needsNewBatch = exceedsLimits || isClear || clearCall is not null;
+            var previousBatchCount = Calls.BatchCount;
+            if (needsNewBatch && previousBatchCount > 0)
+                return;
+
+            clearCall = isClear ? call : null;
+            Calls.MoveNextToBatch();
+            if (Calls.BatchCount == previousBatchCount)
+                continue; // the call was canceled, and has failed instead
+            call.FirstProposalIndex = _proposalCount;
+            _proposalCount += call.Proposals.Length;
+        }
+    }
+
+    /// <summary>Canceled and timed-out calls become no-ops, so that the other proposals keep their indexes whichever retry is applied.</summary>
     private TableCommand BuildCommand(bool isRetry)
     {
         lock (SyncRoot)
@@ -151,19 +190,26 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
             _isRetrying = isRetry;
             var proposals = new Proposal[_proposalCount];
             Array.Fill(proposals, NoOp);
-            foreach (var activeCall in Calls.BuildBatch<PendingCall?>(static call => call.Chain?.IsAnyTransactionCanceled() == true ? null : call, null))
+            foreach (var activeCall in Calls.BuildBatch<PendingCall?>(static call => call.IsChainCanceled ? null : call, noOp: null))
                 activeCall?.Proposals.CopyTo(proposals, activeCall.FirstProposalIndex);
+            if (proposals is [var singleProposal] && ReferenceEquals(singleProposal, ClearSentinel))
+                return new TableCommand.Clear();
             var batch = new TableCommand.Batch(_commandNumber, proposals);
-            return proposals is [var singleProposal] && ReferenceEquals(singleProposal, ClearSentinel) ? new TableCommand.Clear()
-                : batch.HasJobs() ? new TableCommand.BatchWithJobs(_commandNumber, proposals)
-                : batch;
+            return batch.HasJobs() ? new TableCommand.BatchWithJobs(_commandNumber, proposals) : batch;
         }
     }
 
-    private void Fail(PendingCall call, OfflineOutcome outcome) => call.Outcome.TrySetException(TranslateError(
-        call.CallerToken.IsCancellationRequested ? new OperationCanceledException(call.CallerToken)
-        : IsClosed ? new GroupTerminatedException(Group.Id, "the table was closed.", Failure, outcome)
-        : CreateOfflineException(outcome, call.IsCanceled ? OfflineReason.Overwritten : null)));
+    private void Fail(PendingCall call, OfflineOutcome outcome)
+    {
+        Exception error;
+        if (call.CallerToken.IsCancellationRequested)
+            error = new OperationCanceledException(call.CallerToken);
+        else if (IsClosed)
+            error = new GroupTerminatedException(Group.Id, "the table was closed.", Failure, outcome);
+        else // the table's history was discarded, which cancels the call, or the call has timed out
+            error = CreateOfflineException(outcome, call.IsCanceled ? OfflineReason.Overwritten : null);
+        call.Outcome.TrySetException(TranslateError(error));
+    }
 
     private Exception TranslateError(Exception error) => error switch
     {
@@ -173,7 +219,9 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         _ => error,
     };
 
-    private sealed class PendingCall(Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken callerToken, CancellationToken historyDiscarded) : SessionRequest
+    private sealed class PendingCall(
+        Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken callerToken, CancellationToken historyDiscarded)
+        : SessionRequest
     {
         public Proposal Proposal { get; } = proposal;
 
@@ -191,6 +239,9 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
         public override bool IsCanceled => callerToken.IsCancellationRequested || historyDiscarded.IsCancellationRequested;
 
-        public ulong? ReadOutcome(byte[] reply) => Chain is null ? TableCore.ReadOutcome(reply, FirstProposalIndex) : Chain.Complete(reply, FirstProposalIndex);
+        public bool IsChainCanceled => Chain is not null && Chain.IsAnyTransactionCanceled();
+
+        public ulong? ReadOutcome(byte[] reply) =>
+            Chain is null ? TableCore.ReadOutcome(reply, FirstProposalIndex) : Chain.Complete(reply, FirstProposalIndex);
     }
 }

@@ -16,19 +16,23 @@ internal readonly ref struct EncodedProposal
     /// <summary>Reads and validates the next proposal. The reader must span the whole of <paramref name="batch"/>.</summary>
     public EncodedProposal(scoped ref PostcardReader reader, ReadOnlySpan<byte> batch)
     {
-        var (count, start, readRowCount) = (reader.ReadCount(TableLimits.MaxTransactionRows), reader.Position, 0L);
-        for (; count > 0 && reader.IsValid(); count--)
+        var conditionCount = reader.ReadCount(TableLimits.MaxTransactionRows);
+        var conditionsStart = reader.Position;
+        var readRowCount = 0L;
+        for (var i = 0; i < conditionCount && reader.IsValid(); i++)
             readRowCount += Math.Max(1, new EncodedCondition(ref reader).ExpectedRowCount);
         reader.Require(readRowCount <= TableLimits.MaxTransactionRows);
-        Conditions = batch[start..reader.Position];
+        Conditions = batch[conditionsStart..reader.Position];
 
-        for ((count, start) = (reader.ReadCount(TableLimits.MaxTransactionRows), reader.Position); count > 0 && reader.IsValid(); count--)
+        var writeCount = reader.ReadCount(TableLimits.MaxTransactionRows);
+        var writesStart = reader.Position;
+        for (var i = 0; i < writeCount && reader.IsValid(); i++)
         {
             var write = new EncodedWrite(ref reader);
             reader.Require(write.IsValid() && (write.Kind != WriteKind.Enqueue || batch[0] == TableCommand.BatchWithJobsTag));
         }
 
-        Writes = batch[start..reader.Position];
+        Writes = batch[writesStart..reader.Position];
         PriorConflictCount = reader.ReadUInt32();
     }
 
@@ -43,7 +47,7 @@ internal readonly ref struct EncodedProposal
     public static PostcardReader OpenBatch(ReadOnlySpan<byte> batch, out CommandNumber number, out int proposalCount)
     {
         var reader = new PostcardReader(batch, PostcardForm.Canonical);
-        _ = reader.ReadByte();
+        _ = reader.ReadByte(); // the command's tag
         number = new CommandNumber(reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64());
         proposalCount = reader.ReadCount(TableLimits.MaxBatchProposals);
         return reader;
@@ -72,7 +76,8 @@ internal readonly ref struct EncodedCondition
         From = reader.ReadBytes();
         IsRange = reader.ReadBool();
         _to = IsRange ? reader.ReadBytes() : default;
-        (ExpectedRowCount, Revision) = (reader.ReadUInt32(), reader.ReadUInt64());
+        ExpectedRowCount = reader.ReadUInt32();
+        Revision = reader.ReadUInt64();
     }
 
     public ReadOnlySpan<byte> From { get; }
@@ -118,10 +123,14 @@ internal readonly ref struct EncodedWrite
 
     public bool IsValid()
     {
+        if (SortKey.Length > TableLimits.MaxSortKeyBytes || LifetimeMilliseconds is < 0 or > AgreedClock.MaxTimestamp)
+            return false;
+        if (Kind == WriteKind.Enqueue)
+            return Content.Length is > TableOutbox.IdBytes and <= TableLimits.MaxValueBytes; // a job id, followed by the job
+        if (Kind != WriteKind.Set)
+            return Content.IsEmpty;
         var reader = new PostcardReader(Content, PostcardForm.Canonical);
-        return SortKey.Length <= TableLimits.MaxSortKeyBytes && LifetimeMilliseconds is >= 0 and <= AgreedClock.MaxTimestamp
-            && (Kind != WriteKind.Set || (reader.TryReadBytes(TableLimits.MaxKeyBytes, out _) && reader.TryReadBytes(TableLimits.MaxValueBytes, out _)))
-            && (Kind == WriteKind.Enqueue ? Content.Length is > TableOutbox.IdBytes and <= TableLimits.MaxValueBytes : reader.IsAtEnd);
+        return reader.TryReadBytes(TableLimits.MaxKeyBytes, out _) && reader.TryReadBytes(TableLimits.MaxValueBytes, out _) && reader.IsAtEnd;
     }
 
     public RowWrite Decode() => new(Kind, SortKey.ToArray(), Content.ToArray(), Lifetime, LifetimeMilliseconds);

@@ -21,8 +21,11 @@ internal sealed class RowIndex(Func<TableItem, ulong?> getRank, Func<StoredItem,
     /// <summary>Finds a row in an index that <see cref="CreateKeyIndex"/> has created.</summary>
     public TableItem? Find(ReadOnlySpan<byte> sortKey) => Tree.TryFind(RowProbe.FromSortKey(sortKey), out _, out var row) ? (TableItem?)row : null;
 
-    public TableItem? FindFirstByRank(ulong rank) =>
-        Tree.FindPosition(new RowProbe(rank, [])) is var position && position < Count && getRank(this[position]) == rank ? this[position] : null;
+    public TableItem? FindFirstByRank(ulong rank)
+    {
+        var position = Tree.FindPosition(new RowProbe(rank, sortKey: []));
+        return position < Count && getRank(this[position]) == rank ? this[position] : null;
+    }
 
     /// <summary>Adds a row, and returns the row that it replaces.</summary>
     public TableItem? Put(TableItem row) => getRank(row) is { } rank ? (TableItem?)Tree.Upsert(new RowProbe(rank, row.KeyBytes), row) : null;
@@ -34,7 +37,8 @@ internal sealed class RowIndex(Func<TableItem, ulong?> getRank, Func<StoredItem,
             return null;
 
         // Fast path: expiration removes rows from the front of the index, which needs no search.
-        var (path, existingRow) = (default(TreePath), (StoredItem?)Tree[0]);
+        var path = default(TreePath); // the path to the first row
+        var existingRow = (StoredItem?)Tree[0];
         if (existingRow != row && !Tree.TryFind(new RowProbe(rank, row.KeyBytes), out path, out existingRow))
             return null;
         Tree.Remove(path);
@@ -71,7 +75,8 @@ internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : 
 /// </summary>
 internal static class RowTreeExtensions
 {
-    public static TableItem? Find(this Tree<StoredItem> rows, ReadOnlySpan<byte> sortKey) => rows.TryFind(RowProbe.FromSortKey(sortKey), out var row) ? (TableItem)row : null;
+    public static TableItem? Find(this Tree<StoredItem> rows, ReadOnlySpan<byte> sortKey) =>
+        rows.TryFind(RowProbe.FromSortKey(sortKey), out var row) ? (TableItem)row : null;
 
     /// <summary>Whether a row has the given revision. A missing row has revision 0.</summary>
     public static bool HasRevision(this Tree<StoredItem> rows, ReadOnlySpan<byte> sortKey, ulong revision) => (rows.Find(sortKey)?.Revision ?? 0) == revision;
@@ -82,7 +87,9 @@ internal static class RowTreeExtensions
     public static (int Start, int Count) LocateRange(this Tree<StoredItem> rows, ReadCondition condition)
     {
         var start = rows.FindPosition(RowProbe.FromSortKey(condition.From), out var isFound);
-        return (start, condition.To is { } to ? Math.Max(0, rows.FindPosition(to) - start) : isFound ? 1 : 0);
+        if (condition.To is { } to)
+            return (start, Math.Max(0, rows.FindPosition(to) - start));
+        return (start, isFound ? 1 : 0);
     }
 
     /// <summary>

@@ -5,9 +5,9 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>Corrects the row order of tables whose keys contain an enum with negative values (docs/protocol/tables.md#sort-keys).</summary>
 /// <remarks>
-/// Sort keys encode enums as unsigned numbers. Within each block of rows whose earlier key fields are equal, negative values are therefore
-/// stored last, and readers must move them to the front. In this class, "index" means a row's place in the correct key order, and
-/// "position" means its place in the stored order.
+/// Rows are stored in the order of their encoded keys (sort keys), in which enums are unsigned. The values -2, -1, 0, 1 are therefore stored
+/// as 0, 1, -2, -1. This happens within each block: a run of rows whose key fields before the enum are equal. Readers get the key order by
+/// swapping the two parts of each block. An "index" is a row's place in key order, and a "position" is its place in stored order.
 /// </remarks>
 internal static class SignedEnumOrder
 {
@@ -17,8 +17,12 @@ internal static class SignedEnumOrder
         var index = rows.FindPosition(key.SortKey);
         foreach (var offset in key.SignedEnumOffsets)
         {
+            // A non-negative key moves past the block's negative rows. A negative key moves in front of the non-negative rows.
             var (start, negativeStart, end) = GetBlockBounds(key, offset);
-            index += rows.FindPosition(IsLess(key.SortKey, negativeStart) ? end : start) - rows.FindPosition(negativeStart);
+            if (IsLess(key.SortKey, negativeStart))
+                index += rows.FindPosition(end) - rows.FindPosition(negativeStart);
+            else
+                index -= rows.FindPosition(negativeStart) - rows.FindPosition(start);
         }
 
         return index;
@@ -26,14 +30,21 @@ internal static class SignedEnumOrder
 
     public static StoredItem GetRowByIndex(this Tree<StoredItem> rows, int index, TableKeyEncoder encoder)
     {
-        for (var i = 0; encoder.EncodeBound(rows[index].GetPart(0)) is var key && i < key.SignedEnumOffsets.Length; i++)
+        // Undo the swaps from the first enum field to the last. Each step lands within the right block for the next field.
+        var position = index;
+        var key = encoder.EncodeBound(rows[position].GetPart(0)); // part 0 of a row is its key
+        for (var i = 0; i < key.SignedEnumOffsets.Length; i++)
         {
             var block = GetBlockBounds(key, key.SignedEnumOffsets[i]);
-            var (start, negativeStart, end) = (rows.FindPosition(block.Start), rows.FindPosition(block.Negative), rows.FindPosition(block.End));
-            index += negativeStart - (index - start < end - negativeStart ? start : end);
+            var start = rows.FindPosition(block.Start);
+            var negativeStart = rows.FindPosition(block.Negative);
+            var negativeCount = rows.FindPosition(block.End) - negativeStart;
+            var isNegative = position - start < negativeCount;
+            position += isNegative ? negativeStart - start : -negativeCount;
+            key = encoder.EncodeBound(rows[position].GetPart(0));
         }
 
-        return rows[index];
+        return rows[position];
     }
 
     /// <summary>Splits a range in key order into the corresponding ranges in stored order.</summary>
@@ -41,6 +52,8 @@ internal static class SignedEnumOrder
     {
         if (from.SignedEnumOffsets.Length + to.SignedEnumOffsets.Length == 0)
             return [(from.SortKey, to.SortKey)];
+
+        // The rows between two adjacent boundaries are either all inside the range or all outside, so testing the first boundary suffices.
         var boundaries = GetBoundaries(from).Union(GetBoundaries(to), EncodedKeyComparer.Instance).ToList();
         boundaries.Sort(static (left, right) => left.AsSpan().SequenceCompareTo(right));
         return [.. boundaries.Zip(boundaries.Skip(1)).Where(range => Precedes(range.First, to) && !Precedes(range.First, from))];
@@ -53,11 +66,17 @@ internal static class SignedEnumOrder
     private static (byte[] Start, byte[] Negative, byte[] End) GetBlockBounds(KeyBound key, int offset) =>
         ([.. key.SortKey.AsSpan(0, offset), 0x80], [.. key.SortKey.AsSpan(0, offset), 0x88, 0x80], [.. key.SortKey.AsSpan(0, offset), 0x89]);
 
-    private static IEnumerable<byte[]> GetBoundaries(KeyBound key) =>
-        key.SignedEnumOffsets.Select(offset => GetBlockBounds(key, offset)).SelectMany(static block => new[] { block.Start, block.Negative, block.End }).Append(key.SortKey);
+    private static IEnumerable<byte[]> GetBoundaries(KeyBound key) => key.SignedEnumOffsets.Select(offset => GetBlockBounds(key, offset))
+        .SelectMany(static block => new[] { block.Start, block.Negative, block.End }).Append(key.SortKey);
 
-    private static bool Precedes(byte[] sortKey, KeyBound key) => IsLess(sortKey, key.SortKey) != key.SignedEnumOffsets.Select(offset => GetBlockBounds(key, offset))
-        .Any(block => !IsLess(sortKey, block.Start) && IsLess(sortKey, block.End) && IsLess(sortKey, block.Negative) != IsLess(key.SortKey, block.Negative));
+    /// <summary>Compares in key order, which is the opposite of the stored order if the keys share a block but differ in sign.</summary>
+    private static bool Precedes(byte[] sortKey, KeyBound key)
+    {
+        var isSwapped = key.SignedEnumOffsets.Select(offset => GetBlockBounds(key, offset))
+            .Where(block => !IsLess(sortKey, block.Start) && IsLess(sortKey, block.End))
+            .Any(sharedBlock => IsLess(sortKey, sharedBlock.Negative) != IsLess(key.SortKey, sharedBlock.Negative));
+        return IsLess(sortKey, key.SortKey) != isSwapped;
+    }
 }
 
 /// <summary>A sort key, with the byte offsets of its enum fields that can be negative.</summary>

@@ -28,8 +28,11 @@ internal abstract partial record TableCommand
     public const int BatchTag = 0, BatchWithJobsTag = FirstTagOfLevel3;
 
     /// <summary>Decodes a command, or returns null if it is malformed or exceeds a limit.</summary>
-    public static TableCommand? Decode(ReadOnlySpan<byte> bytes) =>
-        PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command, PostcardForm.Canonical).IsSuccess && command switch
+    public static TableCommand? Decode(ReadOnlySpan<byte> bytes)
+    {
+        if (!PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command, PostcardForm.Canonical).IsSuccess)
+            return null;
+        var isValid = command switch
         {
             Batch or BatchWithJobs => EncodedProposal.IsValidBatch(bytes),
             Acknowledge acknowledge => acknowledge.Ack.Ids.Length <= OutboxBatch.MaxJobs,
@@ -37,7 +40,9 @@ internal abstract partial record TableCommand
             CopyExpiring copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Until } && copy.Write.IsValid(),
             ExpireRows expire => expire.Rows.Length <= TableLimits.MaxTransactionRows,
             _ => true,
-        } ? command : null;
+        };
+        return isValid ? command : null;
+    }
 
     public byte[] Encode() => PostcardSerializer.Default.Encode(this);
 

@@ -7,7 +7,10 @@ using PolyType;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <content>Snapshots (docs/protocol/tables.md#snapshots).</content>
+/// <content>
+/// Saves and loads Raft snapshots (docs/protocol/tables.md#snapshots). A snapshot is a sequence of chunks, in this order: the client sessions,
+/// one header, the outbox (jobs that have yet to reach their work queues), the rows, and the tombstones of removed rows.
+/// </content>
 internal sealed partial class TableCore
 {
     private const int ChunkBytes = 64 * 1024;
@@ -16,7 +19,8 @@ internal sealed partial class TableCore
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         var header = new SavedTable(
-            Revision, _lastTrimmedRevision, Time, (uint)(Count + _tombstones.Count), [.. _epochs], [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
+            Revision, Horizon: _lastTrimmedRevision, Time, Items: (uint)(Count + _tombstones.Count), [.. _epochs],
+            [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
         return Sessions.Save().Append(PostcardSerializer.Default.Encode(header)).Concat(Outbox.Save())
             .Concat(EncodeChunks(_rows.Tree.Freeze())).Concat(EncodeChunks(_tombstonesByAge.Tree.Freeze()));
     }
@@ -31,21 +35,21 @@ internal sealed partial class TableCore
         {
             for (var sessionChunkCount = LoadSessions(chunks); sessionChunkCount > 0; sessionChunkCount--)
                 chunks.Dequeue();
-            var header = PostcardSerializer.Default.Decode<SavedTable>(chunks.TryDequeue(out var headerChunk) ? headerChunk.Span : [], PostcardForm.Canonical);
-            (Revision, _lastTrimmedRevision, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
+            var header = PostcardSerializer.Default.Decode<SavedTable>(
+                chunks.TryDequeue(out var headerChunk) ? headerChunk.Span : [], PostcardForm.Canonical);
+            Revision = header.Revision;
+            _lastTrimmedRevision = header.Horizon;
+            Time = header.Time;
+            _epochs = [.. header.Epochs];
+
             while (chunks.TryPeek(out var nextChunk) && nextChunk.Span is [TableOutbox.ChunkMarker, ..])
                 Outbox.Load(chunks.Dequeue().Span);
-            foreach (var row in Enumerable.Range(0, chunks.Count)
-                .SelectMany(_ => PostcardSerializer.Default.Decode<SavedRows>(chunks.Dequeue().Span, PostcardForm.Canonical).Rows))
-            {
-                Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision
-                    && new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid());
-                Store(TableItem.Create(row));
-            }
-
+            while (chunks.Count > 0)
+                LoadRows(chunks.Dequeue().Span);
             foreach (var (owner, renewal) in header.Leases)
                 _leases[owner] = renewal;
-            Require(_epochs.Length > 0 && header.Items == Count + _tombstones.Count && _leases.Keys.All(owner => _byOwner.FindFirstByRank(owner) is not null));
+            Require(_epochs.Length > 0 && header.Items == Count + _tombstones.Count);
+            Require(_leases.Keys.All(owner => _byOwner.FindFirstByRank(owner) is not null)); // every session with a lease owns a row
         }
         catch (PostcardDecodeException error)
         {
@@ -62,7 +66,18 @@ internal sealed partial class TableCore
         foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _suspendedRows, _tombstonesByAge])
             index.Tree.Clear();
         _tombstones.Clear();
-        (_tombstoneBytes, Outbox) = (0, new());
+        _tombstoneBytes = 0;
+        Outbox = new TableOutbox();
+    }
+
+    private void LoadRows(ReadOnlySpan<byte> chunk)
+    {
+        foreach (var row in PostcardSerializer.Default.Decode<SavedRows>(chunk, PostcardForm.Canonical).Rows)
+        {
+            Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision);
+            Require(new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid()); // a write's limits apply
+            Store(TableItem.Create(row));
+        }
     }
 
     // Not inlined, because the temporary list would otherwise stay in the caller's stack frame and keep all chunks alive.
@@ -77,7 +92,9 @@ internal sealed partial class TableCore
 
     private static IEnumerable<ReadOnlyMemory<byte>> EncodeChunks(Tree<StoredItem> items)
     {
-        var (rows, bytes, remainingCount) = (new List<SavedRow>(), 0, items.Count);
+        var rows = new List<SavedRow>();
+        var bytes = 0;
+        var remainingCount = items.Count;
         foreach (var item in items)
         {
             var row = (TableItem)item;

@@ -9,12 +9,15 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>
-/// The state machine of a table (docs/protocol/tables.md). It treats keys and values as opaque bytes, so it behaves the same in every
-/// application version. An ephemeral row is owned by a client session. When that session's lease expires (Revoke), the row is suspended: it
-/// becomes a tombstone that keeps its value, and is restored if the session returns. A session that closes (Release) removes its ephemeral
-/// rows. A proposal is one transaction's read conditions and writes.
-/// </summary>
+/// <summary>The state machine of a table: an ordered key-value store of opaque bytes, with transactions (docs/protocol/tables.md).</summary>
+/// <remarks>
+/// <para>Most commands are a batch of proposals from one client session. A proposal is one transaction: its writes are applied if the rows
+/// that it has read (its conditions) are unchanged. Each change gets the next revision. A removed row leaves a tombstone for the change feed.
+/// A transaction can also enqueue jobs, which stay in the outbox until their work queue acknowledges them.</para>
+/// <para>A row can have an expiration time or an owner; 0 means none. A row that a session owns is ephemeral. When the session's lease expires
+/// (Revoke), the row is suspended: it becomes a tombstone that keeps its value and owner, and the session's next batch restores it. A session
+/// that closes (Release) removes its rows permanently.</para>
+/// </remarks>
 internal sealed partial class TableCore(TableLimits limits)
 {
     private const int MinUpdateBytesToShareWithLog = 512;
@@ -27,7 +30,7 @@ internal sealed partial class TableCore(TableLimits limits)
     private readonly RowIndex _tombstonesByAge = new(static row => row.Revision);
     private readonly RowIndex _suspendedRows = new(GetOwner);
     private readonly SortedDictionary<ulong, ulong> _leases = [];
-    private ImmutableArray<Epoch> _epochs = [Epoch.First];
+    private ImmutableArray<Epoch> _epochs = [Epoch.First]; // an epoch is the range of revisions that were assigned in one Raft term
     private ulong _lastTrimmedRevision, _term;
     private long _tombstoneBytes;
 
@@ -63,7 +66,8 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <summary>An optional list that collects the contents of the written rows that the log should reference instead of keeping a copy.</summary>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
 
-    private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> TombstonesBySpan => _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
+    private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> TombstonesBySpan =>
+        _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
 
     /// <summary>
     /// Reads one transaction's result from a batch reply: null if the transaction was rejected, 0 if it changed nothing, and otherwise its
@@ -72,7 +76,8 @@ internal sealed partial class TableCore(TableLimits limits)
     public static ulong? ReadOutcome(byte[] reply, int proposal) =>
         BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong))) is > 0 and var outcome ? outcome - 1 : null;
 
-    public TableItem? FindUnchangedRow(ReadCondition condition) => _rows.Find(condition.From) is { } row && row.Revision == condition.Revision ? row : null;
+    public TableItem? FindUnchangedRow(ReadCondition condition) =>
+        _rows.Find(condition.From) is { } row && row.Revision == condition.Revision ? row : null;
 
     public bool HasSuspendedRows(ulong session) => _suspendedRows.FindFirstByRank(session) is not null;
 
@@ -85,17 +90,17 @@ internal sealed partial class TableCore(TableLimits limits)
         if (EncodedProposal.IsValidBatch(command))
             ApplyBatch(command);
         else
-            Apply(TableCommand.Decode(command));
+            ApplyNonBatch(TableCommand.Decode(command));
         TrimTombstones();
         Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count && _leases.Count <= _byOwner.Count);
     }
 
     private static ulong? GetOwner(TableItem row) => row.Owner == 0 ? null : row.Owner;
 
-    private static TableItem CreateTombstone(TableItem row, TableChangeKind kind, ulong revision) =>
-        TableItem.Create(new(row.KeyBytes.ToArray(), TableItem.EncodeContent(row.GetPart(0), []), revision, 0, 0, kind));
+    private static TableItem CreateTombstone(TableItem row, TableChangeKind kind, ulong revision) => TableItem.Create(
+        new SavedRow(row.KeyBytes.ToArray(), TableItem.EncodeContent(key: row.GetPart(0), value: []), revision, ExpiresAt: 0, Owner: 0, kind));
 
-    private void Apply(TableCommand? command)
+    private void ApplyNonBatch(TableCommand? command)
     {
         switch (command)
         {
@@ -109,8 +114,8 @@ internal sealed partial class TableCore(TableLimits limits)
                 foreach (var overdueRow in expire.Rows.Select(FindUnchangedRow).OfType<TableItem>())
                     Expire(overdueRow);
                 break;
-            case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal:
-                UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(revoke.Owner), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired)));
+            case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal: // ignored if renewed meanwhile
+                UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(revoke.Owner), SuspendRow);
                 break;
             case TableCommand.Release release:
                 UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(release.Owner), Expire);
@@ -122,8 +127,12 @@ internal sealed partial class TableCore(TableLimits limits)
                 CopyRow(expiringCopy.Write);
                 break;
             case TableCommand.Clear:
-                for (; Count > 0; TrimTombstones()) // trim after each row, because a tombstone for every row might not fit in memory
+                while (Count > 0)
+                {
                     Store(CreateTombstone(_rows[0], TableChangeKind.Removed, AllocateRevision()));
+                    TrimTombstones(); // a tombstone for every row might not fit in memory
+                }
+
                 break;
             case null:
                 throw new InvalidDataException("A committed command of the table is malformed.");
@@ -137,15 +146,20 @@ internal sealed partial class TableCore(TableLimits limits)
             return;
         var session = number.Session;
         if (_suspendedRows.Count > 0)
-            UpdateRowsUpToLimit(() => _suspendedRows.FindFirstByRank(session), row => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set)));
+            UpdateRowsUpToLimit(() => _suspendedRows.FindFirstByRank(session), RestoreSuspendedRow);
         var reply = new byte[proposalCount * sizeof(ulong)];
         for (var i = 0; i < proposalCount; i++)
-            BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), (Commit(new EncodedProposal(ref reader, batch), session) + 1) ?? 0);
+        {
+            var outcome = Commit(new EncodedProposal(ref reader, batch), session);
+            BinaryPrimitives.WriteUInt64LittleEndian(reply.AsSpan(i * sizeof(ulong)), outcome is { } revision ? revision + 1 : 0);
+        }
+
         Sessions.Record(number, reply);
         if (_byOwner.FindFirstByRank(session) is not null)
             _leases[session] = number.Number;
     }
 
+    /// <summary>Applies a transaction. Returns its revision, 0 if it changed no row, or null if a condition failed.</summary>
     private ulong? Commit(EncodedProposal proposal, ulong session)
     {
         if (NextExpiry <= Time)
@@ -153,7 +167,10 @@ internal sealed partial class TableCore(TableLimits limits)
         for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd;)
         {
             var condition = new EncodedCondition(ref reader);
-            if (condition.IsRange ? _rows.Tree.Current.Satisfies(condition.Decode()) : _rows.Tree.Current.HasRevision(condition.From, condition.Revision))
+            var isUnchanged = condition.IsRange
+                ? _rows.Tree.Current.Satisfies(condition.Decode())
+                : _rows.Tree.Current.HasRevision(condition.From, condition.Revision);
+            if (isUnchanged)
                 continue;
             OnRejected?.Invoke(proposal.PriorConflictCount, condition.Decode());
             return null;
@@ -188,9 +205,10 @@ internal sealed partial class TableCore(TableLimits limits)
         var previousCount = Count;
         Store(row);
 
-        // An updated row is likely to be updated again. If the log referenced every version of a small row, the garbage collector would
-        // have to trace and move all those arrays instead of one array per batch.
-        if (write.Kind == WriteKind.Set && (Count > previousCount || row.Size >= MinUpdateBytesToShareWithLog))
+        // To save memory, the Raft log can reference the row's bytes. Small updates are excluded: such rows are likely to be updated again,
+        // and the garbage collector would have to trace and move an array for every version instead of one array per batch.
+        var isInsert = Count > previousCount;
+        if (write.Kind == WriteKind.Set && (isInsert || row.Size >= MinUpdateBytesToShareWithLog))
             CopiedValues?.Add(row.Content);
         if (row.ExpiresAt != 0)
             OnExpirationScheduled?.Invoke(row.Revision, write.Lifetime == LifetimeKind.Duration);
@@ -211,9 +229,11 @@ internal sealed partial class TableCore(TableLimits limits)
 
     private void ExpireOverdueRows(ReadCondition keys) => _rows.Tree.Current.GetOverdueRows(keys, Time).ToList().ForEach(Expire);
 
+    /// <summary>Returns the row or tombstone that a write produces, or null if the write removes or touches a missing row.</summary>
     private TableItem? CreateResultingRow(EncodedWrite write, ulong session, ulong revision)
     {
-        var oldRow = write is { Kind: WriteKind.Set, Lifetime: not LifetimeKind.Unchanged } ? null : _rows.Find(write.SortKey);
+        var needsOldRow = write.Kind != WriteKind.Set || write.Lifetime == LifetimeKind.Unchanged;
+        var oldRow = needsOldRow ? _rows.Find(write.SortKey) : null;
         if (write.Kind == WriteKind.Remove)
         {
             // A suspended row that is removed must not be restored when its process reconnects.
@@ -241,6 +261,10 @@ internal sealed partial class TableCore(TableLimits limits)
     }
 
     private void Expire(TableItem row) => Store(CreateTombstone(row, TableChangeKind.Expired, AllocateRevision()));
+
+    private void SuspendRow(TableItem row) => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired));
+
+    private void RestoreSuspendedRow(TableItem row) => Store(row.WithMetadata(AllocateRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Set));
 
     private ulong AllocateRevision()
     {

@@ -4,6 +4,10 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>Decides when the leader expires rows, and the leases that keep ephemeral rows alive (docs/protocol/tables.md#expiration).</summary>
+/// <remarks>
+/// Replicas expire rows only when they apply a command, so the leader must issue one (a sweep). A process that owns ephemeral rows renews its
+/// lease with every numbered batch that it commits. Rows expire by the table's clock, which is the timestamp of the last command.
+/// </remarks>
 internal sealed class TableExpirationCore
 {
     // MinInterval lets one command cover rows that expire in quick succession. MaxInterval limits how long a wall-clock jump goes
@@ -39,8 +43,8 @@ internal sealed class TableExpirationCore
             _leaseTracker.Clear();
         _term = term;
 
-        // The tracker expects a renewal time, but receives the owner's batch number. That is sufficient, because these leases are not used
-        // for mutual exclusion.
+        // First, revoke an expired lease. The tracker identifies a renewal by a TimeSpan, so the owner's batch number is passed as ticks. No
+        // real time is needed, because these leases are not used for mutual exclusion.
         foreach (var (owner, renewal) in table.Leases)
             _leaseTracker.OnRenewed(owner, new TimeSpan((long)renewal), TableLimits.LeaseDuration, now);
         nextCheckAt = now;
@@ -51,15 +55,19 @@ internal sealed class TableExpirationCore
             _leaseTracker.Remove(owner);
         }
 
+        // Second, handle a clock that was set back, or that must be.
         if (Ttls.NextDeadline <= now)
             return new TableCommand.ExpireRows(Ttls.GetOverdueRows(now));
         if (timestamp != AgreedClock.ClearRewindFlag(timestamp))
             return new TableCommand.Expire(); // the table's clock must be set back, which only a command's timestamp can do
+
+        // Third, expire rows at their stored times.
         nextCheckAt = Ttls.NextDeadline < _leaseTracker.NextExpiration ? Ttls.NextDeadline : _leaseTracker.NextExpiration;
         if (table.NextExpiry == long.MaxValue)
             return null;
         var remainingMs = table.NextExpiry - timestamp;
-        if (table.NextExpiry <= table.Time || (remainingMs <= 0 && now >= _nextSweepAt))
+        var isOverdueByTableClock = table.NextExpiry <= table.Time; // one sweep removes a limited number of rows, so continue without a pause
+        if (isOverdueByTableClock || (remainingMs <= 0 && now >= _nextSweepAt))
         {
             _nextSweepAt = now + MinInterval;
             return new TableCommand.Expire();

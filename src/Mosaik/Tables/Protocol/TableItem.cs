@@ -65,7 +65,9 @@ internal class TableItem : StoredItem
     }
 
     private static TableItem Create(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) =>
-        (expiresAt, owner, kind) is (0, 0, TableChangeKind.Set) ? new TableItem(data, revision) : new ItemWithMetadata(data, revision, expiresAt, owner, kind);
+        (expiresAt, owner, kind) is (0, 0, TableChangeKind.Set)
+            ? new TableItem(data, revision)
+            : new ItemWithMetadata(data, revision, expiresAt, owner, kind);
 
     private sealed class ItemWithMetadata(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) : TableItem(data, revision)
     {

@@ -12,9 +12,10 @@ namespace Mosaik.Tables.Protocol;
 /// (docs/protocol/tables.md#sort-keys).
 /// </summary>
 /// <remarks>
-/// Sort keys are persisted, so they must be the same on all nodes. They are therefore derived from the key's layout (schema), which the
-/// nodes verify, instead of from the .NET type as in <see cref="SortKeyEncoders"/>. This also lets the CLI write keys without having their .NET
-/// types.
+/// <para>The key type is flattened into fields, each with a function that reads the postcard form and writes the sortable form. For example,
+/// the key (5, "a") becomes <c>81 05</c> (sign and length, value) followed by <c>61 00 00</c> (bytes, terminator).</para>
+/// <para>Sort keys are persisted and must be the same on all nodes. The fields are therefore derived from the key's layout (schema), which
+/// the nodes verify, instead of from the .NET type as in <see cref="SortKeyEncoders"/>. This also lets the CLI write keys.</para>
 /// </remarks>
 internal sealed class TableKeyEncoder
 {
@@ -31,6 +32,7 @@ internal sealed class TableKeyEncoder
         _fields = CreateFields(layout, typeIndex);
     }
 
+    /// <summary>Converts one field, and returns false for malformed input. The Write helpers return true so that they can follow a read.</summary>
     private delegate bool Transcoder(ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnumOffsets);
 
     /// <summary>
@@ -52,12 +54,12 @@ internal sealed class TableKeyEncoder
         return EncoderCache<T>.Instance = new(layout, layout.Roles[0].Type, builder.Converters);
     }
 
-    public static TableKeyEncoder Create(Layout layout) => new(layout, layout.Roles[0].Type);
+    public static TableKeyEncoder Create(Layout layout) => new(layout, layout.Roles[0].Type); // the layout's first root type is the key
 
     /// <exception cref="ArgumentException">The bytes are not a key of the type.</exception>
     public byte[] EncodeSortKey(ReadOnlySpan<byte> key) => EncodeBound(key).SortKey;
 
-    /// <inheritdoc cref="EncodeSortKey"/>
+    /// <summary>Returns the sort key, together with the byte offsets of its signed enums.</summary>
     public KeyBound EncodeBound(ReadOnlySpan<byte> key)
     {
         var signedEnumOffsets = HasSignedEnums ? new List<int>() : null;
@@ -84,7 +86,8 @@ internal sealed class TableKeyEncoder
         if (encoder != this && !FormatFieldTypes(_fields).StartsWith(FormatFieldTypes(encoder._fields), StringComparison.Ordinal))
         {
             throw new ArgumentException(
-                $"The prefix must have the types of the key's first members. The key is {FormatFieldTypes(_fields)}, and the prefix is {FormatFieldTypes(encoder._fields)}.",
+                "The prefix must have the types of the key's first members. "
+                + $"The key is {FormatFieldTypes(_fields)}, and the prefix is {FormatFieldTypes(encoder._fields)}.",
                 nameof(prefix));
         }
 
@@ -97,7 +100,8 @@ internal sealed class TableKeyEncoder
 
         // Increment the prefix to get the upper bound. For an empty prefix, use 0xff, which is greater than every sort key.
         var incrementIndex = lowerBound.AsSpan().LastIndexOfAnyExcept(byte.MaxValue);
-        return (new(lowerBound, []), new(incrementIndex < 0 ? [byte.MaxValue] : [.. lowerBound.AsSpan(0, incrementIndex), (byte)(lowerBound[incrementIndex] + 1)], []));
+        byte[] upperBound = incrementIndex < 0 ? [byte.MaxValue] : [.. lowerBound.AsSpan(0, incrementIndex), (byte)(lowerBound[incrementIndex] + 1)];
+        return (new KeyBound(lowerBound, []), new KeyBound(upperBound, []));
     }
 
     private static string FormatFieldTypes(Field[] fields) => string.Concat(fields.Select(static field => $"[{field.Name}]"));
@@ -132,8 +136,8 @@ internal sealed class TableKeyEncoder
     private static bool WriteNumber(ref PostcardWriter writer, Int128 number) => WriteNumber(ref writer, (UInt128)number, number < 0);
 
     /// <summary>
-    /// Writes a byte string, terminated by two zero bytes. The bytes 0x00, 0xfe and 0xff are escaped in a way that preserves the order and
-    /// ensures that the result never starts with 0xff.
+    /// Writes a byte string, terminated by two zero bytes. It escapes 00 as 00 01, fe as fe fe, and ff as fe ff, which preserves the order and
+    /// ensures that the result never starts with ff.
     /// </summary>
     private static bool WriteBytes(ref PostcardWriter writer, scoped ReadOnlySpan<byte> bytes)
     {
@@ -148,16 +152,24 @@ internal sealed class TableKeyEncoder
         return true;
     }
 
-    private static Field CreateStringField(string name) => new(name, static (ref r, ref w, _) => r.TryReadBytes(out var bytes) && WriteBytes(ref w, bytes));
+    private static Field CreateStringField(string name) =>
+        new(name, static (ref reader, ref writer, _) => reader.TryReadBytes(out var bytes) && WriteBytes(ref writer, bytes));
+
+    private static Field CreateUnsignedField(string name) =>
+        new(name, static (ref reader, ref writer, _) => reader.TryReadUInt128(out var number) && WriteNumber(ref writer, number, isNegative: false));
 
     private static Field CreateNumberField<T>(string name, Func<T, Int128> toInteger)
-        where T : struct => new(name, (ref r, ref w, _) => CanonicalCodec<T>.Instance.Converter.TryRead(ref r, out var value) && WriteNumber(ref w, toInteger(value)));
+        where T : struct => new(name, (ref reader, ref writer, _) =>
+            CanonicalCodec<T>.Instance.Converter.TryRead(ref reader, out var value) && WriteNumber(ref writer, toInteger(value)));
 
     private static Field CreateIdField<T>(string name, Func<T, byte[]> toBytes)
-        where T : struct => new(name, (ref r, ref w, _) => CanonicalCodec<T>.Instance.Converter.TryRead(ref r, out var value) && WriteBytes(ref w, toBytes(value)));
+        where T : struct => new(name, (ref reader, ref writer, _) =>
+            CanonicalCodec<T>.Instance.Converter.TryRead(ref reader, out var value) && WriteBytes(ref writer, toBytes(value)));
 
-    private static Field CreateOptionalField(Field[] inner) => new(
-        $"nullable {FormatFieldTypes(inner)}", (ref r, ref w, enums) => r.TryReadOption(out var isSome) && WriteNumber(ref w, isSome ? 1 : 0) && (!isSome || Write(inner, ref r, ref w, enums)));
+    private static Field CreateOptionalField(Field[] inner) => new($"nullable {FormatFieldTypes(inner)}", (ref reader, ref writer, enumOffsets) =>
+        reader.TryReadOption(out var hasValue)
+        && WriteNumber(ref writer, hasValue ? 1 : 0)
+        && (!hasValue || Write(inner, ref reader, ref writer, enumOffsets)));
 
     private Field[] CreateFields(Layout layout, int typeIndex)
     {
@@ -169,8 +181,7 @@ internal sealed class TableKeyEncoder
         var field = (node.Kind, node.Name) switch
         {
             (NodeKind.Signed, _) => CreateNumberField<Int128>("integer", static number => number),
-            (NodeKind.Unsigned or NodeKind.Enum or NodeKind.Flags, _) => new Field(
-                node.IsEnum ? "enum" : "integer", static (ref r, ref w, _) => r.TryReadUInt128(out var number) && WriteNumber(ref w, number, isNegative: false)),
+            (NodeKind.Unsigned or NodeKind.Enum or NodeKind.Flags, _) => CreateUnsignedField(node.IsEnum ? "enum" : "integer"),
             (NodeKind.Option, _) => CreateOptionalField(CreateFields(layout, node.Members[0].Type)),
             (NodeKind.Sequence, _) when layout.Nodes[node.Members[0].Type] is { Kind: NodeKind.Scalar, Name: "byte" } => CreateStringField("bytes"),
             (NodeKind.Scalar, "string" or "char") => CreateStringField("string"),
@@ -190,7 +201,8 @@ internal sealed class TableKeyEncoder
 
         // A layout does not record whether an enum is signed. Treat a value with the top bit set as negative, unless the .NET type is known
         // to be ulong-based.
-        var isSigned = node.IsEnum && node.Members.Any(static member => member.Tag > long.MaxValue) && Type.GetTypeCode(_converters?[typeIndex]?.Type) != TypeCode.UInt64;
+        var hasTopBitValue = node.IsEnum && node.Members.Any(static member => member.Tag > long.MaxValue);
+        var isSigned = hasTopBitValue && Type.GetTypeCode(_converters?[typeIndex]?.Type) != TypeCode.UInt64;
         HasSignedEnums |= isSigned;
         return [field with { IsSignedEnum = isSigned }];
     }

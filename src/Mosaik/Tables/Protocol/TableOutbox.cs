@@ -9,14 +9,16 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// A transactional outbox: stores the jobs that a table's transactions have committed, one per row, until their work queues accept them
-/// (docs/protocol/outbox.md). Each queue's cursor holds this outbox's id and a token that identifies the last acknowledged batch.
+/// (docs/protocol/outbox.md). A forwarder reads a queue's oldest rows, enqueues the jobs, and acknowledges the rows, which deletes them.
+/// Each queue has a cursor: this outbox's random id, and a token that identifies the last acknowledged batch. An acknowledgement is a
+/// compare-and-swap on the cursor, so a stale one has no effect.
 /// </summary>
 internal sealed class TableOutbox
 {
-    public const int RequiredFeatureLevel = 3;
+    public const int RequiredFeatureLevel = 3; // the version of the table's command set that supports the outbox
     public const int IdBytes = 16;
 
-    /// <summary>The first byte of the outbox's snapshot chunks. A chunk of rows starts with its row count, which is never 0.</summary>
+    /// <summary>The first byte of the outbox's snapshot chunks. A chunk of ordinary table rows starts with a count that is never 0.</summary>
     public const byte ChunkMarker = 0;
 
     // The estimated heap size of a row's objects and its list node.
@@ -46,7 +48,7 @@ internal sealed class TableOutbox
     {
         // A state machine cannot generate random numbers, so the cursor reuses the first row's random id as its outbox id.
         var id = BinaryPrimitives.ReadUInt128LittleEndian(write.Content);
-        Append(GetQueueAddress(write), new OutboxCursor(id, 0), [new OutboxRow(id, time, write.Content[IdBytes..])]);
+        Append(GetQueueAddress(write), initialCursor: new OutboxCursor(id, Token: 0), [new OutboxRow(id, time, write.Content[IdBytes..])]);
     }
 
     public Dictionary<string, long> GetOldestJobTimes() => _queues.Where(static entry => !entry.Value.Rows.IsEmpty)
@@ -72,7 +74,8 @@ internal sealed class TableOutbox
     }
 
     /// <summary>Takes a snapshot without copying any rows. A table that has never had a job has no chunks.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> Save() => _queues.ToArray().SelectMany(static entry => CreateChunks(entry.Key, entry.Value.Cursor, entry.Value.Rows));
+    public IEnumerable<ReadOnlyMemory<byte>> Save() =>
+        _queues.ToArray().SelectMany(static entry => CreateChunks(entry.Key, entry.Value.Cursor, entry.Value.Rows));
 
     public void Load(ReadOnlySpan<byte> chunk)
     {

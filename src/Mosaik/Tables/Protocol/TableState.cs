@@ -7,15 +7,21 @@ using Mosaik.Collections.Protocol;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>An immutable state of a table, with the history that its change feed needs (docs/protocol/tables.md#change-feed).</summary>
+/// <remarks>
+/// The change feed keeps no log. Every row and tombstone has the revision of its last change, and a reader receives those that are newer than
+/// its position (checkpoint). If tombstones that the reader needs are gone, or the checkpoint is from another history of the table, the reader
+/// is reset: it discards its copy and receives all rows. That delivery is called a scan, and can itself be resumed from a checkpoint.
+/// </remarks>
 /// <param name="revision">The revision of the last change.</param>
 /// <param name="rows">The rows, in the order of their keys.</param>
 /// <param name="tombstones">The recent removals, in the order of their revisions.</param>
 /// <param name="lastTrimmedRevision">The revision of the newest removal whose tombstone was discarded.</param>
 /// <param name="epochs">The recent epochs (one for each leader term), oldest first.</param>
-internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<StoredItem> tombstones, ulong lastTrimmedRevision, ImmutableArray<Epoch> epochs)
+internal sealed class TableState(
+    ulong revision, Tree<StoredItem> rows, Tree<StoredItem> tombstones, ulong lastTrimmedRevision, ImmutableArray<Epoch> epochs)
     : CollectionState(revision, rows, default)
 {
-    private static readonly TableState Initial = new(0, default, default, 0, [Epoch.First]);
+    private static readonly TableState Initial = new(revision: 0, rows: default, tombstones: default, lastTrimmedRevision: 0, [Epoch.First]);
 
     public TableCheckpoint Checkpoint => CreateCheckpoint(Revision);
 
@@ -34,48 +40,55 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     /// </summary>
     public override bool HasSameItemsAs(CollectionState other) => ReferenceEquals(this, other);
 
-    /// <summary>
-    /// Returns the latest change of each key after a checkpoint, in revision order. A null row signals a reset: the reader must discard its
-    /// copy, and all rows follow.
-    /// </summary>
+    /// <summary>Returns each key's latest change in revision order, with the checkpoint to resume after it. A null row is a reset.</summary>
     /// <param name="checkpoint">The reader's position.</param>
-    /// <param name="checkpointState">The state at the checkpoint if the reader has it, which avoids a scan of all rows.</param>
+    /// <param name="checkpointState">The state at the checkpoint, which avoids visiting all rows. Null if the reader is just resuming.</param>
     public IEnumerable<(TableItem? Row, TableCheckpoint Checkpoint)> GetChangesAfter(TableCheckpoint checkpoint, TableState? checkpointState)
     {
-        // ScanStart is the revision of a reset whose rows the reader is still receiving, or 0. Earlier removals are irrelevant.
+        // ScanStart is the revision at which an unfinished scan began, or 0. The reader has no rows that were removed before then.
         var removalCutoff = Math.Max(checkpoint.DeliveredRevision, checkpoint.ScanStart);
         var isReset = removalCutoff < lastTrimmedRevision || !DescendsFrom(checkpoint);
         var deliveredRevision = isReset ? 0 : checkpoint.DeliveredRevision;
-        var scanStart = !isReset ? checkpoint.ScanStart : lastTrimmedRevision > 0 ? Revision : 0;
-        var changes = TreeDifference.EnumerateChanges(isReset || checkpointState is null ? default : checkpointState.Items, Items, StoredItem.CompareKeys)
+        var scanStart = checkpoint.ScanStart;
+        if (isReset)
+            scanStart = lastTrimmedRevision > 0 ? Revision : 0; // while all tombstones exist, a scan can resume without it
+
+        var knownRows = isReset || checkpointState is null ? default : checkpointState.Items;
+        var changes = TreeDifference.EnumerateChanges(knownRows, Items, StoredItem.CompareKeys)
             .Select(static change => change.After).OfType<TableItem>().Where(row => row.Revision > deliveredRevision).ToList();
         if (isReset)
-        {
-            yield return (null, CreateCheckpoint(changes.Count == 0 ? Revision : 0, scanStart));
-        }
+            yield return (null, CreateCheckpoint(deliveredRevision: changes.Count == 0 ? Revision : 0, scanStart));
         else
-        {
-            foreach (var tombstone in tombstones.GetRange(tombstones.FindPosition(new RowProbe(removalCutoff + 1, []), out _), tombstones.Count))
-            {
-                // The guard key belongs to an internal, temporary row.
-                if (!tombstone.KeyBytes.SequenceEqual(TransactionChain.GuardKey))
-                    changes.Add((TableItem)tombstone);
-            }
-        }
+            AddTombstonesAfter(removalCutoff, changes);
+        changes.Sort(static (left, right) =>
+            left.Revision != right.Revision ? left.Revision.CompareTo(right.Revision) : StoredItem.CompareKeys(left, right));
 
-        changes.Sort(static (left, right) => left.Revision != right.Revision ? left.Revision.CompareTo(right.Revision) : StoredItem.CompareKeys(left, right));
+        // All rows of a transaction share one revision. A reader that resumes in mid-transaction would start that transaction again, and with
+        // small pages might never get past it. Checkpoints in the first transaction after resuming therefore record how many rows remain.
+        // Counting from the end skips no row, because later writes can only take rows out of that revision.
+        var isResuming = !isReset && checkpointState is null;
+        var firstTransactionRowCount = isResuming ? changes.TakeWhile(row => row.Revision == changes[0].Revision).Count() : 0;
+        var continuesTransaction = firstTransactionRowCount > 0 && checkpoint.RemainingCount > 0 && changes[0].Revision == deliveredRevision + 1;
+        var startIndex = continuesTransaction ? Math.Max(0, firstTransactionRowCount - checkpoint.RemainingCount) : 0;
 
-        // All rows of a transaction share one revision. A checkpoint in the middle of a transaction therefore points to the previous
-        // revision, so that a resuming reader misses none of the rows. A reader with small pages could then repeat one large transaction
-        // forever. To prevent that, checkpoints in the first transaction after resuming also record how many of its rows remain. The count
-        // is taken from the end, which is safe: later writes can only move rows out of the transaction, so no row is skipped.
-        var firstTransactionRowCount = isReset || checkpointState is not null ? 0 : changes.TakeWhile(row => row.Revision == changes[0].Revision).Count();
-        var startIndex = firstTransactionRowCount > 0 && checkpoint.RemainingCount > 0 && changes[0].Revision == deliveredRevision + 1 ? Math.Max(0, firstTransactionRowCount - checkpoint.RemainingCount) : 0;
+        // After each change, every revision before that of the next change has been delivered completely.
         for (var i = startIndex; i < changes.Count; i++)
-            yield return (changes[i], CreateCheckpoint(i + 1 < changes.Count ? changes[i + 1].Revision - 1 : Revision, scanStart, Math.Max(0, firstTransactionRowCount - i - 1)));
+            yield return (changes[i], CreateCheckpoint(
+                i + 1 < changes.Count ? changes[i + 1].Revision - 1 : Revision, scanStart, Math.Max(0, firstTransactionRowCount - i - 1)));
     }
 
-    private TableCheckpoint CreateCheckpoint(ulong deliveredRevision, ulong scanStart = 0, int remainingCount = 0) => new(epochs[^1].Id, Revision, deliveredRevision, scanStart, remainingCount);
+    private void AddTombstonesAfter(ulong cutoffRevision, List<TableItem> changes)
+    {
+        var start = tombstones.FindPosition(new RowProbe(cutoffRevision + 1, sortKey: []), out _);
+        foreach (var tombstone in tombstones.GetRange(start, tombstones.Count))
+        {
+            if (!tombstone.KeyBytes.SequenceEqual(TransactionChain.GuardKey)) // an internal row that applications never see
+                changes.Add((TableItem)tombstone);
+        }
+    }
+
+    private TableCheckpoint CreateCheckpoint(ulong deliveredRevision, ulong scanStart = 0, int remainingCount = 0) =>
+        new(epochs[^1].Id, Revision, deliveredRevision, scanStart, remainingCount);
 
     /// <summary>
     /// Whether a checkpoint was issued by this state or one of its predecessors. The revision alone is not enough, because a restored table
@@ -84,10 +97,11 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     private bool DescendsFrom(TableCheckpoint checkpoint)
     {
         var epochEnd = Revision;
-        for (var i = epochs.Length - 1; i >= 0; epochEnd = epochs[i--].After)
+        for (var i = epochs.Length - 1; i >= 0; i--)
         {
             if (checkpoint.IsFromEpoch(epochs[i].Id))
                 return checkpoint.TableRevision <= epochEnd;
+            epochEnd = epochs[i].After;
         }
 
         return false;

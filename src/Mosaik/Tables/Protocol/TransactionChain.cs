@@ -8,44 +8,58 @@ namespace Mosaik.Tables.Protocol;
 /// (docs/protocol/tables.md#transaction-chains).
 /// </summary>
 /// <remarks>
-/// The chain consists of ordinary proposals (links), so members of every version can apply it. The first link validates the reads of the
-/// whole chain. Each link but the last then removes the hot row, and its successor commits only if that row is absent (revision 0). Readers
-/// never see the removal, because a batch is applied atomically.
+/// The state machine knows only independent proposals ("if these reads are unchanged, apply these writes"). Each transaction becomes one
+/// proposal, called a link. A link signals its success to the next link by removing the hot row H. Three transactions are sent as:
+/// <code>
+/// guard:   if H is absent                    set the guard row G
+/// link 1:  if the reads of all three hold    apply its writes, remove H
+/// link 2:  if H and G are absent             apply its writes, remove H
+/// link 3:  if H and G are absent             apply its writes
+/// cleanup: always                            remove G
+/// </code>
+/// G stops links 2 and 3 if another writer has removed H. Readers see none of the intermediate states, because a batch is applied atomically.
 /// </remarks>
 internal sealed class TransactionChain
 {
     public const int MaxTransactions = 128;
 
+    private const ulong AbsentRevision = 0;
+    private const int ExtraItemsPerLink = 3; // the two absence conditions and the removal of the hot row
+
     private readonly TableState _committedState;
     private readonly TableItem _hotRow;
     private readonly byte[] _hotKey;
     private readonly RowIndex _pendingRows = RowIndex.CreateKeyIndex();
-    private readonly List<ReadCondition> _conditions;
+    private readonly List<ReadCondition> _conditions; // the reads of all transactions, starting with the hot row
     private readonly List<(Proposal Proposal, PendingTransaction Pending)> _links = [];
     private (LifetimeKind Kind, long Milliseconds) _hotLifetime;
     private long _remainingBytes, _remainingRows = TableLimits.MaxTransactionRows;
 
     private TransactionChain(TableState committedState, TableItem hotRow, int maxBytes)
     {
-        (_committedState, _hotRow, _hotKey) = (committedState, hotRow, hotRow.KeyBytes.ToArray());
+        _committedState = committedState;
+        _hotRow = hotRow;
+        _hotKey = hotRow.KeyBytes.ToArray();
         _remainingBytes = maxBytes - CreateGuard().CountBytes();
         _conditions = [ReadCondition.FromKey(_hotKey, hotRow.Revision)];
         _hotLifetime = (hotRow.ExpiresAt == 0 ? LifetimeKind.Unlimited : LifetimeKind.Until, hotRow.ExpiresAt);
         _pendingRows.Tree.Reset(committedState.Items);
     }
 
-    /// <summary>
-    /// The sort key of the guard, a temporary row that is written only if another writer has removed the hot row. It stops later links from
-    /// mistaking that removal for their predecessor's. No real key has this encoding.
-    /// </summary>
+    /// <summary>The encoded key of the guard row. No real key has this encoding.</summary>
     public static byte[] GuardKey { get; } = [0xff];
 
     /// <summary>Whether a caller has canceled its transaction, so that the chain must not be sent or resent.</summary>
     public Func<bool> IsAnyTransactionCanceled { get; set; } = static () => false;
 
     /// <summary>Starts a chain, or returns null if the first transaction must be committed alone, as for an ephemeral (owned) row.</summary>
-    public static TransactionChain? Start(TableState committedState, byte[] hotKey, Proposal first, int maxBytes) =>
-        committedState.Items.Find(hotKey) is { Owner: 0 } hotRow && new TransactionChain(committedState, hotRow, maxBytes) is var chain && chain.TryAdd(first) ? chain : null;
+    public static TransactionChain? Start(TableState committedState, byte[] hotKey, Proposal first, int maxBytes)
+    {
+        if (committedState.Items.Find(hotKey) is not { Owner: 0 } hotRow)
+            return null;
+        var chain = new TransactionChain(committedState, hotRow, maxBytes);
+        return chain.TryAdd(first) ? chain : null;
+    }
 
     /// <summary>Returns the state on which the next transaction must run.</summary>
     public TableState GetPendingState() => _committedState.WithRows(_pendingRows.Tree.Freeze());
@@ -53,14 +67,17 @@ internal sealed class TransactionChain
     /// <summary>Appends a transaction that has run on the pending state. Returns false if the transaction needs a later round.</summary>
     public bool TryAdd(Proposal proposal)
     {
+        // Omit reads of the hot key alone (To is null unless a range was read), because the first condition already checks that key.
         ReadCondition[] reads = [.. proposal.Conditions.Where(read => read.To is not null || !read.Covers(_hotKey)).Select(ToCommittedCondition)];
         var link = proposal with { Conditions = reads, Writes = [.. proposal.Writes] };
-
-        // Each link also needs two conditions and one removal.
-        var (bytes, rows) = (link.CountBytes() + (3 * _conditions[0].CountBytes()), link.CountReadRows() + link.Writes.Length + 3);
-        if (_links.Count == MaxTransactions || bytes > _remainingBytes || rows > _remainingRows || !CanAppend(link))
+        var bytes = link.CountBytes() + (ExtraItemsPerLink * _conditions[0].CountBytes());
+        var rows = link.CountReadRows() + link.Writes.Length + ExtraItemsPerLink;
+        var exceedsLimits = _links.Count == MaxTransactions || bytes > _remainingBytes || rows > _remainingRows;
+        if (exceedsLimits || !CanAppend(link))
             return false;
-        (_remainingBytes, _remainingRows) = (_remainingBytes - bytes, _remainingRows - rows);
+
+        _remainingBytes -= bytes;
+        _remainingRows -= rows;
         _conditions.AddRange(reads);
         _links.Add((link, new PendingTransaction()));
         foreach (ref var write in link.Writes.AsSpan())
@@ -79,36 +96,40 @@ internal sealed class TransactionChain
     /// <summary>Returns the proposals, which must be applied consecutively in one batch.</summary>
     public Proposal[] CreateProposals()
     {
-        ReadCondition[] successorConditions = [ReadCondition.FromKey(_hotKey, 0), ReadCondition.FromKey(GuardKey, 0)];
+        ReadCondition[] successorConditions = [ReadCondition.FromKey(_hotKey, AbsentRevision), ReadCondition.FromKey(GuardKey, AbsentRevision)];
         var links = _links.Select((link, i) => new Proposal(
             i == 0 ? [.. _conditions] : successorConditions,
             i == _links.Count - 1 ? link.Proposal.Writes : [.. link.Proposal.Writes, new(WriteKind.Remove, _hotKey, [])],
             link.Proposal.Conflicts));
-        return [CreateGuard(), .. links, new([], [new(WriteKind.Remove, GuardKey, [])])];
+        var cleanup = new Proposal(Conditions: [], Writes: [new(WriteKind.Remove, GuardKey, [])]);
+        return [CreateGuard(), .. links, cleanup];
     }
 
     /// <summary>Reads the chain's part of a batch reply. Returns the first transaction's revision, or null if the chain was not applied.</summary>
     public ulong? Complete(byte[] reply, int firstProposalIndex)
     {
-        // The first transaction always changes a row, so the outcome 0 (no change) means that the chain was withdrawn and replaced by
-        // no-ops.
-        if (TableCore.ReadOutcome(reply, firstProposalIndex + 1) == 0)
+        // The first link always changes a row, so the outcome 0 (no change) means that a caller canceled, and no-ops were sent instead.
+        var firstLinkIndex = firstProposalIndex + 1; // after the guard
+        if (TableCore.ReadOutcome(reply, firstLinkIndex) == 0)
             return null;
         for (var i = 0; i < _links.Count; i++)
-            _links[i].Pending.Revision = TableCore.ReadOutcome(reply, firstProposalIndex + 1 + i);
+            _links[i].Pending.Revision = TableCore.ReadOutcome(reply, firstLinkIndex + i);
         return GetRevision(0);
     }
 
     public ulong? GetRevision(int transactionIndex) => _links[transactionIndex].Pending.Revision;
 
     // The guard row carries the hot row's key, because earlier versions report the guard's tombstone in the change feed.
-    private Proposal CreateGuard() => new([ReadCondition.FromKey(_hotKey, 0)], [new(WriteKind.Set, GuardKey, TableItem.EncodeContent(_hotRow.GetPart(0), []))]);
+    private Proposal CreateGuard() => new(
+        Conditions: [ReadCondition.FromKey(_hotKey, AbsentRevision)],
+        Writes: [new(WriteKind.Set, GuardKey, TableItem.EncodeContent(key: _hotRow.GetPart(0), value: []))]);
 
     private bool IsHotRowWrite(RowWrite write) => write.Kind != WriteKind.Enqueue && write.SortKey.AsSpan().SequenceEqual(_hotKey);
 
     private bool CanAppend(Proposal link)
     {
-        var setsHotRow = Array.FindLastIndex(link.Writes, IsHotRowWrite) is >= 0 and var lastHotIndex && link.Writes[lastHotIndex].Kind == WriteKind.Set;
+        var lastHotIndex = Array.FindLastIndex(link.Writes, IsHotRowWrite);
+        var setsHotRow = lastHotIndex >= 0 && link.Writes[lastHotIndex].Kind == WriteKind.Set;
 
         // A successor must not read a row that has already expired by the leader's clock.
         var mayExpireImmediately = Array.Exists(link.Writes, static write =>
@@ -121,12 +142,15 @@ internal sealed class TransactionChain
         // uncommitted rows.
         var readsPendingRange = Array.Exists(link.Conditions, read =>
             read.To is not null && _links.Exists(earlierLink => Array.Exists(earlierLink.Proposal.Writes, write => read.Covers(write.SortKey))));
-        return setsHotRow && !mayExpireImmediately && !needsActivation && !readsPendingRange
-            && !_links.Exists(static earlierLink => earlierLink.Pending.IsMetadataNeeded);
+        var needsLaterRound = mayExpireImmediately || needsActivation || readsPendingRange;
+
+        // IsMetadataNeeded means that the transaction has looked at the revision or lifetime of an uncommitted row, which is not known yet.
+        return setsHotRow && !needsLaterRound && !_links.Exists(static earlierLink => earlierLink.Pending.IsMetadataNeeded);
     }
 
+    // Restates a read of the pending state in terms of the committed state, against which the first link validates it.
     private ReadCondition ToCommittedCondition(ReadCondition read) => read.To is null
-        ? read with { Revision = _committedState.Items.Find(read.From)?.Revision ?? 0 }
+        ? read with { Revision = _committedState.Items.Find(read.From)?.Revision ?? AbsentRevision }
         : read with { Count = (uint)_committedState.Items.LocateRange(read).Count };
 
     // Replaces LifetimeKind.Unchanged with the actual lifetime. The state machine cannot look it up, because the hot row is absent between

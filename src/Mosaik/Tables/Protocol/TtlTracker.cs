@@ -8,15 +8,15 @@ namespace Mosaik.Tables.Protocol;
 /// No row therefore expires early, even if the clock was set back by mistake.
 /// </summary>
 /// <remarks>
-/// A stored row does not record whether it was given a TTL or an absolute expiration time. Rows that this replica loaded from a snapshot
-/// therefore expire at their stored time.
+/// <para>The tracker remembers the clock offset (replicated time minus monotonic time) at which each revision was applied. A row's monotonic
+/// deadline is its stored expiration time minus that offset. Consecutive revisions with nearly the same offset share one entry, a run.</para>
+/// <para>Rows with an absolute expiration time, and rows that were loaded from a snapshot, have no offset and expire at their stored time.</para>
 /// </remarks>
 internal sealed class TtlTracker
 {
     private const int MaxRuns = 16_384, MaxBatchRows = 256;
 
-    // These parallel lists describe runs of consecutive revisions. Each run has a first revision and a lower bound on the clock offset
-    // (replicated time minus monotonic time) at which it was applied. The offset is null for a run with absolute expiration times.
+    // Parallel lists: each run's first revision, and a lower bound on its offsets, which is null for absolute expiration times.
     private readonly List<ulong> _runStarts = [];
     private readonly List<long?> _runOffsets = [];
     private Queue<(TimeSpan Due, ReadCondition Row)> _pendingExpirations = [];
@@ -27,10 +27,15 @@ internal sealed class TtlTracker
     /// <summary>Records that a revision has given a row an expiration time.</summary>
     public void OnExpirationScheduled(ulong revision, bool hasTtl, long replicatedTime, TimeSpan now)
     {
-        _lastAbsoluteRevision = hasTtl ? _lastAbsoluteRevision : revision;
+        // One revision can write several rows. If any of them has an absolute time, the whole revision gets no offset.
+        if (!hasTtl)
+            _lastAbsoluteRevision = revision;
         long? offset = revision == _lastAbsoluteRevision ? null : QuorumClock.ToOffset(replicatedTime, now);
         var lastOffset = _runOffsets.Count == 0 ? null : _runOffsets[^1];
-        if (offset == lastOffset || offset - lastOffset is >= 0 and <= 2 * QuorumClock.ToleranceMs)
+
+        // A run covers offsets within the tolerance on either side of its first offset. A null offset continues only a null run.
+        var continuesRun = offset == lastOffset || offset - lastOffset is >= 0 and <= 2 * QuorumClock.ToleranceMs;
+        if (continuesRun)
             return;
         if (_runStarts.Count == MaxRuns)
             RemoveRuns(0, MaxRuns / 2);
@@ -62,7 +67,8 @@ internal sealed class TtlTracker
             _pendingExpirations.Dequeue();
     }
 
-    public ReadCondition[] GetOverdueRows(TimeSpan now) => [.. _pendingExpirations.TakeWhile(row => row.Due <= now).Take(MaxBatchRows).Select(static row => row.Row)];
+    public ReadCondition[] GetOverdueRows(TimeSpan now) =>
+        [.. _pendingExpirations.TakeWhile(row => row.Due <= now).Take(MaxBatchRows).Select(static row => row.Row)];
 
     private long? FindOffset(ulong revision)
     {

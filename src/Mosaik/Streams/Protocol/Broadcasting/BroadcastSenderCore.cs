@@ -58,12 +58,14 @@ internal sealed class BroadcastSenderCore(ulong session)
     {
         Trim(now);
         var sequence = _lastSequence - (ulong)_replayBuffer.Count;
-        List<byte[]> messages = [new BroadcastHeader(BroadcastFrameKind.Opening, sequence, sequence == 0 ? default : now - _lastTrimmedSentAt, session).Encode()];
+        var age = sequence == 0 ? TimeSpan.Zero : now - _lastTrimmedSentAt;
+        List<byte[]> messages = [new BroadcastHeader(BroadcastFrameKind.Opening, sequence, age, session).Encode()];
         foreach (var (message, sentAt, recipients) in _replayBuffer)
         {
             sequence++;
             if (listener is not { } peer || recipients is null || recipients.Contains(peer))
-                messages.Add(new BroadcastHeader(BroadcastFrameKind.Replay, sequence, now - sentAt).Encode(message.AsSpan(BroadcastHeader.MessageHeaderLength)));
+                messages.Add(new BroadcastHeader(BroadcastFrameKind.Replay, sequence, Age: now - sentAt)
+                    .Encode(payload: message.AsSpan(BroadcastHeader.MessageHeaderLength)));
         }
 
         return messages;
@@ -74,7 +76,8 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// True if the listener tolerates skipped sequence numbers and was sent every message addressed to it. The final message then has
     /// sequence number 0, so that the listener reports no gap.
     /// </param>
-    public byte[] CreateDepartureFrame(bool isComplete = false) => new BroadcastHeader(BroadcastFrameKind.Departure, isComplete ? 0 : _lastSequence).Encode();
+    public byte[] CreateDepartureFrame(bool isComplete = false) =>
+        new BroadcastHeader(BroadcastFrameKind.Departure, isComplete ? 0 : _lastSequence).Encode();
 
     /// <summary>Discards the oldest messages until the replay buffer is within its limits.</summary>
     public void Trim(TimeSpan now)

@@ -44,7 +44,8 @@ internal sealed record ControlMessage(ControlKind Kind, ulong Epoch, ulong Value
     /// </summary>
     public const int MaxWords = 400;
 
-    private const int HeaderLength = 1 + (2 * sizeof(ulong)), WordLength = sizeof(ushort) + sizeof(ulong);
+    private const int EpochOffset = 1, ValueOffset = EpochOffset + sizeof(ulong), HeaderLength = ValueOffset + sizeof(ulong);
+    private const int WordLength = sizeof(ushort) + sizeof(ulong);
 
     /// <summary>Returns null for a message that is malformed or of an unknown kind.</summary>
     public static ControlMessage? Decode(ReadOnlySpan<byte> bytes)
@@ -58,15 +59,16 @@ internal sealed record ControlMessage(ControlKind Kind, ulong Epoch, ulong Value
             words[i] = (BinaryPrimitives.ReadUInt16LittleEndian(word), BinaryPrimitives.ReadUInt64LittleEndian(word[sizeof(ushort)..]));
         }
 
-        return new((ControlKind)bytes[0], BinaryPrimitives.ReadUInt64LittleEndian(bytes[1..]), BinaryPrimitives.ReadUInt64LittleEndian(bytes[9..]), words);
+        var epoch = BinaryPrimitives.ReadUInt64LittleEndian(bytes[EpochOffset..]);
+        return new((ControlKind)bytes[0], epoch, BinaryPrimitives.ReadUInt64LittleEndian(bytes[ValueOffset..]), words);
     }
 
     public byte[] Encode()
     {
         var bytes = new byte[HeaderLength + (Words.Length * WordLength)];
         bytes[0] = (byte)Kind;
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(1), Epoch);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(9), Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(EpochOffset), Epoch);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(ValueOffset), Value);
         for (var i = 0; i < Words.Length; i++)
         {
             var word = bytes.AsSpan(HeaderLength + (i * WordLength));

@@ -43,7 +43,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
             _unconfirmedVersions.Enqueue((_version, now));
             SetWord(topic.WordIndex, _bitmapWords.GetValueOrDefault(topic.WordIndex) | topic.BitMask);
             foreach (var sender in _senders)
-                sender.IsUpdateDue |= now < sender.LeaseExpiresAt;
+                sender.IsUpdateDue |= now < sender.LeaseExpiresAt; // only lease holders delay the confirmation; others wait for a tick
         }
 
         _topics[topic] = (entry.Count + 1, entry.Version);
@@ -89,9 +89,16 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         if (message.Epoch != sender.Epoch)
             return;
         if (message.Kind == ControlKind.LeaseRequest)
-            (sender.LeaseExpiresAt, sender.PendingLeaseRequest, sender.IsUpdateDue) = (now + LeaseHoldTime, message.Value, sender.IsUpdateDue || sender.ChangedWords.Count > 0);
+        {
+            sender.LeaseExpiresAt = now + LeaseHoldTime;
+            sender.PendingLeaseRequest = message.Value;
+            sender.IsUpdateDue |= sender.ChangedWords.Count > 0; // unsent changes must precede the grant
+        }
         else if (message.Value <= _version)
+        {
             sender.AcknowledgedVersion = Math.Max(sender.AcknowledgedVersion, message.Value);
+        }
+
         AdvanceConfirmed(now);
     }
 
@@ -111,7 +118,8 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     {
         if (sender.IsUpdateDue)
         {
-            (ushort Index, ulong Bits)[] words = [.. sender.ChangedWords.Take(ControlMessage.MaxWords).Select(index => (index, _bitmapWords.GetValueOrDefault(index)))];
+            (ushort Index, ulong Bits)[] words =
+                [.. sender.ChangedWords.Take(ControlMessage.MaxWords).Select(index => (index, _bitmapWords.GetValueOrDefault(index)))];
             foreach (var (index, _) in words)
                 sender.ChangedWords.Remove(index);
             sender.IsUpdateDue = sender.ChangedWords.Count > 0;
