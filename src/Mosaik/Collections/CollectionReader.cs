@@ -81,9 +81,6 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     private protected DecodedValueCache DecodedCache => _handle.Collections.DecodedCache;
 
-    /// <inheritdoc cref="ReadBarrier.RoundCount"/>
-    internal long ReadBarrierRoundCount => Instance.ReadBarrier.RoundCount;
-
     /// <summary>Returns the layout (schema) of the types that the other members use, or null if it is unknown. The CLI uses it.</summary>
     internal ValueTask<Postcard.Layouts.Layout?> GetPeerLayoutAsync() => Instance.Group.GetPeerLayoutAsync();
 

@@ -54,12 +54,12 @@ public sealed class CurrentReadTests : IDisposable
     {
         var maps = await OpenAsync();
         var follower = maps[(LeaderOf(maps) + 1) % 3];
-        var before = follower.ReadBarrierRoundCount;
+        var before = follower.SharedInstance.ReadBarrier.RoundCount;
         var first = Enumerable.Range(0, 128).Select(_ => follower.GetAsync("k").AsTask()).ToArray();
         await _world.DelayAsync(0.001);
         Assert.DoesNotContain(first, static read => read.IsCompleted);
         await Task.WhenAll([.. first, .. Enumerable.Range(0, 128).Select(_ => follower.GetAsync("k").AsTask())]);
-        Assert.Equal(before + 2, follower.ReadBarrierRoundCount);
+        Assert.Equal(before + 2, follower.SharedInstance.ReadBarrier.RoundCount);
     });
 
     [Fact]

@@ -16,7 +16,7 @@ internal sealed partial class CacheCore
 
     public void Receive(PeerId node, CacheMessage message, TimeSpan now)
     {
-        if (message.SenderId == _writerId || (message.RecipientId != BroadcastRecipientId && message.RecipientId != _writerId))
+        if (message.SenderId == WriterId || (message.RecipientId != BroadcastRecipientId && message.RecipientId != WriterId))
             return;
         var transitTime = _clock.Observe(message.Timestamp, now);
 
@@ -68,7 +68,7 @@ internal sealed partial class CacheCore
     /// </summary>
     private void RecordThirdPartyWrites(ulong id, WriteWatermark watermark, long writtenAt, TimeSpan now)
     {
-        if (id == _writerId || watermark.Sequence <= 0)
+        if (id == WriterId || watermark.Sequence <= 0)
             return;
         if (_writers.Find(id) is not null || RemoteWriterSet.IsRecent(writtenAt, _clock.Read(now)))
             RecordAnnouncedWrites(id, watermark);
@@ -109,7 +109,7 @@ internal sealed partial class CacheCore
     /// <summary>Records what the sender has received from this node, and whether this node owes the sender a reply.</summary>
     private void UpdateAcknowledgements(RemoteWriter sender, CacheMessage message)
     {
-        var localStatus = message.GetStatusOrDefault(_writerId); // the sender's view of this node
+        var localStatus = message.GetStatusOrDefault(WriterId); // the sender's view of this node
         var includesLocalStatus = !message.OmitsWatermarks || message.RecipientId != BroadcastRecipientId;
         if (includesLocalStatus)
             sender.IsReceivingOurMessages = localStatus.IsReceiving;
@@ -149,14 +149,14 @@ internal sealed partial class CacheCore
     {
         foreach (var response in incoming.Message.LookupResponses)
         {
-            if (response.RecipientId != _writerId)
+            if (response.RecipientId != WriterId)
                 continue;
             if (response.Record is { } record)
                 Merge(record, incoming);
             _lookups.OnResponse(sender.Id, response.Id, response.IsBusy, incoming.Now);
         }
 
-        if (incoming.Message.Page is not { } page || page.RecipientId != _writerId)
+        if (incoming.Message.Page is not { } page || page.RecipientId != WriterId)
             return;
         if (!_refill.TryAcceptPage(sender, page, IsSenderUpToDate(incoming), _tick))
             return;
@@ -178,7 +178,7 @@ internal sealed partial class CacheCore
 
         foreach (var request in message.Requests)
         {
-            if (request.RecipientId != _writerId)
+            if (request.RecipientId != WriterId)
                 continue;
             if (request.IsForPage)
             {

@@ -59,7 +59,7 @@ internal sealed partial class CacheCore
             return null;
         var message = new CacheMessage
         {
-            SenderId = _writerId,
+            SenderId = WriterId,
             Timestamp = _clock.IssueTimestamp(now),
             ValueCount = Table.ValidValueCount,
             DiscardedWatermark = _log.DiscardedWatermark,
@@ -172,7 +172,7 @@ internal sealed partial class CacheCore
             if (match == KeyMatch.Exact)
                 break;
             var (pattern, timestamp, sequenceNumber) = _log.TakeNextToSend();
-            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(timestamp, _writerId, sequenceNumber)));
+            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(timestamp, WriterId, sequenceNumber)));
             bytes += pattern.Length + CacheRecord.OverheadBytes;
         }
     }
@@ -192,7 +192,7 @@ internal sealed partial class CacheCore
             var entry = Table.Find(key);
             if (entry?.LastSentMessageNumber == _messageNumber)
                 continue; // this message already contains the entry
-            var record = new CacheRecord(key, new CacheVersion(timestamp, _writerId, sequenceNumber));
+            var record = new CacheRecord(key, new CacheVersion(timestamp, WriterId, sequenceNumber));
             if (entry is not null && !record.Version.IsAfter(entry.Version))
             {
                 var includesValue = sequenceNumber > _log.HighestSentSequence - MaxResentValues && Table.CanServe(entry, now);

@@ -21,7 +21,6 @@ internal sealed partial class CacheCore
     /// <summary>How long a tombstone is kept unless evicted, in 100 ns units. By then other nodes usually know of the removal.</summary>
     private const long TombstoneRetention = 10 * TimeSpan.TicksPerSecond;
 
-    private readonly ulong _writerId;
     private readonly CacheSettings _settings;
     private readonly CacheClock _clock;
     private readonly RemoteWriterSet _writers;
@@ -36,7 +35,7 @@ internal sealed partial class CacheCore
     /// <summary>Creates an empty cache. Pass a new random writer id. The offset is wall time minus monotonic time, in 100 ns units.</summary>
     public CacheCore(ulong writerId, CacheSettings settings, long wallClockOffset)
     {
-        _writerId = writerId;
+        WriterId = writerId;
         _settings = settings;
         _clock = new CacheClock(wallClockOffset);
         _writers = new RemoteWriterSet(writerId);
@@ -49,7 +48,7 @@ internal sealed partial class CacheCore
         _refillServer = new RefillServer(settings, Table, _chunkSender);
     }
 
-    public ulong WriterId => _writerId;
+    public ulong WriterId { get; }
 
     public CacheTable Table { get; }
 
@@ -110,7 +109,7 @@ internal sealed partial class CacheCore
     /// <returns>The sequence number of the write. The caller waits until <see cref="AckedWriteCount"/> reaches it.</returns>
     public long RemoveByPrefix(byte[] prefix, TimeSpan now)
     {
-        var version = new CacheVersion(_clock.IssueTimestamp(now), _writerId, _log.WrittenWatermark.Sequence + 1);
+        var version = new CacheVersion(_clock.IssueTimestamp(now), WriterId, _log.WrittenWatermark.Sequence + 1);
         _log.Append(prefix, version, version.Timestamp, KeyMatch.Prefix, isAwaited: true);
         Invalidate([new CacheInvalidation(KeyMatch.Prefix, prefix, version)]);
         TrackAcksOfLastWrite();
@@ -196,7 +195,7 @@ internal sealed partial class CacheCore
     private long Write(byte[] key, byte[]? value, Expiry expiry, long timestamp, TimeSpan now, bool isAwaited)
     {
         var current = Table.Find(key);
-        var version = new CacheVersion(timestamp, _writerId, _log.WrittenWatermark.Sequence + 1);
+        var version = new CacheVersion(timestamp, WriterId, _log.WrittenWatermark.Sequence + 1);
         Invariant.Holds(current is null || version.IsAfter(current.Version), "a local write has a later version than the stored entry");
         key = current?.Key ?? key; // share the stored array instead of retaining a second copy
         _log.Append(key, version, _clock.Read(now), KeyMatch.Exact, isAwaited);

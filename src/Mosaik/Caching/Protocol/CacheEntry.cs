@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Mosaik.Waiting;
 
 namespace Mosaik.Caching.Protocol;
@@ -66,3 +67,9 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
         return (now - AnnouncedUsedAt).Ticks >= SlidingExpiration.Ticks / 4;
     }
 }
+
+/// <summary>The expiration settings of a cache entry.</summary>
+/// <param name="Lifetime">The time to live, at most <see cref="CacheSettings.InfiniteLifetime"/>.</param>
+/// <param name="SlidingExpiration">The sliding expiration, or zero for none.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct Expiry(TimeSpan Lifetime, TimeSpan SlidingExpiration = default);

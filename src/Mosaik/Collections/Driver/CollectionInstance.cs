@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Driver.Migrating;
@@ -173,3 +174,14 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     private CollectionState ThrowUnloaded() => throw new CollectionOfflineException<Unit>(StoreId, default, GroupSuspension.Unloaded.Reason);
 }
+
+/// <summary>The constructor arguments of a collection handle.</summary>
+/// <param name="Collections">The node's collections, which own the handle.</param>
+/// <param name="Instance">The local replica, which all handles of the collection share.</param>
+/// <param name="Options">The options of this handle.</param>
+/// <param name="Preference">
+/// The leadership preference that this handle requests for its node, or null for a reader or a non-voting writer.
+/// </param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct CollectionHandleContext(
+    NetworkCollections Collections, CollectionInstance Instance, CollectionOptions Options, LeadershipPreference? Preference);

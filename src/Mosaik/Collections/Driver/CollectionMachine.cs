@@ -1,5 +1,8 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
+using Mosaik.Collections.Protocol.Sync;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Histories;
@@ -62,4 +65,31 @@ internal sealed class CollectionMachine(
     public Unit Query(Unit query) => query; // readers use the published state
 
     public bool IsWellFormed(ReadOnlySpan<byte> command) => replica.Core.IsWellFormed(command);
+}
+
+/// <summary>
+/// Configures a collection's group to bring lagging members up to date with snapshots. The signature is a fingerprint of the snapshot
+/// settings, on which all members must agree.
+/// </summary>
+internal sealed class CollectionSync(UniqueId signature, Replica replica, SnapshotSyncOptions options) : ISyncSchemeSource
+{
+    public UniqueId Signature => signature;
+
+    public ISyncScheme CreateScheme() => new SnapshotScheme(replica, options);
+}
+
+/// <summary>
+/// A pass-through codec: collection handles encode their commands themselves, and the state machine parses them when it applies them.
+/// </summary>
+internal sealed class CommandCodec : IDatumCodec<byte[]>
+{
+    public static CommandCodec Instance { get; } = new();
+
+    public void Encode(byte[] datum, IBufferWriter<byte> writer) => writer.Write(datum);
+
+    public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out byte[] datum)
+    {
+        datum = payload.ToArray(); // stored items retain the array
+        return true;
+    }
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Persistent;
 /// </summary>
 internal sealed class InnerNode(object owner) : TreeNode(owner)
 {
-    private NodeCounts _subtreeCounts;
+    private NodeSlots<int> _subtreeCounts;
     private int _itemCount;
 
     public override int Count => _itemCount;

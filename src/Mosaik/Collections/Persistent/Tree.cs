@@ -77,7 +77,7 @@ internal readonly struct Tree<T>(TreeNode root)
 
     public TreeRange<T> Reverse() => new(this, Count - 1, Count, -1);
 
-    public TreeRange<T>.Enumerator GetEnumerator() => GetRange(0, Count).GetEnumerator();
+    public TreeRange<T> GetEnumerator() => GetRange(0, Count);
 
     /// <summary>Returns the leaf that contains an item, and makes <paramref name="index"/> relative to that leaf.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

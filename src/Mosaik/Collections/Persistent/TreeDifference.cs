@@ -8,14 +8,9 @@ namespace Mosaik.Collections.Persistent;
 internal static class TreeDifference
 {
     /// <summary>
-    /// Returns the differences between two sorted trees, in sort order. <paramref name="tieBreaker"/> orders items that have the same rank
+    /// Yields the differences between two sorted trees, in sort order. <paramref name="tieBreaker"/> orders items that have the same rank
     /// (64-bit sort key). An old and a new item that compare as equal are reported as one replacement.
     /// </summary>
-    public static List<TreeChange<T>> GetChanges<T>(Tree<T> oldTree, Tree<T> newTree, Comparison<T> tieBreaker)
-        where T : class => [.. EnumerateChanges(oldTree, newTree, tieBreaker)];
-
-    /// <summary>Enumerates the differences lazily.</summary>
-    /// <inheritdoc cref="GetChanges"/>
     public static IEnumerable<TreeChange<T>> EnumerateChanges<T>(Tree<T> oldTree, Tree<T> newTree, Comparison<T> tieBreaker)
         where T : class
     {
@@ -98,4 +93,14 @@ internal static class TreeDifference
             newCursor.Skip();
         return change;
     }
+}
+
+/// <summary>One difference between two trees: a removed, added or replaced item.</summary>
+/// <param name="Before">The old item, or null if the item was added.</param>
+/// <param name="After">The new item, or null if the item was removed.</param>
+internal readonly record struct TreeChange<T>(T? Before, T? After)
+    where T : class
+{
+    /// <summary>The new item, or the old item if it was removed.</summary>
+    public T LatestItem => After ?? Before!; // at most one is null
 }

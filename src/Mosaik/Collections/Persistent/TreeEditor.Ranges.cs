@@ -13,7 +13,7 @@ internal sealed partial class TreeEditor<T>
         ArgumentOutOfRangeException.ThrowIfGreaterThan(length, Count - start);
         if (length == 0)
             return;
-        var (left, rest) = Split(new Tree<T>(FlushCounts()), start);
+        var (left, rest) = Split(Current, start);
         var (removedRange, right) = Split(rest, length);
         var weight = _weight is null ? null : _weight - ComputeWeight(removedRange);
         Reset(Join(left, right));

@@ -67,7 +67,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
 
     /// <summary>Returns the index of the matching item, or the index at which it would be inserted.</summary>
     public int FindPosition<TProbe>(scoped in TProbe probe)
-        where TProbe : struct, ITreeProbe<T>, allows ref struct => new Tree<T>(FlushCounts()).FindPosition(in probe, out _);
+        where TProbe : struct, ITreeProbe<T>, allows ref struct => Current.FindPosition(in probe, out _);
 
     /// <summary>Returns the path to an index, which may equal <see cref="Count"/>.</summary>
     public TreePath GetPath(int index)
@@ -120,12 +120,8 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
             return;
         }
 
-        if (Insert(root, path, 0, rank, item, isLeftmost: true, isRightmost: true) is not { } right)
-            return;
-        var parent = new InnerNode(_owner);
-        parent.Add(root);
-        parent.Add(right);
-        _root = parent;
+        if (Insert(root, path, 0, rank, item, isLeftmost: true, isRightmost: true) is { } right)
+            _root = CreateParent(root, right);
     }
 
     /// <summary>Inserts an item at the probe's position, or replaces the item there. Returns the replaced item, if any.</summary>

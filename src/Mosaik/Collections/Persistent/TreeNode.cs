@@ -19,8 +19,8 @@ internal class TreeNode(object? owner)
     /// <summary>The root of the empty tree. It has no owner, so it is never modified.</summary>
     public static readonly TreeNode Empty = new(null);
 
-    private NodeRanks _ranks;
-    private NodeSlots _slots;
+    private NodeSlots<ulong> _ranks; // contiguous, so that a search does not have to dereference the items
+    private NodeSlots<object?> _slots;
     private volatile object? _owner = owner;
     private volatile bool _isPacked;
 
@@ -131,7 +131,7 @@ internal class TreeNode(object? owner)
     {
         if (Length == 0)
             return 0;
-        ref var ranks = ref Unsafe.As<NodeRanks, ulong>(ref _ranks);
+        ref var ranks = ref Unsafe.As<NodeSlots<ulong>, ulong>(ref _ranks);
         var (start, length) = (0, Length);
         while (length > 1)
         {
@@ -167,4 +167,23 @@ internal class TreeNode(object? owner)
         _isPacked = false;
         _owner = null;
     }
+}
+
+/// <summary>One value for each slot of a tree node. The values are stored inline, so that copying a node takes one allocation.</summary>
+[InlineArray(TreeNode.Capacity)]
+internal struct NodeSlots<T>
+{
+    private T _first;
+}
+
+/// <summary>
+/// The items of one B+tree leaf, packed together in serialized form. Item objects are created only when the leaf is first read or copied.
+/// </summary>
+internal interface IPackedItems
+{
+    /// <summary>A bit mask of the leaf's slots that hold packed items.</summary>
+    int SlotMask { get; }
+
+    /// <summary>Stores the item objects in their slots. This method is thread-safe, and every call stores the same instances.</summary>
+    void Unpack(Span<object?> slots);
 }

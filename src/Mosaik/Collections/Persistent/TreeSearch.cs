@@ -63,3 +63,25 @@ internal static class TreeSearch<T>
         return Unsafe.As<T>(node[slotIndex]); // leaves hold only items
     }
 }
+
+/// <summary>A search key for a tree. Items are ordered by a 64-bit rank, and the probe breaks ties between equal ranks.</summary>
+internal interface ITreeProbe<in T>
+{
+    ulong Rank { get; }
+
+    /// <summary>
+    /// Compares the search key with an item of the same rank. The result is negative if the key sorts before the item, positive if it sorts
+    /// after the item, and 0 for a match.
+    /// </summary>
+    int CompareTo(T item);
+}
+
+/// <summary>The slot index at each level, from the root to an item or an insertion point.</summary>
+/// <remarks>Inner nodes have at least 8 children, except at the edges, so 11 levels hold <c>int.MaxValue</c> items.</remarks>
+[InlineArray(MaxHeight)]
+internal struct TreePath
+{
+    public const int MaxHeight = 12;
+
+    private int _first;
+}

@@ -20,8 +20,7 @@ internal abstract partial class CollectionCore
     public StoredItem? Find(Tree<StoredItem> items, StoredItem key) => !IsKeyed ? items.Count > 0 ? items[0] : null
         : items.TryFind(new KeyProbe(key.KeyBytes), out var item) ? item : null;
 
-    public StoredItem? Find(StoredItem key) => !IsKeyed ? Items.Count > 0 ? Items[0] : null
-        : Items.TryFind(new KeyProbe(key.KeyBytes), out _, out var item) ? item : null;
+    public StoredItem? Find(StoredItem key) => Find(Items.Current, key);
 
     /// <summary>Sets a key's item directly, without applying a command. A null item removes the key.</summary>
     public virtual void Put(StoredItem key, StoredItem? item)

@@ -119,16 +119,18 @@ internal abstract partial class CollectionCore
     }
 
     /// <summary>Parses the command with the tag <paramref name="tag"/>, and applies it unless the reader only validates.</summary>
-    /// <returns>False if the tag is unknown.</returns>
-    protected abstract bool Execute(uint tag, ref CommandReader command);
+    /// <remarks>Tags are consecutive from 0, so a subclass must handle every tag below <see cref="SnapshotCommandTag"/>.</remarks>
+    protected abstract void Execute(uint tag, ref CommandReader command);
 
     private SnapshotRequest? Execute(ref CommandReader command)
     {
         var tag = command.ReadVarint();
         if (tag == SnapshotCommandTag)
             return command.ReadSnapshotRequest();
-        if (tag > SnapshotCommandTag || !Execute((uint)tag, ref command))
+        if (tag > SnapshotCommandTag)
             command.MarkMalformed();
+        else
+            Execute((uint)tag, ref command);
         return null;
     }
 }

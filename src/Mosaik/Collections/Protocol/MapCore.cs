@@ -40,28 +40,26 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
             w.WriteOptionalPart(args.replacement, 1);
         });
 
-    protected override bool Execute(uint tag, ref CommandReader command)
+    protected override void Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)
         {
             case Command.Clear:
                 Clear(ref command);
-                return true;
+                break;
             case Command.Set:
                 Set(ref command);
-                return true;
+                break;
             case Command.CompareExchange:
                 CompareExchange(ref command);
-                return true;
+                break;
             case Command.Remove:
                 RemoveKeys(ref command);
-                return true;
+                break;
             case Command.SetMany:
                 for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                     Set(ref command);
-                return true;
-            default:
-                return false;
+                break;
         }
     }
 

@@ -22,7 +22,7 @@ internal sealed class OnceCore : CollectionCore
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) =>
         CommandWriter.Encode((uint)Command.Write, (replacement ?? expected)!, static (ref w, item) => w.WritePart(item, 0)); // at most one is null
 
-    protected override bool Execute(uint tag, ref CommandReader command)
+    protected override void Execute(uint tag, ref CommandReader command)
     {
         var item = ReadItem(ref command, out _);
         // A single value needs no order, so its sort key is 0.
@@ -30,6 +30,5 @@ internal sealed class OnceCore : CollectionCore
             Items.Add(0, item);
         else
             command.FailCondition();
-        return true; // the base class handles the only other command
     }
 }

@@ -9,21 +9,21 @@ namespace Mosaik.Collections.Protocol;
 internal sealed class PackedItems : ArrayItem, IPackedItems
 {
     private readonly Lazy<StoredItem[]> _items;
-    private readonly int _slotMask, _partCount;
+    private readonly int _partCount;
 
     /// <param name="bytes">Validated items in canonical form.</param>
     /// <param name="slotMask">A bit mask of the leaf's slots that these items occupy.</param>
     /// <param name="partCount">The number of length-prefixed parts per item, such as 2 for a key and a value.</param>
     public PackedItems(byte[] bytes, int slotMask, int partCount)
-        : base(bytes) => (_slotMask, _partCount, _items) = (slotMask, partCount, new(CreateItems));
+        : base(bytes) => (SlotMask, _partCount, _items) = (slotMask, partCount, new(CreateItems));
 
-    public int SlotMask => _slotMask;
+    public int SlotMask { get; }
 
-    public int Count => int.PopCount(_slotMask);
+    public int Count => int.PopCount(SlotMask);
 
     public void Unpack(Span<object?> slots)
     {
-        var remainingMask = _slotMask;
+        var remainingMask = SlotMask;
         foreach (var item in _items.Value)
         {
             slots[int.TrailingZeroCount(remainingMask)] = item;

@@ -118,36 +118,36 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         });
     }
 
-    // Returns false for an unknown tag. ShouldApply is false if the command is malformed or is only being validated.
-    protected override bool Execute(uint tag, ref CommandReader command)
+    // ShouldApply is false if the command is malformed or is only being validated.
+    protected override void Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)
         {
             case Command.Clear:
                 Clear(ref command);
-                return true;
+                break;
             case Command.Set:
                 Set(ref command);
-                return true;
+                break;
             case Command.SetMany:
                 for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                     Set(ref command);
-                return true;
+                break;
             case Command.UpdatePriority:
                 var keyToReprioritize = command.ReadKey(keyCodec);
                 var priority = command.ReadKey(ordering.Codec);
                 if (command.ShouldApply && Find(keyToReprioritize) is { } existingItem)
                     Set(CreateItem(ref command, CommandReader.NotContiguous, priority, keyToReprioritize, existingItem.GetPart(ValuePart)));
-                return true;
+                break;
             case Command.UpdateValue:
                 var keyToUpdate = command.ReadKey(keyCodec);
                 var value = command.ReadValue();
                 if (command.ShouldApply && Find(keyToUpdate) is { } oldItem)
                     Set(CreateItem(ref command, CommandReader.NotContiguous, oldItem.GetPart(PriorityPart), keyToUpdate, value));
-                return true;
+                break;
             case Command.CompareExchangeValue:
                 CompareExchange(ref command);
-                return true;
+                break;
             case Command.Remove:
                 for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                 {
@@ -158,12 +158,10 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
                         command.FailCondition();
                 }
 
-                return true;
+                break;
             case Command.RemoveRange:
                 RemoveRange(ref command);
-                return true;
-            default:
-                return false;
+                break;
         }
     }
 

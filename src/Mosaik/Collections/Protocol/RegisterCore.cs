@@ -30,13 +30,13 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
             w.WriteOptionalPart(args.replacement, 0);
         });
 
-    protected override bool Execute(uint tag, ref CommandReader command)
+    protected override void Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)
         {
             case Command.Write:
                 Write(ReadItem(ref command, out _), ref command);
-                return true;
+                break;
             case Command.CompareExchange:
                 var expectsValue = command.ReadOptionTag();
                 var expected = expectsValue ? command.ReadValue() : default;
@@ -47,12 +47,10 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
                     Write(replacement, ref command);
                 else
                     command.FailCondition();
-                return true;
+                break;
             case Command.Clear:
                 Write(null, ref command);
-                return true;
-            default:
-                return false;
+                break;
         }
     }
 

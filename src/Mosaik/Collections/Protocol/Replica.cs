@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Collections.Protocol.Sync;
@@ -83,3 +84,14 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
         return true;
     }
 }
+
+/// <summary>A snapshot that was taken for a lagging member. The last log entry that it includes is that member's snapshot request.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct TakenSnapshot(PeerId Requester, LogCursor LastIncluded, Tree<StoredItem> Items, CausalHistory? CausalHistory);
+
+/// <summary>
+/// A lagging member's request for a snapshot, timestamped by the leader. The request is appended to the log as a command, so that all
+/// members take the snapshot at the same log index.
+/// </summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct SnapshotRequest(PeerId Requester, DateTimeOffset RequestedAt);

@@ -29,25 +29,23 @@ internal sealed class SetCore(CanonicalCodec elementCodec) : KeyedCore(elementCo
         ? CommandWriter.EncodeMany<StoredItem>((uint)Command.Remove, [expected!], static (ref w, item) => w.WritePart(item, 0)) // at most one is null
         : CommandWriter.Encode((uint)Command.Add, replacement, static (ref w, item) => w.WritePart(item, 0));
 
-    protected override bool Execute(uint tag, ref CommandReader command)
+    protected override void Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)
         {
             case Command.Clear:
                 Clear(ref command);
-                return true;
+                break;
             case Command.Add:
                 Add(ref command);
-                return true;
+                break;
             case Command.Remove:
                 RemoveKeys(ref command);
-                return true;
+                break;
             case Command.AddMany:
                 for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                     Add(ref command);
-                return true;
-            default:
-                return false;
+                break;
         }
     }
 

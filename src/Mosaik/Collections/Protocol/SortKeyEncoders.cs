@@ -179,3 +179,11 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         return encoder;
     }
 }
+
+/// <summary>An order-preserving encoding: the bytes sort in the same order as the values.</summary>
+/// <param name="Write">Writes a value.</param>
+/// <param name="FitsInUInt64">Whether all values have the same encoded length, of at most eight bytes.</param>
+internal sealed record SortKeyEncoder<T>(SortKeyWriter<T> Write, bool FitsInUInt64 = false);
+
+/// <summary>Writes the order-preserving encoding of a value.</summary>
+internal delegate void SortKeyWriter<T>(ref PostcardWriter writer, T value);

@@ -47,49 +47,47 @@ internal sealed class VecCore : CollectionCore
             yield return CommandWriter.Encode((uint)Command.PushBack, element, static (ref w, item) => w.WritePart(item, 0));
     }
 
-    /// <summary>Parses a command, and applies it unless it is malformed or only being validated. Returns false for an unknown tag.</summary>
-    protected override bool Execute(uint tag, ref CommandReader command)
+    /// <summary>Parses a command, and applies it unless it is malformed or only being validated.</summary>
+    protected override void Execute(uint tag, ref CommandReader command)
     {
         switch ((Command)tag)
         {
             case Command.Clear:
                 if (command.ShouldApply)
                     Items.Clear();
-                return true;
+                break;
             case Command.Swap:
                 var (firstIndex, secondIndex) = (command.ReadVarint(), command.ReadVarint());
                 if (command.ShouldApply && firstIndex != secondIndex && IsInRange(firstIndex) && IsInRange(secondIndex))
                     Swap((int)firstIndex, (int)secondIndex);
-                return true;
+                break;
             case Command.Insert:
                 Insert(command.ReadVarint(), ref command);
-                return true;
+                break;
             case Command.PushBack:
                 Insert((ulong)Items.Count, ref command);
-                return true;
+                break;
             case Command.PushFront:
                 Insert(0, ref command);
-                return true;
+                break;
             case Command.PopBack:
                 RemoveAt((ulong)Items.Count - 1, ref command); // wraps to an out-of-range index if the list is empty
-                return true;
+                break;
             case Command.PopFront:
                 RemoveAt(0, ref command);
-                return true;
+                break;
             case Command.RemoveAt:
                 RemoveAt(command.ReadVarint(), ref command);
-                return true;
+                break;
             case Command.Truncate:
                 var keepCount = command.ReadVarint();
                 if (command.ShouldApply && IsInRange(keepCount))
                     Items.RemoveRange((int)keepCount, Items.Count - (int)keepCount);
-                return true;
+                break;
             case Command.PushBackMany:
                 for (var remainingCount = command.ReadCount(); remainingCount > 0 && command.IsValid; remainingCount--)
                     Insert((ulong)Items.Count, ref command);
-                return true;
-            default:
-                return false;
+                break;
         }
     }
 

@@ -85,7 +85,7 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
 
     /// <summary>Returns the changes since <paramref name="previousSnapshot"/>, or all entries if it is null.</summary>
     internal IReadOnlyList<EntryChange<TKey, TValue>> GetChangesSince(MapSnapshot<TKey, TValue>? previousSnapshot) =>
-        DecodeChanges(TreeDifference.GetChanges(previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _codec);
+        DecodeChanges(TreeDifference.EnumerateChanges(previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _codec);
 
     internal static IReadOnlyList<EntryChange<TKey, TValue>> DecodeChanges(IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> codec)
     {

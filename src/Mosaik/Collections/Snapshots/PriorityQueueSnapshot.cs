@@ -85,7 +85,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
     /// <summary>Returns the changes since <paramref name="previousSnapshot"/>, or all entries if it is null.</summary>
     internal IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> GetChangesSince(
         PriorityQueueSnapshot<TPriority, TKey, TValue>? previousSnapshot) =>
-        DecodeChanges(TreeDifference.GetChanges(previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _codec);
+        DecodeChanges(TreeDifference.EnumerateChanges(previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _codec);
 
     internal static IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> DecodeChanges(
         IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> codec)
@@ -93,7 +93,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
         var changes = new List<PriorityChange<TPriority, TKey, TValue>>();
         foreach (var (oldItem, newItem) in differences)
         {
-            if (oldItem is not null && newItem is not null && oldItem.Bytes.SequenceEqual(newItem.Bytes))
+            if (StoredItem.AreEqual(oldItem, newItem))
                 continue; // rewritten with the same content
             changes.Add(new PriorityChange<TPriority, TKey, TValue>(
                 StoredItemReader.DecodeKey<TKey>(newItem ?? oldItem!, 1, codec.Cache), // at most one is null

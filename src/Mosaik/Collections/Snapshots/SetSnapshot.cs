@@ -61,18 +61,14 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     /// <summary>Returns the changes since <paramref name="previousSnapshot"/>, or all elements if it is null.</summary>
     internal IReadOnlyList<SetChange<T>> GetChangesSince(SetSnapshot<T>? previousSnapshot) =>
     [
-        .. TreeDifference.GetChanges(previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.CompareKeys)
+        .. TreeDifference.EnumerateChanges(previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.CompareKeys)
             .Where(static c => c.Before is null || c.After is null) // skip elements that were removed and added again
-            .Select(c => new SetChange<T>(DecodeElement(c.After ?? c.Before!), c.After is not null)), // at most one is null
+            .Select(c => new SetChange<T>(DecodeElement(c.LatestItem), c.After is not null)),
     ];
 
     private T DecodeElement(StoredItem item) => StoredItemReader.DecodeKey<T>(item, 0, _cache);
 
-    private static IEnumerable<T> RequireNotNull(IEnumerable<T> other)
-    {
-        ArgumentNullException.ThrowIfNull(other);
-        return other;
-    }
+    private static IEnumerable<T> RequireNotNull(IEnumerable<T> other) => other ?? throw new ArgumentNullException(nameof(other));
 
     /// <summary>
     /// Counts the elements that both collections contain, and reports whether <paramref name="other"/> has additional elements. Elements

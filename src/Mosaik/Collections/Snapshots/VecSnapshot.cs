@@ -70,7 +70,7 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
 
     /// <summary>A null <paramref name="previousSnapshot"/> is treated as an empty list.</summary>
     internal int? FindFirstChangeSince(VecSnapshot<T>? previousSnapshot) => TreeDifference.FindFirstDifference(
-        previousSnapshot?._state.Items ?? default, _state.Items, static (a, b) => a.Bytes.SequenceEqual(b.Bytes));
+        previousSnapshot?._state.Items ?? default, _state.Items, StoredItem.AreEqual);
 
     private T DecodeElement(StoredItem item, int index) =>
         StoredItemReader.TryGetValue(item, 0, _codec, out var element) ? element : throw _codec.CreateDecodingException(item.GetPart(0), index);

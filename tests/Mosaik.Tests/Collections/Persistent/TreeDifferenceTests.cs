@@ -31,8 +31,8 @@ public sealed class TreeDifferenceTests
             var expected = old.Union(now).Order()
                 .Select(i => new TreeChange<Item>(Array.Find(old, i.Equals), Array.Find(now, i.Equals)))
                 .Where(c => !ReferenceEquals(c.Before, c.After));
-            Assert.Equal(expected, TreeDifference.GetChanges(before, after, Item.Ties));
-            Assert.Empty(TreeDifference.GetChanges(after, after, Item.Ties));
+            Assert.Equal(expected, TreeDifference.EnumerateChanges(before, after, Item.Ties));
+            Assert.Empty(TreeDifference.EnumerateChanges(after, after, Item.Ties));
             (before, old) = (after, now);
         }
     }
@@ -47,11 +47,11 @@ public sealed class TreeDifferenceTests
         editor.Remove(editor.GetPath(50_000));
         editor.Insert(editor.GetPath(70_000), 70_000, new Item(70_000, -1));
         var comparisons = 0;
-        var changes = TreeDifference.GetChanges(before, editor.Freeze(), (a, b) =>
+        var changes = TreeDifference.EnumerateChanges(before, editor.Freeze(), (a, b) =>
         {
             comparisons++;
             return Item.Ties(a, b);
-        });
+        }).ToList();
         Assert.Equal(2, changes.Count);
         Assert.InRange(comparisons, 1, 500);
     }

@@ -46,7 +46,7 @@ public sealed class PackedItemsTests
         var before = Load(Filled(random, 200, 100).FreezeItems());
         map.Load(before);
         map.Apply(RandomWrite(random, 1000, 100));
-        Assert.Single(TreeDifference.GetChanges(before, map.FreezeItems(), StoredItem.CompareKeys));
+        Assert.Single(TreeDifference.EnumerateChanges(before, map.FreezeItems(), StoredItem.CompareKeys));
     }
 
     [Fact]

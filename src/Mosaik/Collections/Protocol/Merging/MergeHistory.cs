@@ -234,3 +234,13 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         return _merge is KeyedMerge merge ? merge.GetPreview(state.Revision) : state;
     }
 }
+
+/// <summary>
+/// Observes the commands and snapshots that a replica applies, so that the simulation can check them against its reference model.
+/// </summary>
+internal interface IHistoryObserver
+{
+    void OnApplied(LogCursor entry, byte[] command, MergeMarker? marker, CollectionCore core);
+
+    void OnInstalled(LogCursor lastIncluded, Tree<StoredItem> items, Merge? merge);
+}

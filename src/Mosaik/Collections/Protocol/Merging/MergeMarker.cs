@@ -57,13 +57,11 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionV
         }
         else if (Versions.Count > 0)
         {
-            Span<byte> bytes = stackalloc byte[sizeof(ulong)];
             writer.WriteUInt64(VersionsPayloadType);
             writer.WriteCount(Versions.Count);
             foreach (var (keyHash, writes) in Versions)
             {
-                BinaryPrimitives.WriteUInt64LittleEndian(bytes, keyHash);
-                writer.WriteRaw(bytes);
+                BinaryPrimitives.WriteUInt64LittleEndian(writer.Take(sizeof(ulong)), keyHash);
                 EntryId.WriteList(ref writer, writes);
             }
         }
