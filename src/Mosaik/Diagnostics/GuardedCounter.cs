@@ -7,14 +7,11 @@ namespace Mosaik.Diagnostics;
 /// A counter that ignores exceptions from metric listeners. Listeners run synchronously, so an exception would otherwise stop the component
 /// that records the measurement. A renamed metric is also published under its former name (the alias).
 /// </summary>
-internal readonly struct GuardedCounter
+internal readonly struct GuardedCounter(Instrument<long> instrument)
 {
-    private readonly Instrument<long> _instrument;
-    private readonly Instrument<long>? _alias;
+    private readonly Instrument<long>? _alias = instrument.CreateAlias();
 
-    private GuardedCounter(Instrument<long> instrument) => (_instrument, _alias) = (instrument, instrument.CreateAlias());
-
-    public bool Enabled => _instrument.Enabled || _alias is { Enabled: true };
+    public bool Enabled => instrument.Enabled || _alias is { Enabled: true };
 
     public static implicit operator GuardedCounter(Counter<long> counter) => new(counter);
 
@@ -34,17 +31,13 @@ internal readonly struct GuardedCounter
     public void Initialize(in TagList tags, string label, params ReadOnlySpan<string> values)
     {
         foreach (var value in values)
-        {
-            TagList allTags = [.. tags];
-            allTags.Add(label, value);
-            Add(0, allTags);
-        }
+            Add(0, [.. tags, new(label, value)]);
     }
 
     /// <summary>Adds to the counter. If a listener throws, later listeners miss the measurement.</summary>
     public void Add(long delta, in TagList tags)
     {
-        _instrument.Measure(delta, tags);
+        instrument.Measure(delta, tags);
         _alias?.Measure(delta, tags);
     }
 }

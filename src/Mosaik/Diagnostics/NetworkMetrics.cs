@@ -11,13 +11,11 @@ internal sealed class NetworkMetrics
     private readonly GuardedCounter _egressBytes;
     private readonly GuardedCounter _ingressBytes;
     private readonly GuardedCounter _refusedConnections;
-    private readonly string _networkLabel;
     private readonly TagList _tags;
 
     public NetworkMetrics(Meter meter, NetworkId network)
     {
-        _networkLabel = network.ToString("S", null);
-        _tags = new TagList { { "network", _networkLabel } };
+        _tags = new TagList { { "network", network.ToString("S", null) } };
         _openedConnections = meter.CreateCounter<long>(
             "mosaik.network.connections.opened", null, "Links that this node opened or accepted.");
         _egressBytes = meter.CreateCounter<long>(
@@ -47,6 +45,6 @@ internal sealed class NetworkMetrics
     public void OnRefused(string reason)
     {
         if (_refusedConnections.Enabled)
-            _refusedConnections.Add(1, new TagList { { "network", _networkLabel }, { "reason", reason } });
+            _refusedConnections.Add(1, [.. _tags, new("reason", reason)]);
     }
 }

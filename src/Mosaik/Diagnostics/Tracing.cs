@@ -68,38 +68,31 @@ internal static class Tracing
     /// <summary>Awaits an operation, and then stops its span.</summary>
     public static async ValueTask ObserveAsync(Activity span, ValueTask operation)
     {
-        Exception? error = null;
         try
         {
             await operation.ConfigureAwait(false);
+            StopSpan(span);
         }
-        catch (Exception e)
-        {
-            error = e;
-            throw;
-        }
-        finally
+        catch (Exception error)
         {
             StopSpan(span, error);
+            throw;
         }
     }
 
     /// <summary>Awaits an operation with a result, and then stops its span.</summary>
     public static async ValueTask<T> ObserveAsync<T>(Activity span, ValueTask<T> operation)
     {
-        Exception? error = null;
         try
         {
-            return await operation.ConfigureAwait(false);
+            var result = await operation.ConfigureAwait(false);
+            StopSpan(span);
+            return result;
         }
-        catch (Exception e)
-        {
-            error = e;
-            throw;
-        }
-        finally
+        catch (Exception error)
         {
             StopSpan(span, error);
+            throw;
         }
     }
 

@@ -163,7 +163,7 @@ public sealed class TableFormatTests
     private static void Ascend<T>(params T[] keys) =>
         Assert.All(keys.Zip(keys.Skip(1)), static pair => Assert.True(SortKey(pair.First).AsSpan().SequenceCompareTo(SortKey(pair.Second)) < 0));
 
-    private static byte[] SortKey<T>(T key) => TableKeyEncoder.Create<T>().EncodeSortKey(CanonicalCodec<T>.Instance.Encode(key));
+    private static byte[] SortKey<T>(T key) => TableKeyEncoder.Create<T>().EncodeBound(CanonicalCodec<T>.Instance.Encode(key)).SortKey;
 
     private static string Hex(IEnumerable<ReadOnlyMemory<byte>> pieces) => string.Join(' ', pieces.Select(static piece => Convert.ToHexString(piece.Span)));
 

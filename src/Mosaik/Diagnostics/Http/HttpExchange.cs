@@ -3,20 +3,10 @@ using System.Text;
 
 namespace Mosaik.Diagnostics.Http;
 
-/// <summary>One HTTP request and the stream for its response.</summary>
-/// <param name="method">For example <c>GET</c>.</param>
-/// <param name="path">The path, without the query string.</param>
-/// <param name="host">The Host header, or empty if there is none.</param>
-/// <param name="stream">The connection.</param>
-internal sealed class HttpExchange(string method, string path, string host, Stream stream)
+/// <summary>One HTTP request and the stream for its response. The path has no query string, and a missing Host header is empty.</summary>
+internal sealed record HttpExchange(string Method, string Path, string Host, Stream Stream)
 {
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(30);
-
-    public string Method => method;
-
-    public string Path => path;
-
-    public string Host => host;
 
     /// <summary>Parses the request line and headers. Returns null if they are malformed.</summary>
     public static HttpExchange? Parse(ReadOnlySpan<byte> headerBytes, Stream stream)
@@ -28,12 +18,7 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
         return new HttpExchange(method, target.Split('?')[0], host?["Host:".Length..].Trim() ?? "", stream);
     }
 
-    /// <summary>Writes a complete response.</summary>
-    /// <param name="status">The status code and reason phrase, such as <c>200 OK</c>.</param>
-    /// <param name="contentType">The content type.</param>
-    /// <param name="body">The body.</param>
-    /// <param name="headers">Additional headers, each terminated by CRLF.</param>
-    /// <param name="cancellationToken">Cancels the write.</param>
+    /// <summary>Writes a complete response. The status looks like <c>200 OK</c>, and each additional header ends with CRLF.</summary>
     public async ValueTask RespondAsync(
         string status, string contentType, ReadOnlyMemory<byte> body, string headers = "", CancellationToken cancellationToken = default)
     {
@@ -49,11 +34,10 @@ internal sealed class HttpExchange(string method, string path, string host, Stre
     {
         using var timeout = new CancellationTokenSource(WriteTimeout, TimeProvider.System);
         using var linkedSource = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-        await stream.WriteAsync(bytes, linkedSource.Token).ConfigureAwait(false);
+        await Stream.WriteAsync(bytes, linkedSource.Token).ConfigureAwait(false);
     }
 
     /// <summary>Writes the headers of a streaming response, whose body continues until the connection closes.</summary>
-    /// <inheritdoc cref="RespondAsync"/>
     public ValueTask WriteHeadersAsync(string status, string contentType, string headers = "", CancellationToken cancellationToken = default) =>
         WriteAsync(
             Encoding.Latin1.GetBytes(

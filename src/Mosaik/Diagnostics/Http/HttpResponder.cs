@@ -194,15 +194,13 @@ internal sealed class HttpResponder : IAsyncDisposable
             break;
         }
 
-        await new HttpExchange("GET", path: "", host: "", stream)
+        await new HttpExchange("GET", Path: "", Host: "", stream)
             .RespondAsync("400 Bad Request", "text/plain", Encoding.ASCII.GetBytes("Invalid HTTP request.\n"), "", cancellation.Token).ConfigureAwait(false);
         return null;
     }
 
     private sealed class ClientConnection(TcpClient client, CancellationTokenSource cancellation) : IDisposable
     {
-        private volatile bool _hasRequest;
-
         public TcpClient Client => client;
 
         public CancellationToken Token { get; } = cancellation.Token;
@@ -213,8 +211,8 @@ internal sealed class HttpResponder : IAsyncDisposable
 
         public bool HasRequest
         {
-            get => _hasRequest;
-            set => _hasRequest = value;
+            get => Volatile.Read(ref field);
+            set => Volatile.Write(ref field, value);
         }
 
         public void Evict()

@@ -38,7 +38,7 @@ internal sealed class MetricFamily(Instrument instrument)
             if (GetOrAdd(hash.ToHashCode(), labels) is not { } series)
                 return;
             if (_isGauge)
-                series.Set(value);
+                series.Value = value;
             else
                 series.Add(value);
         }

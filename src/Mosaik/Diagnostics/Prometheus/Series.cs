@@ -5,19 +5,15 @@ namespace Mosaik.Diagnostics.Prometheus;
 /// <param name="bucketBounds">The upper bounds of a histogram's buckets, or empty for other instruments.</param>
 internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMemory<double> bucketBounds)
 {
-    private long[] _bucketCounts = new long[bucketBounds.Length];
-
     public IReadOnlyList<KeyValuePair<string, object?>> Labels => labels;
 
     /// <summary>The value, or the sum for a histogram.</summary>
-    public double Value { get; private set; }
+    public double Value { get; set; }
 
     public long MeasurementCount { get; private set; }
 
     /// <summary>The cumulative count of each bucket.</summary>
-    public IReadOnlyList<long> BucketCounts => _bucketCounts;
-
-    public void Set(double value) => Value = value;
+    public long[] BucketCounts { get; private init; } = new long[bucketBounds.Length];
 
     public void Add(double value)
     {
@@ -25,11 +21,11 @@ internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMem
         MeasurementCount++;
         var bounds = bucketBounds.Span;
         for (var i = bounds.Length - 1; i >= 0 && value <= bounds[i]; i--)
-            _bucketCounts[i]++;
+            BucketCounts[i]++;
     }
 
     /// <summary>Returns a snapshot that can be read without the lock.</summary>
-    public Series Copy() => new(labels, bucketBounds) { Value = Value, MeasurementCount = MeasurementCount, _bucketCounts = [.. _bucketCounts] };
+    public Series Copy() => new(labels, bucketBounds) { Value = Value, MeasurementCount = MeasurementCount, BucketCounts = [.. BucketCounts] };
 
     public bool HasLabels(string label, string value) => labels.Any(l => l.Key == label && l.Value as string == value);
 

@@ -68,4 +68,12 @@ internal static partial class JobsLog
         "Work queue {Queue} is kept in memory only, so its jobs are lost if a majority of its voters stops. Set a data directory (Mosaik:DataDirectory), "
         + "or set IsStored to false to accept that.")]
     public static partial void NotStored(ILogger logger, string queue);
+
+    [LoggerMessage(9150, LogLevel.Warning, "The outbox of {Outbox} could not forward its jobs. The jobs stay in the outbox, and forwarding is retried.")]
+    public static partial void ForwardingFailed(ILogger logger, Exception error, string outbox);
+
+    [LoggerMessage(9151, LogLevel.Warning,
+        "The outbox of {Outbox} and the work queue {Queue} have different histories, because one of them was restored, recreated or copied. "
+        + "Forwarding continues. A restored outbox repeats the jobs in its backup, and a restored queue lacks the jobs forwarded since its backup.")]
+    public static partial void HistoriesDiffer(ILogger logger, string outbox, string queue);
 }

@@ -29,7 +29,7 @@ internal sealed record QueueType() : DataType("work-queue", "value")
     {
         List<(string Group, string State, StoredJob Job)> jobs =
         [
-            .. replica.Processes.SelectMany(static process => process.RunningJobs.Values, static (_, attempt) => (attempt.Group, "running", attempt.Job)),
+            .. replica.RunningJobs.Select(static attempt => (attempt.Group, "running", attempt.Job)),
             .. replica.Groups.SelectMany(static group => group.CopyLists().SelectMany(static part => part.Jobs, (part, job) =>
                 (group.Name, part.Place switch { JobListKind.DeadLetters => "dead", JobListKind.Delayed or JobListKind.Successor => "delayed", _ => "waiting" }, job))),
         ];

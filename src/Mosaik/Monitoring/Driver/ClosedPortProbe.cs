@@ -22,9 +22,6 @@ internal static class ClosedPortProbe
     /// Probes the port for a few seconds with one-byte datagrams, which a running node ignores. Returns true if the port is closed, and
     /// false if it is open or the result is inconclusive.
     /// </summary>
-    /// <param name="endPoint">The node's last known address.</param>
-    /// <param name="isStillNeeded">Whether the result is still needed.</param>
-    /// <param name="cancellationToken">Stops the probe.</param>
     public static async Task<bool> IsClosedAsync(IPEndPoint endPoint, Func<bool> isStillNeeded, CancellationToken cancellationToken)
     {
         try

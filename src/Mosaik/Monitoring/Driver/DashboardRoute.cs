@@ -8,8 +8,6 @@ namespace Mosaik.Monitoring.Driver;
 /// The dashboard and hosting packages do not reference each other, and routes are mapped after the service container has been built.
 /// Both packages therefore identify the application by its <c>IHostApplicationLifetime</c> instance.
 /// </remarks>
-/// <param name="NodeKey">The service key of the node.</param>
-/// <param name="Path">The path of the dashboard.</param>
 internal sealed record DashboardRoute(string? NodeKey, string Path)
 {
     private static readonly ConditionalWeakTable<object, ConcurrentQueue<DashboardRoute>> Routes = [];

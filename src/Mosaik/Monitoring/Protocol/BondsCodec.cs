@@ -21,13 +21,11 @@ internal static class BondsCodec
         if (report.Bonds.Count == 0 || peers.Count > MaxPeers || lists.Sum(static list => list.Count) > MaxBonds)
             return;
         writer.WriteByte(SectionTag);
-        writer.WriteCount(peers.Count);
-        foreach (var peer in peers)
+        foreach (var peer in DetailFields.BeginList(ref writer, peers, MaxPeers))
             writer.WriteRaw(peer.AsSpan());
         foreach (var list in lists)
         {
-            writer.WriteCount(list.Count);
-            foreach (var peer in list)
+            foreach (var peer in DetailFields.BeginList(ref writer, list, MaxBonds))
                 writer.WriteCount(peers.BinarySearch(peer));
         }
     }

@@ -29,8 +29,7 @@ internal static class PersistenceCodec
             writer.WriteCount(index);
             writer.WriteString(reason.AsSpan(0, Math.Min(reason.Length, MaxReasonLength)));
             var voters = persistence?.Voters is { Count: <= MaxVoters } listedVoters ? listedVoters : [];
-            writer.WriteCount(voters.Count);
-            foreach (var voter in voters)
+            foreach (var voter in DetailFields.BeginList(ref writer, voters, MaxVoters))
                 writer.WriteRaw(voter.AsSpan());
             writer.WriteBool(persistence?.Disk is not null);
             if (persistence?.Disk is not { } disk)

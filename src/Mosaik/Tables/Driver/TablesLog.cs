@@ -3,7 +3,6 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Driver;
 
-/// <summary>The log events of tables.</summary>
 internal static partial class TablesLog
 {
     [LoggerMessage(5600, LogLevel.Warning, "Table {Store:N}: the rows of this process expired, because it did not renew its lease for 10 seconds. "

@@ -4,6 +4,7 @@ using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Postcard;
 using Mosaik.Waiting;
 
@@ -93,6 +94,18 @@ internal sealed partial class TableCore(TableLimits limits)
             ApplyNonBatch(TableCommand.Decode(command));
         TrimTombstones();
         Invariant.Holds(_tombstones.Count == _tombstonesByAge.Count && _byExpiry.Count + _byOwner.Count <= Count && _leases.Count <= _byOwner.Count);
+    }
+
+    /// <summary>
+    /// Advances the revision past all revisions that the writes lost in a restore may have used. Rows keep their revisions
+    /// (docs/protocol/histories.md#skipped-numbers).
+    /// </summary>
+    public void SkipNumbers(NumberSkip skip)
+    {
+        // End the current epoch (a range of consecutive revisions) before the gap, or the change feed would accept checkpoints of lost
+        // writes.
+        BeginEpoch(skip.RecoveryEntry.Term.Value, skip.StartedAt);
+        Revision = skip.AdvanceCounter(Revision);
     }
 
     private static ulong? GetOwner(TableItem row) => row.Owner == 0 ? null : row.Owner;
@@ -268,12 +281,15 @@ internal sealed partial class TableCore(TableLimits limits)
 
     private ulong AllocateRevision()
     {
-        // Each term starts a new change feed epoch. The epoch id includes the time, because terms can repeat after a table is recreated or
-        // restored from a backup.
+        // Each term starts a new change feed epoch.
         if (_epochs[^1].Term != _term)
             BeginEpoch(_term, Time);
         return ++Revision;
     }
+
+    // The id combines the term (high bits) with the time, because terms can repeat after a table is recreated or restored from a backup.
+    private void BeginEpoch(ulong term, long time) =>
+        _epochs = [.. _epochs.TakeLast(TableLimits.MaxEpochs - 1), new Epoch((term << 48) ^ (ulong)time, term, Revision)];
 
     /// <summary>Replaces the row or the tombstone of a key in all indexes.</summary>
     private void Store(TableItem row)

@@ -10,15 +10,13 @@ namespace Mosaik.Tables.Protocol;
 /// A single array holds the sort key's length, the sort key, the key (<c>GetPart(0)</c>) and the value (<c>GetPart(1)</c>). To save memory,
 /// the expiration time, owner and change kind are stored in a subclass, which most rows do not need.
 /// </remarks>
-internal class TableItem : StoredItem
+internal class TableItem(byte[] data, ulong revision) : StoredItem
 {
-    private readonly byte[] _data;
-
-    protected TableItem(byte[] data, ulong revision) => (_data, Revision) = (data, revision);
+    private readonly byte[] _data = data;
 
     public SavedRow AsSavedRow => new(KeyBytes.ToArray(), Bytes.ToArray(), Revision, ExpiresAt, Owner, Kind);
 
-    public ulong Revision { get; }
+    public ulong Revision { get; } = revision;
 
     public virtual long ExpiresAt => 0;
 

@@ -56,10 +56,8 @@ internal sealed class TableKeyEncoder
 
     public static TableKeyEncoder Create(Layout layout) => new(layout, layout.Roles[0].Type); // the layout's first root type is the key
 
-    /// <exception cref="ArgumentException">The bytes are not a key of the type.</exception>
-    public byte[] EncodeSortKey(ReadOnlySpan<byte> key) => EncodeBound(key).SortKey;
-
     /// <summary>Returns the sort key, together with the byte offsets of its signed enums.</summary>
+    /// <exception cref="ArgumentException">The bytes are not a key of the type.</exception>
     public KeyBound EncodeBound(ReadOnlySpan<byte> key)
     {
         var signedEnumOffsets = HasSignedEnums ? new List<int>() : null;

@@ -108,7 +108,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
                 return "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
             // True means that the outbox and the queue disagree about the last batch, which indicates a restore.
             if (await store.AcknowledgeAsync(ack, stopToken).ConfigureAwait(false))
-                OutboxLog.HistoriesDiffer(logger, store.Name, queue.Name);
+                JobsLog.HistoriesDiffer(logger, store.Name, queue.Name);
             maxRows = OutboxBatch.MaxJobs;
         }
 
@@ -120,7 +120,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     {
         var blocker = $"The last attempt failed with {error.GetType().Name.Split('`')[0]}; log event 9150 has the details.";
         if (blocker != previousBlocker && !stopToken.IsCancellationRequested)
-            OutboxLog.ForwardingFailed(logger, error, store.Name);
+            JobsLog.ForwardingFailed(logger, error, store.Name);
         return blocker;
     }
 

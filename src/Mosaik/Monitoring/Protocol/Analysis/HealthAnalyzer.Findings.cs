@@ -12,8 +12,6 @@ internal sealed partial class HealthAnalyzer
 
     private static bool IsRootCause(Finding finding) => finding.Level == FindingLevel.Unhealthy && !IsSymptom(finding);
 
-    private void AddRootCauseFindings() => AddFindings(IsRootCause);
-
     private void AddRemainingFindings() => AddFindings(finding => !IsRootCause(finding)
         && !(IsSymptom(finding) && finding.Group is { } group && _problems.Exists(problem => problem.Subjects.Contains(((UniqueId)group, Level.Unhealthy)))));
 

@@ -9,24 +9,17 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 /// reported once, without an additional problem for each group that has lost a voter. The "watcher" is the node that runs this analysis, a
 /// "finding" is a problem that a node reports itself, and "subjects" are the affected groups and streams.
 /// </summary>
-internal sealed partial class HealthAnalyzer
+internal sealed partial class HealthAnalyzer(NetworkOverview overview)
 {
     private const string ClockSkewFix = "Synchronize the clocks of all hosts with NTP.";
 
-    private readonly NetworkOverview _overview;
-    private readonly Dictionary<PeerId, NodeView> _nodes;
-    private readonly BrokenPaths _brokenPaths;
+    private readonly NetworkOverview _overview = overview;
+    private readonly Dictionary<PeerId, NodeView> _nodes = overview.Nodes.ToDictionary(static node => node.Id);
+    private readonly BrokenPaths _brokenPaths = new(overview.Nodes, overview.Paths);
     private readonly List<Problem> _problems = [];
 
     /// <summary>Nodes whose absence an earlier rule has explained.</summary>
     private readonly HashSet<PeerId> _explainedNodes = [];
-
-    private HealthAnalyzer(NetworkOverview overview)
-    {
-        _overview = overview;
-        _nodes = overview.Nodes.ToDictionary(static node => node.Id);
-        _brokenPaths = new BrokenPaths(overview.Nodes, overview.Paths);
-    }
 
     private IEnumerable<GroupView> UnexplainedGroups => _overview.Groups.Where(group => !HasReportedProblem(group.Id));
 
@@ -47,7 +40,7 @@ internal sealed partial class HealthAnalyzer
             analyzer.RunRule("node-down", analyzer.FindUnresponsiveNodes);
             analyzer.RunRule("replicas-mismatch", analyzer.FindVoterCountMismatches);
             analyzer.RunRule("voters-missing", analyzer.FindMissingVoters);
-            analyzer.AddRootCauseFindings();
+            analyzer.AddFindings(IsRootCause);
             analyzer.RunRule("bootstrap-pending", analyzer.FindPendingBootstraps);
             analyzer.RunRule("no-leader", analyzer.FindGroupsWithoutLeader);
             analyzer.RunRule("member-lagging", analyzer.FindStuckMembers);

@@ -15,12 +15,7 @@ internal enum Level
     Unhealthy,
 }
 
-/// <summary>One root cause and its consequences.</summary>
-/// <param name="Level">The severity.</param>
-/// <param name="Summary">One sentence that states the problem.</param>
-/// <param name="Cause">The evidence and the cause.</param>
-/// <param name="Impact">The consequences.</param>
-/// <param name="Fix">The recommended action.</param>
+/// <summary>One root cause and its consequences. The summary is one sentence.</summary>
 internal sealed record Problem(Level Level, string Summary, string Cause, string Impact, string Fix)
 {
     /// <summary>The permanent name of this kind of problem, for alerts and scripts.</summary>
@@ -29,7 +24,6 @@ internal sealed record Problem(Level Level, string Summary, string Cause, string
     /// <summary>When the problem started, or null if unknown.</summary>
     public DateTimeOffset? Since { get; init; }
 
-    /// <summary>The affected nodes.</summary>
     public IReadOnlyList<PeerId> Nodes { get; init; } = [];
 
     /// <summary>The affected groups and streams, each with its own severity.</summary>

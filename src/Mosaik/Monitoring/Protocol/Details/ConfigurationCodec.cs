@@ -74,10 +74,4 @@ internal static class ConfigurationCodec
             Store = reader.ReadNumber() == 0 ? default(StoreId?) : (StoreId)reader.ReadId(),
             ConfiguredVoterCount = reader.ReadClampedUInt16(),
         };
-
-    private static void WriteOptionalId(ref PostcardWriter writer, scoped ReadOnlySpan<byte> id)
-    {
-        writer.WriteUInt32(id.IsEmpty ? 0u : 1);
-        writer.WriteRaw(id);
-    }
 }

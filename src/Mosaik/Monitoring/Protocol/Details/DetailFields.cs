@@ -15,6 +15,13 @@ internal static class DetailFields
     public static void WriteText(ref PostcardWriter writer, string text, int maxLength = StatusCodec.MaxNameLength) =>
         writer.WriteString(StatusCodec.Truncate(text, maxLength));
 
+    /// <summary>Writes 0 if the id is empty, and otherwise 1 followed by the id.</summary>
+    public static void WriteOptionalId(ref PostcardWriter writer, scoped ReadOnlySpan<byte> id)
+    {
+        writer.WriteBool(!id.IsEmpty);
+        writer.WriteRaw(id);
+    }
+
     /// <summary>Writes the length of a list, and returns the items that the caller must write next.</summary>
     public static IEnumerable<T> BeginList<T>(ref PostcardWriter writer, IReadOnlyList<T> items, int maxCount)
     {

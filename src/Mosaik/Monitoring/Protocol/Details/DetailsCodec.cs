@@ -227,9 +227,7 @@ internal static class DetailsCodec
         writer.WriteUInt32((uint)finding.Level);
         foreach (var text in (ReadOnlySpan<string>)[finding.Summary, finding.Cause, finding.Impact, finding.Fix])
             WriteText(ref writer, text, MaxLongTextLength);
-        writer.WriteBool(finding.Group is not null);
-        if (finding.Group is { } group)
-            writer.WriteRaw(group.AsSpan());
+        WriteOptionalId(ref writer, finding.Group is { } group ? group.AsSpan() : []);
     }
 
     private static Finding ReadFinding(ref PostcardReader reader) => new(

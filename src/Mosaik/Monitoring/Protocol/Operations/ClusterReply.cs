@@ -101,12 +101,8 @@ internal abstract record ClusterReply
             writer.WriteUInt32((uint)Report.Flags);
             WriteText(ref writer, Report.Name, MaxNameLength);
             writer.WriteRaw(Report.Store.ToByteArray());
-            foreach (var id in (UniqueId?[])[Report.KeyFingerprint, Report.ConflictingHistoryId])
-            {
-                writer.WriteBool(id is not null);
-                writer.WriteRaw(id?.ToByteArray());
-            }
-
+            WriteOptionalId(ref writer, Report.KeyFingerprint?.ToByteArray());
+            WriteOptionalId(ref writer, Report.ConflictingHistoryId?.ToByteArray());
             writer.WriteBytes(Report.History?.Encode());
             writer.WriteUInt64(Report.LastLogPosition.Term.Value);
             writer.WriteUInt64(Report.LastLogPosition.Index.Value);

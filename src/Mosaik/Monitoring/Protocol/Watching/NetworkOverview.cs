@@ -54,7 +54,6 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
     /// <summary>Returns the name of a current or former node, or its short id if the name is unknown.</summary>
     public Func<PeerId, string> GetNodeName { get; init; } = static id => id.ToString("S", null);
 
-    /// <summary>The names that the user has supplied, by id.</summary>
     public IReadOnlyDictionary<UniqueId, string> UserSuppliedNames { get; init; } = new Dictionary<UniqueId, string>();
 
     public HealthAssessment Health { get; init; } = new([]);
