@@ -79,11 +79,7 @@ public partial class Group<TCommand, TQuery, TResult>
     private async ValueTask<T?> EvaluateOnLoopAsync<T>(Func<T?> function, T? fallback = default)
     {
         var result = fallback;
-        await Loop.InvokeAsync(() =>
-        {
-            result = function();
-            return true;
-        }).ConfigureAwait(false);
+        await Loop.RunAsync(() => result = function()).ConfigureAwait(false);
         return result;
     }
 }

@@ -37,17 +37,14 @@ public readonly partial record struct GroupMember(PeerId PeerId, Incarnation Inc
         Incarnation.CopyTo(writer.Take(Incarnation.Length));
     }
 
+    // The id is only compared, never used as a public key. An invalid curve point is harmless, because no peer can have that id.
+    internal static GroupMember FromRaw(ReadOnlySpan<byte> bytes) =>
+        new(PeerId.FromRawUnchecked(bytes[..PeerId.Length]), Incarnation.FromRaw(bytes[PeerId.Length..]));
+
     internal static bool TryRead(scoped ref PostcardReader reader, out GroupMember member)
     {
-        if (!reader.TryReadRaw(Length, out var bytes))
-        {
-            member = default;
-            return false;
-        }
-
-        // The id is only compared, never used as a public key. An invalid curve point is harmless, because no peer can have that id.
-        member = new GroupMember(
-            PeerId.FromRawUnchecked(bytes[..PeerId.Length]), Incarnation.FromRaw(bytes[PeerId.Length..]));
-        return true;
+        var isRead = reader.TryReadRaw(Length, out var bytes);
+        member = isRead ? FromRaw(bytes) : default;
+        return isRead;
     }
 }

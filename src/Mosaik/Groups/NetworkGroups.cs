@@ -374,10 +374,10 @@ public sealed class NetworkGroups
         GroupInstance existing, StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options)
     {
         var machineType = adapter.MachineType;
-        if (existing is not GroupInstance<TCommand, TQuery, TResult> typedInstance || existing.MachineType != machineType)
+        if (existing is not GroupInstance<TCommand, TQuery, TResult> typedInstance || existing.Driver.MachineType != machineType)
             throw new MosaikConfigurationException(
-                "machine", $"is a {machineType.Name}, but this node has already joined the group with a {existing.MachineType.Name}");
-        if (adapter.HasReplies && !existing.HasReplies)
+                "machine", $"is a {machineType.Name}, but this node has already joined the group with a {existing.Driver.MachineType?.Name}");
+        if (adapter.HasReplies && !typedInstance.Machine.HasReplies)
             throw new MosaikConfigurationException(
                 "machine", "replies to commands, but this node has already joined the group without replies; use the "
                     + "same Join overload in every call");
@@ -421,14 +421,13 @@ public sealed class NetworkGroups
         adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.DeduplicationCapacity, context.Loop) : null;
         context.ClockSampler = options.AgreesOnTime ? new ClockSampler(context, machine as IWallClockStateMachine) : null;
         adapter.Time = context.ClockSampler?.Time;
-        adapter.Watchdog = context.ApplyWatchdog;
         var log = options.LogStore ?? new InMemoryLogStore();
         var dataDirectory = IsPersisted(options) ? Context.DataDirectory : null;
         var isDurable = dataDirectory is not null && context.RequiresQuorum;
         var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = isDurable, MaxLevel = adapter.MaxFeatureLevel };
         var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, scheme), registration, dataDirectory, OnFailed);
         adapter.Traces = driver.Traces;
-        return new GroupInstance<TCommand, TQuery, TResult>(driver, registration, options, adapter);
+        return new GroupInstance<TCommand, TQuery, TResult>(driver, registration, adapter);
     }
 
     private static RaftSettings CreateRaftSettings(GroupContext context, LogReplaySync? replay)

@@ -54,7 +54,7 @@ internal sealed partial class GroupDriver
     private async Task<string?> RunOperatorCommandAsync(Func<HistoryGate, string?> command)
     {
         var refusalReason = "it has no quorum setting, or is stopping or suspended on this node";
-        await InvokeOnLoopAsync(() =>
+        await _loop.RunAsync(() =>
         {
             // A suspended member is not connected to the other members, so it cannot determine whether a quorum exists.
             if (Gate is { } gate && !_context.IsSuspended && !_shutdown.IsLeaving && _core.Status.IsAuthorized)

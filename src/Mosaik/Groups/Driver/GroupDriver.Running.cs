@@ -100,7 +100,7 @@ internal sealed partial class GroupDriver
 
     private void StartMember(RaftSettings settings, OpenedJournal? openedJournal)
     {
-        _loop.Enter();
+        using var step = _loop.Enter();
         try
         {
             _context.PrepareStateMachine?.Invoke();
@@ -136,10 +136,6 @@ internal sealed partial class GroupDriver
             // machine's snapshot parser rather than from the disk.
             throw journal.ToStorageException(error);
         }
-        finally
-        {
-            _loop.Exit();
-        }
     }
 
     /// <summary>
@@ -160,14 +156,7 @@ internal sealed partial class GroupDriver
 
     private bool TryDrain(JournalDriver journal)
     {
-        _loop.Enter();
-        try
-        {
-            return journal.TryDrain();
-        }
-        finally
-        {
-            _loop.Exit();
-        }
+        using var step = _loop.Enter();
+        return journal.TryDrain();
     }
 }

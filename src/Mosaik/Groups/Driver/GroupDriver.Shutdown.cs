@@ -62,7 +62,7 @@ internal sealed partial class GroupDriver
             await TransferLeadershipAsync().ConfigureAwait(false);
             using var deadline = new Deadline(_context.TimeProvider, DepartureTimeout, "Leaving a group");
             var departureTask = Task.CompletedTask;
-            await InvokeOnLoopAsync(() => departureTask = _bonds.DepartAsync(deadline.Token)).ConfigureAwait(false);
+            await _loop.RunAsync(() => departureTask = _bonds.DepartAsync(deadline.Token)).ConfigureAwait(false);
             await departureTask.ConfigureAwait(false);
         }
 
@@ -125,7 +125,7 @@ internal sealed partial class GroupDriver
             var loopTimeout = _context.NodeContext.VoteHandoverTimeout;
             using (var loopDeadline = new Deadline(_context.TimeProvider, loopTimeout, "Reaching a group", cancellationToken: cancellationToken))
             {
-                var request = InvokeOnLoopAsync(() => drainCompletion = _calls.GetDrainCompletion()).AsTask();
+                var request = _loop.RunAsync(() => drainCompletion = _calls.GetDrainCompletion()).AsTask();
                 await request.WaitAsync(loopDeadline.Token).ConfigureAwait(false);
             }
 
@@ -140,13 +140,6 @@ internal sealed partial class GroupDriver
 
         return drainCompletion is not null;
     }
-
-    // Runs an action on the loop and waits for it. Returns false if the loop has stopped.
-    private ValueTask<bool> InvokeOnLoopAsync(Action action) => _loop.InvokeAsync(() =>
-    {
-        action();
-        return true;
-    });
 
     /// <summary>
     /// Transfers leadership if this node is the leader, and waits for the election because the successor may need this node's vote.
@@ -174,7 +167,7 @@ internal sealed partial class GroupDriver
     /// <summary>Closes the queues and the bonds after the loop's last iteration.</summary>
     private void Terminate(Exception? cause)
     {
-        _loop.Enter();
+        _ = _loop.Enter();
         try
         {
             CallQueue.Close(outcome => CreateTerminatedException(cause, outcome));

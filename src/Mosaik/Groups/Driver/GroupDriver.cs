@@ -185,48 +185,42 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>Runs one step and returns its effects, or null if they must wait until the term and the vote have been persisted.</summary>
     private RaftEffects? Step()
     {
-        _loop.Enter();
-        try
-        {
-            // 1. Pass the inputs to the core. Its timeouts are extended while many groups start at once, or while votes are slow to persist.
-            _core.SetTimeoutExtension(_loop.TimeoutExtension + (Journal?.VoteBackoff.Extension ?? TimeSpan.Zero));
-            PollSharedHeartbeats();
-            if (Journal?.Advance() is { } durableState)
-                _core.OnDurable(durableState, _context.Now, _effects.Current);
-            _localMember.UpdateSuspension(_bonds);
-            _loop.RunItems();
-            ProcessCatalogChanges();
-            if (IsWaitingForDisk)
-                _bonds.Advance();
-            else
-                ProcessInputs();
+        using var step = _loop.Enter();
 
-            // 2. Let the core append and replicate the new commands as one batch.
-            var previousLastIndex = _core.LogPosition.Index;
-            _core.Flush(_context.Now, _effects.Current, hasMoreCommands: CallQueue.HasPendingCommand);
-            if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)
-                _calls.OnBatchAppended(_core.LogPosition.Index);
-            UpdateHistory();
-            _retainedLogBudget.Enforce(_core);
+        // 1. Pass the inputs to the core. Its timeouts are extended while many groups start at once, or while votes are slow to persist.
+        _core.SetTimeoutExtension(_loop.TimeoutExtension + (Journal?.VoteBackoff.Extension ?? TimeSpan.Zero));
+        PollSharedHeartbeats();
+        if (Journal?.Advance() is { } durableState)
+            _core.OnDurable(durableState, _context.Now, _effects.Current);
+        _localMember.UpdateSuspension(_bonds);
+        _loop.RunItems();
+        ProcessCatalogChanges();
+        if (IsWaitingForDisk)
+            _bonds.Advance();
+        else
+            ProcessInputs();
 
-            // 3. Start the disk writes. Only Persist can delay the effects.
-            Journal?.RecordVoters(_core.VoterRecords);
-            Journal?.Persist(_effects.Current.Write);
-            UpdateQuota();
-            SuspendOrRetireIfNeeded();
-            _isAwaitingFsync = Journal is { MustSync: true };
-            Journal?.VoteBackoff.Update(_isAwaitingFsync, hasCommittedInTerm: _core.Committed.Term == _core.Term, _context.Now);
-            if (_isAwaitingFsync)
-                return null;
+        // 2. Let the core append and replicate the new commands as one batch.
+        var previousLastIndex = _core.LogPosition.Index;
+        _core.Flush(_context.Now, _effects.Current, hasMoreCommands: CallQueue.HasPendingCommand);
+        if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > previousLastIndex)
+            _calls.OnBatchAppended(_core.LogPosition.Index);
+        UpdateHistory();
+        _retainedLogBudget.Enforce(_core);
 
-            // 4. Attach the status to publish. It shows the node as suspended if the group needs a later release (feature level).
-            var status = _localMember.AnnounceAndGetStatus(_core);
-            return _effects.Complete(_bonds.WithFeatureLevelSuspension(status));
-        }
-        finally
-        {
-            _loop.Exit();
-        }
+        // 3. Start the disk writes. Only Persist can delay the effects.
+        Journal?.RecordVoters(_core.VoterRecords);
+        Journal?.Persist(_effects.Current.Write);
+        UpdateQuota();
+        SuspendOrRetireIfNeeded();
+        _isAwaitingFsync = Journal is { MustSync: true };
+        Journal?.VoteBackoff.Update(_isAwaitingFsync, hasCommittedInTerm: _core.Committed.Term == _core.Term, _context.Now);
+        if (_isAwaitingFsync)
+            return null;
+
+        // 4. Attach the status to publish. It shows the node as suspended if the group needs a later release (feature level).
+        var status = _localMember.AnnounceAndGetStatus(_core);
+        return _effects.Complete(_bonds.WithFeatureLevelSuspension(status));
     }
 
     private void ProcessInputs()
@@ -260,20 +254,13 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>Applies the effects of a step. Returns whether more work is ready.</summary>
     private bool FinishStep(RaftEffects effects)
     {
-        _loop.Enter();
-        try
-        {
-            ApplyEffects(effects);
-            _effects.Return(effects);
-            Traces.Advance();
-            if (IsWaitingForDisk)
-                return _loop.HasItems;
-            return _calls.HasWork(_calls.MustPauseCommands(_core, _promotion)) || _loop.HasItems || _bonds.HasMessages;
-        }
-        finally
-        {
-            _loop.Exit();
-        }
+        using var step = _loop.Enter();
+        ApplyEffects(effects);
+        _effects.Return(effects);
+        Traces.Advance();
+        if (IsWaitingForDisk)
+            return _loop.HasItems;
+        return _calls.HasWork(_calls.MustPauseCommands(_core, _promotion)) || _loop.HasItems || _bonds.HasMessages;
     }
 
     /// <summary>

@@ -6,20 +6,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>Holds the driver, options and readiness that all handles of a joined group share on this node, and counts the handles.</summary>
-internal abstract class GroupInstance(GroupDriver driver, OpenGroupRegistration registration, GroupOptions options)
+internal abstract class GroupInstance(GroupDriver driver, OpenGroupRegistration registration)
 {
     public GroupDriver Driver => driver;
 
     public OpenGroupRegistration Registration => registration;
 
-    public GroupOptions Options => options;
+    public GroupOptions Options => driver.Options;
 
     public GroupId Id => driver.GroupId;
-
-    public abstract Type MachineType { get; }
-
-    /// <summary>Whether callers receive the state machine's replies.</summary>
-    public abstract bool HasReplies { get; }
 
     /// <summary>The number of open handles. Guarded by the lock in <see cref="NetworkGroups"/>.</summary>
     public int HandleCount { get; set; }
@@ -30,17 +25,14 @@ internal abstract class GroupInstance(GroupDriver driver, OpenGroupRegistration 
 /// <summary>Adds the typed state machine adapter, and starts the re-execution of rolled-back commands if that is enabled.</summary>
 internal sealed class GroupInstance<TCommand, TQuery, TResult> : GroupInstance
 {
-    public GroupInstance(GroupDriver driver, OpenGroupRegistration registration, GroupOptions options, StateMachineAdapter<TCommand, TQuery, TResult> machine)
-        : base(driver, registration, options)
+    public GroupInstance(GroupDriver driver, OpenGroupRegistration registration, StateMachineAdapter<TCommand, TQuery, TResult> machine)
+        : base(driver, registration)
     {
-        (Machine, MachineType, machine.NeedsAllRolledBackCommands) = (machine, machine.MachineType, options.ReexecuteLostCommands);
-        if (options.ReexecuteLostCommands)
+        Machine = machine;
+        machine.NeedsAllRolledBackCommands = Options.ReexecuteLostCommands;
+        if (Options.ReexecuteLostCommands)
             Reexecutor<TCommand, TQuery, TResult>.Start(driver, machine);
     }
 
     public StateMachineAdapter<TCommand, TQuery, TResult> Machine { get; }
-
-    public override Type MachineType { get; }
-
-    public override bool HasReplies => Machine.HasReplies;
 }

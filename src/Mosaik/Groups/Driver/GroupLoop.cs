@@ -14,7 +14,7 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     private const int MaxItemsPerStep = 64;
     private const int NoThread = 0;
 
-    private readonly Mailbox<LoopItem> _items = new(Capacity, scheduler);
+    private readonly Mailbox<(Action Body, Completion<bool>? Result)> _items = new(Capacity, scheduler);
     private readonly Signal _wakeSignal = new(scheduler, timeProvider);
     private int _ownerThreadId = NoThread;
     private bool _isStopped;
@@ -44,7 +44,7 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     /// </summary>
     public async ValueTask<bool> PostAsync(Action action)
     {
-        var postTask = _items.PostAsync(new LoopItem(action, null));
+        var postTask = _items.PostAsync((action, null));
         Wake(); // wake before awaiting, because only the loop can drain a full mailbox
         return await postTask.ConfigureAwait(false);
     }
@@ -53,10 +53,17 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     public async ValueTask<bool> InvokeAsync(Func<bool> function)
     {
         var result = new Completion<bool>(scheduler);
-        var postTask = _items.PostAsync(new LoopItem(() => result.TrySetResult(function()), result));
+        var postTask = _items.PostAsync((() => result.TrySetResult(function()), result));
         Wake();
         return await postTask.ConfigureAwait(false) && await result.WaitAsync().ConfigureAwait(false);
     }
+
+    /// <summary>Runs an action on the loop and waits for it. Returns false if the loop has stopped.</summary>
+    public ValueTask<bool> RunAsync(Action action) => InvokeAsync(() =>
+    {
+        action();
+        return true;
+    });
 
     public void Wake() => _wakeSignal.Set();
 
@@ -68,11 +75,12 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     /// <summary>Waits until the loop is woken or the timeout elapses. Only the loop may call this method.</summary>
     public ValueTask<bool> WaitAsync(TimeSpan timeout) => _wakeSignal.WaitAsync(timeout);
 
-    /// <summary>Marks the start of a step. Only the loop may call this method.</summary>
-    public void Enter()
+    /// <summary>Starts a step, which ends when the result is disposed. Only the loop may call this method.</summary>
+    public StepScope Enter()
     {
         Invariant.Holds(_ownerThreadId == NoThread);
         Volatile.Write(ref _ownerThreadId, Environment.CurrentManagedThreadId);
+        return new StepScope(this);
     }
 
     /// <summary>Marks the end of a step. Only the loop may call this method.</summary>
@@ -83,7 +91,16 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     {
         Invariant.Holds(IsCurrent);
         for (var i = 0; i < MaxItemsPerStep && _items.TryRead(out var item); i++)
-            item.Run();
+        {
+            try
+            {
+                item.Body();
+            }
+            finally
+            {
+                item.Result?.TrySetResult(false); // releases the caller if the action has thrown, which stops the loop
+            }
+        }
     }
 
     /// <summary>Closes the mailbox and discards the queued actions. Only the loop may call this method.</summary>
@@ -92,6 +109,11 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
         Volatile.Write(ref _isStopped, true);
         _items.Complete();
         while (_items.TryRead(out var item))
-            item.Abandon();
+            item.Result?.TrySetResult(false);
+    }
+
+    internal readonly ref struct StepScope(GroupLoop loop)
+    {
+        public void Dispose() => loop.Exit();
     }
 }

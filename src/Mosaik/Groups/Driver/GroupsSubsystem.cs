@@ -24,10 +24,7 @@ internal sealed class GroupsSubsystem : ISubsystem
     private readonly GroupsContext _context;
     private readonly GroupsAcceptor _acceptor;
     private readonly CancellationTokenSource _cancellation = new();
-    private Task _catalogWatchTask = Task.CompletedTask;
-    private Task _closedGroupsTask = Task.CompletedTask;
-    private Task _budgetMonitorTask = Task.CompletedTask;
-    private Task _backupMonitorTask = Task.CompletedTask;
+    private readonly List<Task> _backgroundTasks = [];
 
     public GroupsSubsystem(LocalNode node, GroupsContext context)
     {
@@ -57,12 +54,12 @@ internal sealed class GroupsSubsystem : ISubsystem
         _context.Discovery.Driver.Duplicates.Changed = Groups.WakeAll;
         _context.Discovery.Driver.InitialSync.Changed = Groups.WakeAll;
         _context.Discovery.Driver.ClockSkew.SkewDetected = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
-        _catalogWatchTask = _context.Scheduler.Start(WatchCatalogAsync);
+        _backgroundTasks.Add(_context.Scheduler.Start(WatchCatalogAsync));
         var hasData = TryAnnounceClosedGroups();
         _context.Cluster.Start(hasData);
-        _budgetMonitorTask = new BudgetMonitor(_context, Groups).Start(_cancellation.Token);
+        _backgroundTasks.Add(new BudgetMonitor(_context, Groups).Start(_cancellation.Token));
         if (_context.Backup is { } backup)
-            _backupMonitorTask = _context.Scheduler.Start(() => backup.MonitorAsync(_node.Findings, _cancellation.Token));
+            _backgroundTasks.Add(_context.Scheduler.Start(() => backup.MonitorAsync(_node.Findings, _cancellation.Token)));
         return ValueTask.CompletedTask;
     }
 
@@ -79,10 +76,8 @@ internal sealed class GroupsSubsystem : ISubsystem
         var clusterFileTask = _context.Cluster.File?.StopAsync() ?? Task.CompletedTask;
         await Groups.StopAsync(isGraceful: false).ConfigureAwait(false);
         _cancellation.Cancel();
-        await _catalogWatchTask.ConfigureAwait(false);
-        await _closedGroupsTask.ConfigureAwait(false);
-        await _budgetMonitorTask.ConfigureAwait(false);
-        await _backupMonitorTask.ConfigureAwait(false);
+        foreach (var task in _backgroundTasks)
+            await task.ConfigureAwait(false);
         _context.Backup?.Dispose();
         await clusterFileTask.ConfigureAwait(false);
         if (_context.Traces is { } traces)
@@ -96,7 +91,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         var announcer = _context.DataDirectory is { } directory ? new ClosedGroupAnnouncer(_context, directory) : null;
         if (announcer is null || !announcer.TryAnnounceStoredGroups())
             return false;
-        _closedGroupsTask = _context.Scheduler.Start(() => announcer.AnnounceAfterGracePeriodAsync(_cancellation.Token));
+        _backgroundTasks.Add(_context.Scheduler.Start(() => announcer.AnnounceAfterGracePeriodAsync(_cancellation.Token)));
         return true;
     }
 

@@ -63,29 +63,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public GroupId GroupId => _context?.GroupId ?? default;
 
-    /// <summary>The group's event loop. This property and the next four are set when the state machine is attached to a group.</summary>
-    public GroupLoop? Loop { get; set; }
-
-    public ApplyWatchdog? Watchdog
-    {
-        get;
-        set
-        {
-            field = value;
-            value?.StateMachineType = MachineType;
-        }
-    }
-
     /// <summary>Records applied entries while tracing is enabled.</summary>
-    public GroupTraces? Traces
-    {
-        get;
-        set
-        {
-            field = value;
-            value?.StateMachineType = MachineType;
-        }
-    }
+    public GroupTraces? Traces { get; set; }
 
     /// <summary>The deduplication table, or null if the group does not deduplicate calls.</summary>
     public DeduplicationTable? Deduplication { get; set; }
@@ -128,9 +107,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     public Type MachineType => Machine.GetType();
 
-    /// <summary>The state machine's version id, which is part of the group id and distinguishes state machines of the same type.</summary>
-    public UniqueId Signature => Machine.Signature;
-
     /// <summary>Records replies so that retried local calls can look them up later. Null if no call has needed this.</summary>
     private protected RecentReplies? RecentReplies => _context?.RecentReplies;
 
@@ -138,6 +114,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 
     /// <summary>The user's state machine. A rebuild may replace it with a new instance.</summary>
     private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
+
+    private GroupLoop? Loop => _context?.Loop;
 
     private bool HasHeaders => Time is not null || Deduplication is not null;
 
@@ -156,7 +134,8 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         if (_usage.IsInGroup)
             GroupsLog.MachineIsShared(context.Logger, context.GroupId, MachineType.Name);
         _context = context;
-        Loop = _usage.Loop = context.Loop;
+        _usage.Loop = context.Loop;
+        context.ApplyWatchdog.StateMachineType = MachineType;
         if (_usage.HasState)
             context.PrepareStateMachine = ResetForReuse;
     }
@@ -345,7 +324,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
     {
         if (runStart == end)
             return;
-        Watchdog?.Begin(_batch[runStart]?.GetType() ?? typeof(TCommand), end - runStart);
+        _context?.ApplyWatchdog.Begin(_batch[runStart]?.GetType() ?? typeof(TCommand), end - runStart);
         var networkId = _context?.NetworkId ?? default;
         var applyContext = new ApplyContext(GroupId, networkId, context.Committed, context.Term, context.LastLogEntry) { FeatureLevel = context.Level };
         if (Time is not null)
@@ -353,6 +332,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         if (_payloads.Count > 0)
             entries = CollectionsMarshal.AsSpan(_payloads);
         Apply(_batch.AsSpan(runStart, end - runStart), entries[runStart..end], runStart, applyContext.Advance(runStart));
-        Watchdog?.End();
+        _context?.ApplyWatchdog.End();
     }
 }

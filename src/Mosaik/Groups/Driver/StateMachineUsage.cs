@@ -9,19 +9,17 @@ internal sealed class StateMachineUsage
 {
     private static readonly ConditionalWeakTable<object, StateMachineUsage> UsageByInstance = [];
 
-    private bool _hasState;
-
     /// <summary>Returns the usage record for a state machine instance. The record lives as long as the instance.</summary>
     public static StateMachineUsage GetOrCreate(object machine) => UsageByInstance.GetOrCreateValue(machine);
 
     /// <summary>Whether the state machine may have left its initial state.</summary>
     public bool HasState
     {
-        get => Volatile.Read(ref _hasState);
+        get => Volatile.Read(ref field);
         set
         {
-            if (_hasState != value) // avoids a write per batch to a field that other threads read
-                Volatile.Write(ref _hasState, value);
+            if (field != value) // avoids a write per batch to a field that other threads read
+                Volatile.Write(ref field, value);
         }
     }
 

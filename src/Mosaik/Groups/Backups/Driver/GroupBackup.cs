@@ -21,7 +21,6 @@ internal sealed class GroupBackup : IAsyncDisposable
     private readonly TaskSet _tasks;
     private readonly BackupAudit? _audit;
     private volatile Uploader? _uploader, _previousUploader;
-    private long _lastUploadTime;
     private bool _hasFinalFlushStarted;
 
     public GroupBackup(NodeBackup nodeBackup, GroupContext context, RaftCoreComponents components)
@@ -66,7 +65,7 @@ internal sealed class GroupBackup : IAsyncDisposable
     public Func<bool> IsMigrationPending { get; set; } = static () => false;
 
     /// <summary>When the last upload succeeded, in Unix milliseconds, or 0. Thread-safe.</summary>
-    public long LastUploadTime { get => Volatile.Read(ref _lastUploadTime); set => Volatile.Write(ref _lastUploadTime, value); }
+    public long LastUploadTime { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public string GroupDirectory => BackupNames.GetGroupDirectory(Context.Definition.IdWithoutSafety);
 
@@ -167,12 +166,11 @@ internal sealed class GroupBackup : IAsyncDisposable
     public async Task FlushAsync()
     {
         Uploader[] uploaders = [];
-        await Context.Loop.InvokeAsync(() =>
+        await Context.Loop.RunAsync(() =>
         {
             uploaders = [.. new[] { _previousUploader, _uploader }.OfType<Uploader>()];
             _uploader?.Close();
             _hasFinalFlushStarted = true;
-            return true;
         }).ConfigureAwait(false);
         var node = Context.NodeContext;
         using var deadline = new Deadline(Context.TimeProvider, node.VoteHandoverTimeout, "Completing a backup", null, null, node.Termination);

@@ -159,7 +159,7 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     private async Task RunOnLoopAsync(Action action)
     {
         ExceptionDispatchInfo? failure = null;
-        var hasRun = await groupBackup.Context.Loop.InvokeAsync(() =>
+        var hasRun = await groupBackup.Context.Loop.RunAsync(() =>
         {
             try
             {
@@ -169,8 +169,6 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
             {
                 failure = ExceptionDispatchInfo.Capture(error);
             }
-
-            return true;
         }).ConfigureAwait(false);
         failure?.Throw();
         if (!hasRun)

@@ -18,7 +18,6 @@ namespace Mosaik.Groups.Backups.Driver;
 internal sealed partial class GroupRollback(GroupBackup group)
 {
     private Request? _request;
-    private long _undoTime;
     private bool _awaitsQuorum;
 
     /// <summary>Whether the group must never be rolled back, because it holds live coordination state such as lock ownership.</summary>
@@ -30,7 +29,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     public bool IsActive => _request is not null;
 
     /// <summary>The restore time that undoes this node's last rollback, in Unix milliseconds, or 0. Thread-safe.</summary>
-    public long UndoTime { get => Volatile.Read(ref _undoTime); private set => Volatile.Write(ref _undoTime, value); }
+    public long UndoTime { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
     /// <summary>
     /// Whether a failed download aborts the rollback. If the other voters keep serving, a retry could discard their writes hours later.

@@ -39,14 +39,14 @@ internal sealed partial class BondConnection
                 hasDelivered = true;
                 if (!_inbox.TryAdd(raftMessage))
                 {
-                    _owner.OnActivity(); // wakes the group's event loop, which drains the inbox
+                    _context.Loop.Wake(); // the group's event loop drains the inbox
                     if (!await _inbox.AddAsync(raftMessage).ConfigureAwait(false))
                         return;
                 }
 
                 if (_inbox.ExceedsByteLimit)
                 {
-                    _owner.OnActivity();
+                    _context.Loop.Wake();
                     await _inbox.WaitForSpaceAsync().ConfigureAwait(false);
                 }
             }

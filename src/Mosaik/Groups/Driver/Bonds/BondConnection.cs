@@ -34,7 +34,7 @@ internal sealed partial class BondConnection
     private const int LargeMessageBytes = 512 * 1024;
 
     private readonly GroupContext _context;
-    private readonly IBondOwner _owner;
+    private readonly BondManager _owner;
     private readonly Link _link;
     private readonly BondQueue _sendQueue;
     private readonly BondInbox _inbox;
@@ -42,16 +42,15 @@ internal sealed partial class BondConnection
     private readonly Signal _writeSignal;
     private readonly Completion _departureAcknowledged;
     private readonly BondProgress _progress;
-    private SignedPeerEntry _peer;
     private bool _isDeparting;
 
     public BondConnection(
-        GroupContext context, IBondOwner owner, Link link, long number, SignedPeerEntry peer, BondExtension? extension)
+        GroupContext context, BondManager owner, Link link, long number, SignedPeerEntry peer, BondExtension? extension)
     {
         _context = context;
         _owner = owner;
         _link = link;
-        _peer = peer;
+        Peer = peer;
         Number = number;
         Extension = extension;
         var capabilities = extension?.Capabilities ?? 0;
@@ -65,7 +64,7 @@ internal sealed partial class BondConnection
         _heartbeat = link.Connection is StreamConnection stream && (capabilities & BondExtension.SharedHeartbeats) != 0
             ? new SharedHeartbeatMonitor(context, this, stream.Shared)
             : new PingingHeartbeat(context, this);
-        _progress = new BondProgress(context.Options.Consensus, owner);
+        _progress = new BondProgress(context.Options.Consensus, context.Loop);
         link.Receiver.PartialMessageReceived = OnChunkReceived;
         link.Receiver.State.ViolationCode = CloseCode.ProtocolViolation; // the handshake is over
         link.Receiver.MaxPayload = BondMessage.MaxPayload;
@@ -73,9 +72,6 @@ internal sealed partial class BondConnection
 
     /// <summary>A local number that is unique among the group's bonds.</summary>
     public long Number { get; }
-
-    /// <summary>The bond's id, which is the same on both ends.</summary>
-    public UniqueId Id => Handle.Id;
 
     public PeerId PeerId => _link.RemoteId;
 
@@ -107,8 +103,8 @@ internal sealed partial class BondConnection
 
     public SignedPeerEntry Peer
     {
-        get => Volatile.Read(ref _peer);
-        private set => Volatile.Write(ref _peer, value);
+        get => Volatile.Read(ref field);
+        private set => Volatile.Write(ref field, value);
     }
 
     public TimeSpan? Rtt => _link.Rtt;

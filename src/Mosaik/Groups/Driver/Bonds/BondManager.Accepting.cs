@@ -23,11 +23,7 @@ internal sealed partial class BondManager
             _context.HasValidTickets(initiator.Entry, out _),
             BondProof.Verify(request.Body.Proof, _context.Key, BondSecrets.Export(link, _context.GroupId), link.RemoteId));
         CloseCode? code = null;
-        var wasHandled = await _context.Loop.InvokeAsync(() =>
-        {
-            code = AcceptOrReject(handshake);
-            return true;
-        }).ConfigureAwait(false);
+        var wasHandled = await _context.Loop.RunAsync(() => code = AcceptOrReject(handshake)).ConfigureAwait(false);
         if (handshake.RejectionResponse is { } rejectionResponse)
             await SendRejectionResponseAsync(link, rejectionResponse).ConfigureAwait(false);
         return wasHandled ? code : CloseCode.GroupNotFound;

@@ -65,7 +65,8 @@ internal sealed partial class BondManager
         _localTickets.StartValidation();
     }
 
-    void IBondOwner.OnPeerEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate)
+    /// <summary>Imports an unverified peer entry: the sender's own (an update), or that of a member that the sender has connected to. Thread-safe.</summary>
+    public void OnPeerEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate)
     {
         if (ParsedPeerEntry.TryRead(entry, out var parsed))
             ImportEntries(bond.PeerId, [parsed], isHint: !isUpdate);

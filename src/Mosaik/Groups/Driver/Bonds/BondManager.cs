@@ -18,7 +18,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// All methods run on the group's event loop unless noted otherwise. Connection attempts, handshakes, and the validation of peer entries
 /// and tickets (credentials) run in background tasks. The results are posted to the loop and checked again against the current state.
 /// </remarks>
-internal sealed partial class BondManager : IBondOwner
+internal sealed partial class BondManager
 {
     /// <summary>
     /// The maximum number of peers to track based on hints. A hint is another member's report that a peer belongs to the group.
@@ -190,13 +190,8 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>Waits for all background tasks. The loop must either still process posted work or be closed.</summary>
     public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
 
-    void IBondOwner.OnActivity() => _context.Loop.Wake();
-
-    ValueTask<bool> IBondOwner.OnClosedAsync(BondConnection bond) => _context.Loop.InvokeAsync(() =>
-    {
-        OnClosed(bond);
-        return true;
-    });
+    /// <summary>Removes a closed bond. Returns false if the loop has stopped, so that the bond must complete its own waiters. Thread-safe.</summary>
+    public ValueTask<bool> OnClosedAsync(BondConnection bond) => _context.Loop.RunAsync(() => OnClosed(bond));
 
     private static TimeSpan? Earliest(TimeSpan? x, TimeSpan? y) => x is null || y is null ? x ?? y : TimeMath.Min(x.Value, y.Value);
 

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// Tracks whether large messages on a bond (the connection to another member) are making progress. The bond's reader and writer report
 /// progress, and the group's event loop polls for it.
 /// </summary>
-internal sealed class BondProgress(ConsensusOptions options, IBondOwner owner)
+internal sealed class BondProgress(ConsensusOptions options, GroupLoop loop)
 {
     private int _hasProgress;
 
@@ -20,7 +20,7 @@ internal sealed class BondProgress(ConsensusOptions options, IBondOwner owner)
     public void OnProgress()
     {
         Volatile.Write(ref _hasProgress, 1);
-        owner.OnActivity();
+        loop.Wake();
     }
 
     /// <summary>Returns whether there was progress since the last call.</summary>

@@ -21,7 +21,7 @@ internal abstract class BatchSubmitter
         var retryTimer = new Signal(context.Scheduler, context.TimeProvider);
         var (isFinished, outcome) = (false, BatchOutcome.NotSubmitted);
         var batch = NotSubmitted;
-        while (await loop.InvokeAsync(Step).ConfigureAwait(false))
+        while (await loop.RunAsync(Step).ConfigureAwait(false))
         {
             if (isFinished)
                 return true;
@@ -32,12 +32,11 @@ internal abstract class BatchSubmitter
 
         return false;
 
-        bool Step()
+        void Step()
         {
             OnBatchCompleted(outcome);
             isFinished = IsFinished;
             batch = isFinished ? NotSubmitted : TrySubmit();
-            return true;
         }
     }
 

@@ -8,14 +8,11 @@ namespace Mosaik.Groups.Driver.Calls;
 /// The tracing span of a call that submits commands. The span lasts from the caller's request until this member has applied the commands.
 /// </summary>
 /// <remarks>It is created only while a trace listener is attached.</remarks>
-internal sealed class CallTrace
+internal sealed class CallTrace(Activity span)
 {
-    private readonly Activity _span;
     private readonly DateTimeOffset _startedAt = Tracing.Now;
 
-    private CallTrace(Activity span) => _span = span;
-
-    public ActivityContext Context => _span.Context;
+    public ActivityContext Context => span.Context;
 
     /// <summary>Starts a child of the caller's span. Returns null if no listener samples it.</summary>
     public static CallTrace? Start(string operation, Type? stateMachineType, NetworkId network, GroupId group, int commandCount)
@@ -27,7 +24,7 @@ internal sealed class CallTrace
         return new CallTrace(span);
     }
 
-    public void SetPosition(LogRange range, Term term) => _span
+    public void SetPosition(LogRange range, Term term) => span
         .SetTag("mosaik.term", (long)term.Value)
         .SetTag("mosaik.index.first", (long)range.Start.Value)
         .SetTag("mosaik.index.last", (long)range.End.Value);
@@ -36,9 +33,9 @@ internal sealed class CallTrace
     public void OnCommitted(LogRange range, Term term, DateTimeOffset applyStartedAt)
     {
         SetPosition(range, term);
-        Tracing.RecordSpan("commit", _span.Context, _startedAt, applyStartedAt);
+        Tracing.RecordSpan("commit", span.Context, _startedAt, applyStartedAt);
     }
 
     /// <summary>Awaits the call's result, and then ends the span.</summary>
-    public ValueTask<T> ObserveAsync<T>(ValueTask<T> result) => Tracing.ObserveAsync(_span, result);
+    public ValueTask<T> ObserveAsync<T>(ValueTask<T> result) => Tracing.ObserveAsync(span, result);
 }

@@ -63,7 +63,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         Bootstrap = null;
         _lastInputs = null;
         Resolve(LocalProgress.None);
-        if (Resolution.Id == context.GroupId || !registration.TryChangeId(Resolution.Id))
+        if (Resolution.Id == context.GroupId || !context.NodeContext.Definitions.TryChangeId(registration, Resolution.Id))
             return;
         context.ChangeGroupId(Resolution.Id, Resolution.Safety);
         if (Resolution.Id != registration.Definition.Id)
@@ -117,7 +117,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
             return;
         _lastAnnouncement = announcement;
         var canBeAnchor = context.UsesReplicasSetting && isBootstrapped && Conflict is null;
-        registration.Announce(isListed, CreateAnnouncement(flags), canBeAnchor);
+        context.NodeContext.Definitions.Announce(registration, isListed, CreateAnnouncement(flags), canBeAnchor);
     }
 
     private static GroupStateFlags FlagIf(bool condition, GroupStateFlags flag) => condition ? flag : GroupStateFlags.None;

@@ -167,8 +167,11 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <inheritdoc cref="OpenGroupRegistration.TryChangeId"/>
-    internal bool TryChangeId(OpenGroupRegistration registration, GroupId id)
+    /// <summary>
+    /// Changes the id that the group uses. Returns false if another open group on this node has that id, or if the node has left this
+    /// group.
+    /// </summary>
+    public bool TryChangeId(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
         {
@@ -182,8 +185,12 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <inheritdoc cref="OpenGroupRegistration.Announce"/>
-    internal void Announce(OpenGroupRegistration registration, bool isListed, DiscoveredGroup? group, bool canBeAnchor)
+    /// <summary>Updates the peer entry.</summary>
+    /// <param name="registration">The open group.</param>
+    /// <param name="isListed">Whether to list the group's id, so that other members connect to this node.</param>
+    /// <param name="group">The local state of the group, or null to announce nothing.</param>
+    /// <param name="canBeAnchor">Whether the group may be the anchor, whose quorum must be reachable before another group bootstraps.</param>
+    public void Announce(OpenGroupRegistration registration, bool isListed, DiscoveredGroup? group, bool canBeAnchor)
     {
         lock (_lock)
         {

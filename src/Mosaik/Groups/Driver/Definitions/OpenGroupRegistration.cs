@@ -26,18 +26,6 @@ internal sealed class OpenGroupRegistration(DefinitionRegistry registry, GroupDe
     /// </summary>
     public int SiblingOpenCount => Volatile.Read(ref _siblingOpenCount);
 
-    /// <summary>
-    /// Changes the id that the group uses. Returns false if another open group on this node has that id, or if the node has left this
-    /// group.
-    /// </summary>
-    public bool TryChangeId(GroupId id) => registry.TryChangeId(this, id);
-
-    /// <summary>Updates the peer entry.</summary>
-    /// <param name="isListed">Whether to list the group's id, so that other members connect to this node.</param>
-    /// <param name="group">The local state of the group, or null to announce nothing.</param>
-    /// <param name="canBeAnchor">Whether the group may be the anchor, whose quorum must be reachable before another group bootstraps.</param>
-    public void Announce(bool isListed, DiscoveredGroup? group, bool canBeAnchor) => registry.Announce(this, isListed, group, canBeAnchor);
-
     /// <summary>Wakes the group when the node opens a sibling, because this may resolve a configuration conflict.</summary>
     public void OnSiblingOpened()
     {

@@ -16,27 +16,17 @@ namespace Mosaik.Groups.Driver.Layouts;
 /// An incompatible directory suspends this node. An incompatible peer is refused, and whichever of the two nodes has made less progress in
 /// the group is suspended (docs/protocol/layouts.md#groups). Used only on the group's event loop, except for <see cref="Members"/>.
 /// </summary>
-internal sealed class LayoutGuard
+internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayouts)
 {
-    private readonly GroupContext _context;
-    private readonly GroupLayouts _localLayouts;
-    private GroupId _group;
+    private GroupId _group = context.GroupId;
     private string? _lastLoggedConflict;
 
     // The peer process (peer id and start time) whose exit will resolve the conflict. Null if there is no conflict or the conflict is
     // permanent.
     private (PeerId Peer, long Start)? _conflictingProcess;
 
-    private LayoutGuard(GroupContext context, GroupLayouts local)
-    {
-        _context = context;
-        _localLayouts = local;
-        _group = context.GroupId;
-        Record = new(local.Data);
-    }
-
     /// <summary>The layout of the group's log entries: the local layout, merged with the compatible layouts on disk and on peers.</summary>
-    public LayoutRecord Record { get; private set; }
+    public LayoutRecord Record { get; private set; } = new(localLayouts.Data);
 
     /// <summary>The type conflict that suspends this node, or null.</summary>
     public GroupSuspension? Conflict { get; private set; }
@@ -61,10 +51,10 @@ internal sealed class LayoutGuard
     /// <summary>Resets the guard if the group id has changed. Called before the Raft core starts.</summary>
     public void ResetIfGroupChanged()
     {
-        if (_group == _context.GroupId)
+        if (_group == context.GroupId)
             return;
-        _group = _context.GroupId;
-        Record = new(_localLayouts.Data);
+        _group = context.GroupId;
+        Record = new(localLayouts.Data);
         IsDirectoryIncompatible = false;
         SetConflict(null);
     }
@@ -81,7 +71,7 @@ internal sealed class LayoutGuard
             return true;
         if (LayoutRecord.Parse(text) is not { } storedLayout)
         {
-            LayoutsLog.Unreadable(_context.Logger, _group, directory.Path);
+            LayoutsLog.Unreadable(context.Logger, _group, directory.Path);
             return true;
         }
 
@@ -128,7 +118,7 @@ internal sealed class LayoutGuard
     }
 
     public LayoutClaim CreateClaim(LocalProgress progress, int memberCount) =>
-        new(Record.Layout, progress, memberCount) { Query = _localLayouts.Query, Result = _localLayouts.Result };
+        new(Record.Layout, progress, memberCount) { Query = localLayouts.Query, Result = localLayouts.Result };
 
     /// <summary>Checks the layouts in the handshake of an authenticated peer. A peer that sends no layout is trusted.</summary>
     /// <returns>True if the layouts are compatible, so that the two nodes may connect.</returns>
@@ -143,11 +133,11 @@ internal sealed class LayoutGuard
         if (Record.Layout.FindConflict(claim.Data) is not { } conflict)
         {
             Record = Record.Merge(claim.Data);
-            Members.Set(peer.Id, _localLayouts.FindUnreadableParts(claim), _localLayouts.FindQueryConflict(claim));
+            Members.Set(peer.Id, localLayouts.FindUnreadableParts(claim), localLayouts.FindQueryConflict(claim));
             return true;
         }
 
-        if (local.LosesConflictWith(claim, _context.RequiresQuorum) && Conflict is null)
+        if (local.LosesConflictWith(claim, context.RequiresQuorum) && Conflict is null)
         {
             // If the peer has persisted data (only peers with a data directory send a StartId) and this node has none, keep the conflict
             // after the peer exits. The peer will restart with its data, so bootstrapping an empty group in the meantime would cause a
@@ -160,7 +150,7 @@ internal sealed class LayoutGuard
         else if (conflict != _lastLoggedConflict)
         {
             _lastLoggedConflict = conflict;
-            LayoutsLog.PeerRefused(_context.Logger, _group, peer.Id, conflict);
+            LayoutsLog.PeerRefused(context.Logger, _group, peer.Id, conflict);
         }
 
         return false;
@@ -188,7 +178,7 @@ internal sealed class LayoutGuard
     }
 
     private bool IsStillInGroup(PeerId peer, long processStart) =>
-        _context.Discovery.Catalog.GetSigned(peer) is { } entry && entry.Version.Start == processStart && entry.Entry.Groups.Contains(_group);
+        context.Discovery.Catalog.GetSigned(peer) is { } entry && entry.Version.Start == processStart && entry.Entry.Groups.Contains(_group);
 
     private static bool IsVoter(RaftCore core, PeerId peer) => core.Voters.Any(voter => voter.PeerId == peer);
 

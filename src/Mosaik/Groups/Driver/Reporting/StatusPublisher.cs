@@ -7,8 +7,8 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <summary>Publishes a group's status, rollbacks and metrics, and cancels the leadership token when this node steps down.</summary>
 internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
 {
-    private readonly LeadershipTokenSource _leadership = new();
     private readonly TaskSet _tasks = new(context.Scheduler);
+    private CancellationTokenSource? _leadership; // has no timer, so it needs no disposal
     private (int Voters, int Others) _memberCounts;
     private bool _hasQuorumWithoutDisks;
 
@@ -28,7 +28,7 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
     public DivergenceHub<RaftDivergence> Divergences { get; } = new(context.Scheduler);
 
     /// <summary>Canceled when this node loses leadership. It is already canceled if the node is not the leader.</summary>
-    public CancellationToken LeadershipToken => _leadership.Token;
+    public CancellationToken LeadershipToken => Volatile.Read(ref _leadership)?.Token ?? new CancellationToken(canceled: true);
 
     /// <summary>Publishes rollbacks. Observers must see them before the commits that followed.</summary>
     public void Publish(IReadOnlyList<RaftDivergence> divergences)
@@ -125,9 +125,9 @@ internal sealed class StatusPublisher(GroupContext context, LogGauge? logGauge)
     {
         if (isLeader)
         {
-            _leadership.OnBecameLeader();
+            Volatile.Write(ref _leadership, new CancellationTokenSource());
         }
-        else if (_leadership.Detach() is { } source)
+        else if (Interlocked.Exchange(ref _leadership, null) is { } source)
         {
             // Cancellation callbacks are user code, so they must not run on the loop.
             _tasks.Start(() => CancelAsync(source));

@@ -20,9 +20,6 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
     private TagList _commonTags; // the tags that all spans share, created on first use
     private long _reportedDropCount;
 
-    /// <summary>The type of the state machine. It is set when the group is joined.</summary>
-    public Type? StateMachineType { get; set; }
-
     /// <inheritdoc cref="TraceCorrelator.NextDeadline"/>
     public TimeSpan NextDeadline => _correlator.NextDeadline;
 
@@ -116,6 +113,6 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         tags.Add("mosaik.term", (long)batch.Term.Value);
         tags.Add("mosaik.index.first", (long)batch.Range.Start.Value);
         tags.Add("mosaik.index.last", (long)batch.Range.End.Value);
-        Tracing.RecordSpan($"apply {StateMachineType?.Name}", parent, batch.StartedAt, batch.FinishedAt, tags);
+        Tracing.RecordSpan($"apply {context.ApplyWatchdog.StateMachineType?.Name}", parent, batch.StartedAt, batch.FinishedAt, tags);
     }
 }

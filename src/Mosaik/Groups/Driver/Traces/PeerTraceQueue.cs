@@ -1,13 +1,15 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups.Protocol.Traces;
+using Mosaik.Networking;
 using Mosaik.Networking.Driver;
+using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Traces;
 
 /// <summary>Queues trace context records for one peer, and sends them over a link that is closed when idle.</summary>
-internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<PeerId, CancellationToken, ValueTask<Link>> openAsync)
+internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, LocalNode node)
 {
     public const int MaxQueuedRecords = 4096;
 
@@ -72,7 +74,8 @@ internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<Pe
     private async Task SendAsync(CancellationToken cancellationToken)
     {
         var link = await Deadline.RunAsync(
-            context.TimeProvider, OperationTimeout, "Connecting", peer, token => openAsync(peer, token), cancellationToken).ConfigureAwait(false);
+            context.TimeProvider, OperationTimeout, "Connecting", peer,
+            token => node.OpenLinkAsync(WireProtocol.Traces, peer, node.Termination, token), cancellationToken).ConfigureAwait(false);
         await using var linkScope = link.ConfigureAwait(false);
         do
         {

@@ -1,7 +1,6 @@
 using Mosaik.Groups.Protocol.Traces;
 using Mosaik.Networking;
 using Mosaik.Networking.Driver;
-using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Traces;
@@ -67,7 +66,7 @@ internal sealed class TraceRecordSender(LocalNode node, GroupsContext context) :
                 return true;
             if (!_queues.TryGetValue(peer, out var queue))
             {
-                queue = new PeerTraceQueue(peer, context, OpenAsync);
+                queue = new PeerTraceQueue(peer, context, node);
                 _queues.Add(peer, queue);
                 _tasks.Start(() => RunAsync(queue));
             }
@@ -75,9 +74,6 @@ internal sealed class TraceRecordSender(LocalNode node, GroupsContext context) :
             return queue.TryAdd(record);
         }
     }
-
-    private ValueTask<Link> OpenAsync(PeerId peer, CancellationToken cancellationToken) =>
-        node.OpenLinkAsync(WireProtocol.Traces, peer, node.Termination, cancellationToken);
 
     private async Task RunAsync(PeerTraceQueue queue)
     {

@@ -27,7 +27,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// least as recent as the data on disk. A failed write leaves the files in an unknown state, so after a full disk the journal is replayed
 /// as at startup, and the missing entries are written again. Any other error stops the group.</para>
 /// </remarks>
-internal sealed class JournalDriver
+internal sealed class JournalDriver(GroupContext context, NodeDataDirectory dataDirectory, DiskJobTracker jobs, ILogStore log)
 {
     // A hung fsync is detected by counting polls instead of measuring time, so that a process pause is not mistaken for a disk stall.
     private const int MaxFlushPolls = 12;
@@ -36,14 +36,12 @@ internal sealed class JournalDriver
     private static readonly GroupSuspension HungDiskOutage = new(
         SuspensionKind.Rejoining, "a flush to its disk has been pending for a minute, and it rejoins when the flush completes");
 
-    private readonly GroupContext _context;
-    private readonly NodeDataDirectory _dataDirectory;
-    private readonly DiskJobTracker _jobs;
-    private readonly GroupId _groupId;
-    private readonly (Task Free, Action Release) _reservation; // Free completes once no earlier instance uses the directory
-    private readonly StorageMetrics _metrics;
-    private readonly RejoinTimer _retryTimer;
-    private readonly ILogStore _log;
+    private readonly GroupId _groupId = context.GroupId;
+
+    // Free completes once no earlier instance uses the directory.
+    private readonly (Task Free, Action Release) _reservation = dataDirectory.Reserve(context.GroupId);
+    private readonly StorageMetrics _metrics = new(context);
+    private readonly RejoinTimer _retryTimer = new(context);
     private readonly List<(JournalJob Job, DiskJob DiskJob)> _runningJobs = [];
     private GroupDirectory? _groupDirectory;
     private VoterRecorder? _voterRecorder;
@@ -53,20 +51,6 @@ internal sealed class JournalDriver
     private OpenedJournal? _openResult; // set by a disk thread; ReleaseAsync disposes it if the event loop never takes it
     private GroupFileRecorder? _groupFileRecorder;
 
-    public JournalDriver(GroupContext context, NodeDataDirectory dataDirectory, DiskJobTracker jobs, ILogStore log)
-    {
-        _log = log;
-        _context = context;
-        _dataDirectory = dataDirectory;
-        _jobs = jobs;
-        _groupId = context.GroupId;
-        _reservation = dataDirectory.Reserve(context.GroupId);
-        _metrics = new StorageMetrics(context);
-        VoteBackoff = new SlowVoteBackoff(context.Options.Consensus.ElectionTimeout, context.Random);
-        _retryTimer = new RejoinTimer(context);
-        jobs.CompletionCallback = OnJobCompleted;
-    }
-
     public static GroupSuspension FullDiskOutage { get; } = new(SuspensionKind.Rejoining, "its disk is full, and it rejoins when space has been freed");
 
     /// <inheritdoc cref="StorageMetrics.Totals"/>
@@ -75,7 +59,7 @@ internal sealed class JournalDriver
     /// <summary>The combined size of the newest snapshot and the log that follows it.</summary>
     public long StoredBytes => _journal?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
 
-    public SlowVoteBackoff VoteBackoff { get; }
+    public SlowVoteBackoff VoteBackoff { get; } = new(context.Options.Consensus.ElectionTimeout, context.Random);
 
     public bool IsSavingSnapshot => _journal?.Core.IsSavingSnapshot == true;
 
@@ -100,7 +84,7 @@ internal sealed class JournalDriver
         get
         {
             if (IsDiskFull)
-                return _jobs.IsIdle ? _retryTimer.Deadline : TimeSpan.MaxValue;
+                return jobs.IsIdle ? _retryTimer.Deadline : TimeSpan.MaxValue;
             var next = Journal.IsWriting ? _pendingFlush.PollAt : Journal.NextDeadline;
             return _groupFileRecorder?.NextDeadline is { } retryAt && retryAt < next ? retryAt : next;
         }
@@ -117,7 +101,7 @@ internal sealed class JournalDriver
 
     private bool IsDiskFull => ReferenceEquals(Outage, FullDiskOutage);
 
-    private string Path => _dataDirectory.GetGroupPath(_groupId);
+    private string Path => dataDirectory.GetGroupPath(_groupId);
 
     /// <summary>Opens the directory and replays the journal. In Majority mode, the member then reuses its stored incarnation.</summary>
     /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
@@ -128,35 +112,36 @@ internal sealed class JournalDriver
     /// <exception cref="StorageException">The directory cannot be used.</exception>
     public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? snapshotStore, GroupId? seedGroup, bool shouldConvert)
     {
-        await _jobs.WaitForAsync(_reservation.Free).ConfigureAwait(false);
+        jobs.CompletionCallback = OnJobCompleted;
+        await jobs.WaitForAsync(_reservation.Free).ConfigureAwait(false);
         try
         {
-            await _jobs.RunAsync(() => _openResult = Open(settings, seedGroup, shouldConvert), opensGroup: true).ConfigureAwait(false);
+            await jobs.RunAsync(() => _openResult = Open(settings, seedGroup, shouldConvert), opensGroup: true).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw _dataDirectory.ToStorageException(Path, error);
+            throw dataDirectory.ToStorageException(Path, error);
         }
 
         if (TakeOpenResult() is not { } opened)
             return null;
-        var limits = _dataDirectory.Limits with { MaxLogBytesDuringSnapshot = _context.NodeContext.Memory.MaxLogBytesDuringSnapshot };
-        _journal = (new JournalCore(opened, _log, snapshotStore, settings.IsDurable, limits), new JournalWriter(opened));
+        var limits = dataDirectory.Limits with { MaxLogBytesDuringSnapshot = context.NodeContext.Memory.MaxLogBytesDuringSnapshot };
+        _journal = (new JournalCore(opened, log, snapshotStore, settings.IsDurable, limits), new JournalWriter(opened));
         History = opened.History;
         _groupFileRecorder?.Initialize(opened.Log.Last, History);
         if (opened.Damage is { } damage)
-            StorageLog.Quarantined(_context.Logger, _groupId, Path, damage);
+            StorageLog.Quarantined(context.Logger, _groupId, Path, damage);
         else if (!opened.IsNew)
-            StorageLog.Restored(_context.Logger, _groupId, opened.Log.Last, opened.HardState.CommitIndex, opened.HardState.Term);
+            StorageLog.Restored(context.Logger, _groupId, opened.Log.Last, opened.HardState.CommitIndex, opened.HardState.Term);
         foreach (var name in opened.Files.CorruptedSnapshots)
-            StorageLog.SnapshotSkipped(_context.Logger, _groupId, name, Path);
+            StorageLog.SnapshotSkipped(context.Logger, _groupId, name, Path);
         settings.AllowBootstrap &= !opened.IsReplacement; // a member that has lost its journal must fetch the data instead of starting empty
 
         // Available mode delays fsyncs, so after a crash the node may not remember that it was the leader of a term. In that mode the node
         // therefore uses a new incarnation at every start.
         if (settings.IsDurable)
             settings.Incarnation = opened.Files.Incarnation;
-        _context.RestoreIncarnation(settings.Incarnation);
+        context.RestoreIncarnation(settings.Incarnation);
         return opened;
     }
 
@@ -165,7 +150,7 @@ internal sealed class JournalDriver
     /// <exception cref="StorageException">The disk has failed.</exception>
     public LogIndex? Advance()
     {
-        _jobs.ProcessCompleted();
+        jobs.ProcessCompleted();
         try
         {
             if (!IsDiskFull)
@@ -191,9 +176,9 @@ internal sealed class JournalDriver
         try
         {
             var wasWriting = Journal.IsWriting;
-            Journal.Plan(_context.Now);
+            Journal.Plan(context.Now);
             if (Journal.IsWriting && !wasWriting)
-                _pendingFlush = (Job: null, Since: _context.Now, PollAt: _context.Now + PollInterval, Polls: 0);
+                _pendingFlush = (Job: null, Since: context.Now, PollAt: context.Now + PollInterval, Polls: 0);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -201,9 +186,9 @@ internal sealed class JournalDriver
             return;
         }
 
-        _groupFileRecorder?.WriteIfChanged(_context.Layouts?.Record, History, _log.Last);
+        _groupFileRecorder?.WriteIfChanged(context.Layouts?.Record, History, log.Last);
         if (Journal.TakeSnapshotError() is { } failure)
-            StorageLog.SnapshotNotSaved(_context.Logger, failure, _groupId, Path);
+            StorageLog.SnapshotNotSaved(context.Logger, failure, _groupId, Path);
 
         // Jobs wait until the group file is written. Restarting with the history id from before a recovery would discard acknowledged writes.
         while (!IsWritingGroupFile && !HasUnsavedRecoveryId && Journal.Jobs.TryDequeue(out var job))
@@ -235,7 +220,7 @@ internal sealed class JournalDriver
     /// <inheritdoc cref="JournalCore.RequestCompaction"/>
     public void RequestCompaction() => _journal?.Core.RequestCompaction();
 
-    public StorageException ToStorageException(IOException error) => _dataDirectory.ToStorageException(Path, error);
+    public StorageException ToStorageException(IOException error) => dataDirectory.ToStorageException(Path, error);
 
     /// <summary>
     /// Creates the exception for a directory that was restored from an outdated copy. If the exception is passed to
@@ -247,14 +232,14 @@ internal sealed class JournalDriver
     /// <param name="cause">The error that stopped the member, or null if the application left the group.</param>
     public async Task CloseAsync(Exception? cause)
     {
-        var releaseTask = _context.Scheduler.Start(() => ReleaseAsync(cause));
+        var releaseTask = context.Scheduler.Start(() => ReleaseAsync(cause));
         try
         {
-            await _jobs.WaitForAsync(releaseTask, isClosing: true).ConfigureAwait(false);
+            await jobs.WaitForAsync(releaseTask, isClosing: true).ConfigureAwait(false);
         }
         catch (DiskTimeoutException)
         {
-            StorageLog.HungDiskAbandoned(_context.Logger, _groupId, Path, DiskJobTracker.ShutdownTimeout);
+            StorageLog.HungDiskAbandoned(context.Logger, _groupId, Path, DiskJobTracker.ShutdownTimeout);
         }
     }
 
@@ -263,18 +248,18 @@ internal sealed class JournalDriver
         try
         {
             await _reservation.Free.ConfigureAwait(false);
-            await _jobs.DrainAsync().ConfigureAwait(false);
+            await jobs.DrainAsync().ConfigureAwait(false);
             _journal?.Core.AbandonSnapshot();
             _journal?.Writer.Dispose();
             _openResult?.Files.Dispose();
-            if (_dataDirectory.Flusher.IsActive)
-                await _dataDirectory.Workers.RunAsync(_dataDirectory.Flusher.Stop).ConfigureAwait(false);
+            if (dataDirectory.Flusher.IsActive)
+                await dataDirectory.Workers.RunAsync(dataDirectory.Flusher.Stop).ConfigureAwait(false);
             if (_journal is not null && _groupDirectory is { } directory && cause is StorageException { Problem: StorageProblem.OldCopy })
-                await _dataDirectory.Workers.RunAsync(directory.MarkAsStaleCopy).ConfigureAwait(false);
+                await dataDirectory.Workers.RunAsync(directory.MarkAsStaleCopy).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            StorageLog.StaleCopyNotMarked(_context.Logger, error, _groupId, Path);
+            StorageLog.StaleCopyNotMarked(context.Logger, error, _groupId, Path);
         }
         finally
         {
@@ -284,22 +269,22 @@ internal sealed class JournalDriver
 
     private OpenedJournal? Open(RaftSettings settings, GroupId? seedGroup, bool shouldConvert)
     {
-        _dataDirectory.Flusher.Detach(_groupId); // makes the files independent of the redo log that the node's groups share
-        var disk = _dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
-        _dataDirectory.GroupsDirectory.FlushDirectory(); // a killed process may have created the directory without an fsync
-        if (_context.Layouts is { } layouts)
+        dataDirectory.Flusher.Detach(_groupId); // makes the files independent of the redo log that the node's groups share
+        var disk = dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
+        dataDirectory.GroupsDirectory.FlushDirectory(); // a killed process may have created the directory without an fsync
+        if (context.Layouts is { } layouts)
         {
             if (!layouts.CheckCompatibility(disk))
                 return null;
-            if (seedGroup is not null && !layouts.CheckCompatibility(_dataDirectory.GroupsDirectory.OpenDirectory($"{seedGroup}")))
+            if (seedGroup is not null && !layouts.CheckCompatibility(dataDirectory.GroupsDirectory.OpenDirectory($"{seedGroup}")))
                 return null;
         }
 
         if (shouldConvert && seedGroup is { } source)
         {
-            var journal = SeedConversion.Read(_dataDirectory.GroupsDirectory.OpenDirectory($"{source}"), source, _context.Random);
-            SeedConversion.Write(journal, disk, _groupId, _context.LocalId, _context.Random, _dataDirectory.Limits.Segments);
-            DefinitionsLog.BootstrappedFromConvertedData(_context.Logger, _groupId, journal.Log.Last, _dataDirectory.GetGroupPath(source));
+            var journal = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{source}"), source, context.Random);
+            SeedConversion.Write(journal, disk, _groupId, context.LocalId, context.Random, dataDirectory.Limits.Segments);
+            DefinitionsLog.BootstrappedFromConvertedData(context.Logger, _groupId, journal.Log.Last, dataDirectory.GetGroupPath(source));
         }
         else if (seedGroup is not null && GroupFile.Read(disk) is null)
         {
@@ -307,32 +292,27 @@ internal sealed class JournalDriver
         }
 
         settings.StoredVoters = VotersFile.Read(disk);
-        _voterRecorder = new VoterRecorder(_context, _jobs, disk, settings.StoredVoters);
+        _voterRecorder = new VoterRecorder(context, jobs, disk, settings.StoredVoters);
 
-        var layoutRecord = _context.Layouts?.GetInitialRecord(disk);
-        var metadata = _context.Metadata with { ConvertedFrom = seedGroup?.ToString(null, null), Layout = layoutRecord?.Text };
+        var layoutRecord = context.Layouts?.GetInitialRecord(disk);
+        var metadata = context.Metadata with { ConvertedFrom = seedGroup?.ToString(null, null), Layout = layoutRecord?.Text };
         var directory = new GroupDirectory(disk, _groupId, metadata, settings.InitialVoterCount) { MaxFeatureLevel = settings.MaxLevel };
         _groupDirectory = directory;
-        _groupFileRecorder = new GroupFileRecorder(_context, _jobs, directory, layoutRecord);
+        _groupFileRecorder = new GroupFileRecorder(context, jobs, directory, layoutRecord);
         if (DiscardedHistory is { } discard)
         {
             var emptyJournal = directory.ReplaceDiscardedJournal(
-                discard, new StoredLog(disk), _context.Random, _dataDirectory.Limits.Segments, out var suffix);
-            HistoriesLog.FilesArchived(_context.Logger, _groupId, Path, suffix);
+                discard, new StoredLog(disk), context.Random, dataDirectory.Limits.Segments, out var suffix);
+            HistoriesLog.FilesArchived(context.Logger, _groupId, Path, suffix);
             return emptyJournal;
         }
 
         // A sole voter has no peer to fetch its data from, so its corrupted journal is never replaced by an empty one.
         var isOnlyVoter = settings is { InitialVoterCount: 1, DesiredVoters: 1, IsVoter: true };
-        return directory.Open(new StoredLog(disk), mayQuarantine: !isOnlyVoter, _context.Random, _dataDirectory.Limits.Segments);
+        return directory.Open(new StoredLog(disk), mayQuarantine: !isOnlyVoter, context.Random, dataDirectory.Limits.Segments);
     }
 
-    private OpenedJournal? TakeOpenResult()
-    {
-        var opened = _openResult;
-        _openResult = null;
-        return opened;
-    }
+    private OpenedJournal? TakeOpenResult() => Interlocked.Exchange(ref _openResult, null);
 
     private void StartJob(JournalJob job)
     {
@@ -340,13 +320,13 @@ internal sealed class JournalDriver
         DiskJob diskJob;
         if (job is JournalJob.Batch batch)
         {
-            diskJob = _jobs.StartBatch(_dataDirectory.Flusher, _groupId, writer, batch);
+            diskJob = jobs.StartBatch(dataDirectory.Flusher, _groupId, writer, batch);
             _pendingFlush.Job = diskJob;
         }
         else
         {
             diskJob = new DiskJob(() => writer.Execute(job));
-            _jobs.Start(diskJob);
+            jobs.Start(diskJob);
         }
 
         _runningJobs.Add((job, diskJob));
@@ -370,7 +350,7 @@ internal sealed class JournalDriver
 
     private void OnError(Exception error)
     {
-        if (_dataDirectory.ToStorageException(Path, error) is { Problem: not StorageProblem.Full } failure)
+        if (dataDirectory.ToStorageException(Path, error) is { Problem: not StorageProblem.Full } failure)
             throw failure;
         Outage = FullDiskOutage;
         _retryTimer.ScheduleRetry();
@@ -379,7 +359,7 @@ internal sealed class JournalDriver
     /// <summary>Starts a job that reopens the journal when a retry is due. A later call finds the job finished, and ends the outage.</summary>
     private void RecoverFromFullDisk()
     {
-        if (!_jobs.IsIdle)
+        if (!jobs.IsIdle)
             return;
         if (_reopenJob is { } job)
         {
@@ -392,14 +372,14 @@ internal sealed class JournalDriver
             _journal = (Journal, new JournalWriter(opened));
             Outage = null;
         }
-        else if (_context.Now >= _retryTimer.Deadline)
+        else if (context.Now >= _retryTimer.Deadline)
         {
             var incarnation = CoreAndWriter.Writer.Incarnation;
             var durableIndex = Journal.DurableIndex;
             Journal.AbandonSnapshot();
             CoreAndWriter.Writer.Dispose();
             _reopenJob = new DiskJob(() => Reopen(incarnation, durableIndex));
-            _jobs.Start(_reopenJob);
+            jobs.Start(_reopenJob);
         }
     }
 
@@ -407,12 +387,12 @@ internal sealed class JournalDriver
     {
         // Replaying the journal is expensive, so first check that the disk has space for a segment. Delete any unfinished snapshot
         // beforehand, because it may have filled the disk.
-        var disk = _dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
+        var disk = dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
         disk.Delete(SnapshotWriter.TempFileName);
-        _dataDirectory.Flusher.Detach(_groupId);
-        JournalFiles.PreallocateSegment(disk, _dataDirectory.Limits.Segments.MinBytes);
+        dataDirectory.Flusher.Detach(_groupId);
+        JournalFiles.PreallocateSegment(disk, dataDirectory.Limits.Segments.MinBytes);
         var directory = _groupDirectory!; // Open has set it
-        _openResult = directory.Open(new StoredLog(disk), mayQuarantine: false, _context.Random, _dataDirectory.Limits.Segments);
+        _openResult = directory.Open(new StoredLog(disk), mayQuarantine: false, context.Random, dataDirectory.Limits.Segments);
         if (_openResult.Files.Incarnation != incarnation || _openResult.Log.Last.Index < durableIndex)
             throw new IOException("Files were removed from the directory while the group was running.");
     }
@@ -420,7 +400,7 @@ internal sealed class JournalDriver
     private void OnJobCompleted(DiskJob job)
     {
         if (job == _pendingFlush.Job && job.Error is null && _journal is not null)
-            _metrics.RecordFlush(_context.Now - _pendingFlush.Since, StoredBytes);
+            _metrics.RecordFlush(context.Now - _pendingFlush.Since, StoredBytes);
     }
 
     private void CheckForHungFlush()
@@ -428,13 +408,13 @@ internal sealed class JournalDriver
         if (!Journal.IsWriting)
             Outage = null;
         if (!Journal.IsWriting || _pendingFlush.Polls == 0)
-            _context.Statistics.IsFlushStalled = false;
-        if (!Journal.IsWriting || _context.Now < _pendingFlush.PollAt)
+            context.Statistics.IsFlushStalled = false;
+        if (!Journal.IsWriting || context.Now < _pendingFlush.PollAt)
             return;
-        _pendingFlush = _pendingFlush with { PollAt = _context.Now + PollInterval, Polls = _pendingFlush.Polls + 1 };
-        _context.Statistics.IsFlushStalled = true;
+        _pendingFlush = _pendingFlush with { PollAt = context.Now + PollInterval, Polls = _pendingFlush.Polls + 1 };
+        context.Statistics.IsFlushStalled = true;
         if (_pendingFlush.Polls == 1)
-            StorageLog.FlushSlow(_context.Logger, _groupId, Path, PollInterval);
+            StorageLog.FlushSlow(context.Logger, _groupId, Path, PollInterval);
         if (_pendingFlush.Polls == MaxFlushPolls)
             Outage = HungDiskOutage;
     }

@@ -13,7 +13,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>The data directory of a node: its lock, its identity, and its groups' directories (docs/protocol/storage.md). Thread-safe.</summary>
-internal sealed class NodeDataDirectory : IDisposable
+internal sealed class NodeDataDirectory(
+    IDisk groupsDirectory, IDisposable directoryLock, SecretKey key, JournalLimits limits, TaskScheduler scheduler) : IDisposable
 {
     public const string GroupsDirectoryName = "groups";
 
@@ -22,37 +23,25 @@ internal sealed class NodeDataDirectory : IDisposable
     private const string NodeFileName = RedoFence.NodeFileName;
 
     private readonly Lock _lock = new();
-    private readonly IDisposable _directoryLock;
-    private readonly TaskScheduler _scheduler;
 
     // The latest reservation of each group's directory. The value completes when that reservation is released.
     private readonly Dictionary<GroupId, Completion> _reservations = [];
     private bool _isDisposed;
 
-    private NodeDataDirectory(IDisk groupsDirectory, IDisposable directoryLock, SecretKey key, DiskOverrides overrides, TaskScheduler scheduler)
-    {
-        GroupsDirectory = groupsDirectory;
-        _directoryLock = directoryLock;
-        Key = key;
-        Limits = overrides.Limits;
-        _scheduler = scheduler;
-        GroupFiles = new GroupFileIndex(groupsDirectory);
-    }
-
     /// <summary>The node's identity key.</summary>
-    public SecretKey Key { get; }
+    public SecretKey Key { get; } = key;
 
     public required IDisk Root { get; init; }
 
-    public IDisk GroupsDirectory { get; }
+    public IDisk GroupsDirectory { get; } = groupsDirectory;
 
-    public GroupFileIndex GroupFiles { get; }
+    public GroupFileIndex GroupFiles { get; } = new(groupsDirectory);
 
     public required DiskWorkers Workers { get; init; }
 
     public required SharedFlusher Flusher { get; init; }
 
-    public JournalLimits Limits { get; }
+    public JournalLimits Limits { get; } = limits;
 
     /// <summary>
     /// Locks the data directory, and reads or creates the node's identity. Returns null if the node has no data directory. If
@@ -82,7 +71,7 @@ internal sealed class NodeDataDirectory : IDisposable
             var workers = new DiskWorkers(scheduler, overrides.Latency);
             var logger = new GuardedLogger(loggers?.CreateLogger("Mosaik.Groups") ?? NullLogger.Instance);
             var flusher = new SharedFlusher(disk, overrides.Limits, workers.Start, time ?? TimeProvider.System, random, logger);
-            var directory = new NodeDataDirectory(groupsDirectory, directoryLock, key, overrides, scheduler)
+            var directory = new NodeDataDirectory(groupsDirectory, directoryLock, key, overrides.Limits, scheduler)
             {
                 Root = disk, Workers = workers, Flusher = flusher,
             };
@@ -106,7 +95,7 @@ internal sealed class NodeDataDirectory : IDisposable
     /// <returns>A task that completes when the directory is free, and the action that releases the reservation.</returns>
     public (Task Free, Action Release) Reserve(GroupId group)
     {
-        var reservation = new Completion(_scheduler);
+        var reservation = new Completion(scheduler);
         lock (_lock)
         {
             var availableTask = _reservations.TryGetValue(group, out var previous) ? previous.WaitAsync().AsTask() : Task.CompletedTask;
@@ -192,6 +181,6 @@ internal sealed class NodeDataDirectory : IDisposable
         if (!_isDisposed || _reservations.Count > 0)
             return;
         Workers.Close();
-        _directoryLock.Dispose();
+        directoryLock.Dispose();
     }
 }

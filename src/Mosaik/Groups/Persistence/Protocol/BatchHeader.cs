@@ -97,11 +97,7 @@ internal readonly record struct BatchHeader(
     private static bool StartsWithHeader(ReadOnlySpan<byte> bytes, ulong salt) =>
         bytes.Length >= Length && bytes.StartsWith(Magic) && BinaryPrimitives.ReadUInt64LittleEndian(bytes[SaltOffset..]) == salt;
 
-    private static GroupMember? ReadVote(ReadOnlySpan<byte> bytes) => bytes.ContainsAnyExcept((byte)0)
-        ? new GroupMember(
-            Primitives.PeerId.FromRawUnchecked(bytes[..Primitives.PeerId.Length]),
-            Incarnation.FromRaw(bytes[Primitives.PeerId.Length..]))
-        : null;
+    private static GroupMember? ReadVote(ReadOnlySpan<byte> bytes) => bytes.ContainsAnyExcept((byte)0) ? GroupMember.FromRaw(bytes) : null;
 
     private static XxHash3 StartChecksum(ReadOnlySpan<byte> headerBytes)
     {

@@ -7,10 +7,6 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <summary>Checks whether a group's directory contains data. The check changes no files, and stops at the first log entry.</summary>
 internal sealed class DirectoryProbe : IJournalReplayTarget
 {
-    private DirectoryProbe()
-    {
-    }
-
     /// <summary>Whether the journal records a nonzero Raft term.</summary>
     public bool HasTerm { get; private set; }
 

@@ -67,17 +67,9 @@ internal sealed partial class JournalBatch
 
     private static bool TryReadLineage(ref PostcardReader reader, IJournalReplayTarget target)
     {
-        UniqueId? lineage = null;
-        if (!reader.TryReadOption(out var hasLineage))
-            return false;
-        if (hasLineage)
-        {
-            if (!reader.TryReadRaw(UniqueId.Length, out var bytes))
-                return false;
-            lineage = UniqueId.FromRaw(bytes);
-        }
-
-        if (!reader.TryReadBool(out var hasHadLegacyPeer))
+        var lineage = reader.ReadBool() ? reader.ReadId() : default(UniqueId?);
+        var hasHadLegacyPeer = reader.ReadBool();
+        if (!reader.IsValid())
             return false;
         target.SetLineage(lineage, hasHadLegacyPeer);
         return true;
@@ -85,16 +77,9 @@ internal sealed partial class JournalBatch
 
     private static bool TryReadKnownPeers(ref PostcardReader reader, IJournalReplayTarget target)
     {
-        if (!reader.TryReadCount(PeerId.Length, out var count))
+        var peers = reader.ReadList(int.MaxValue, static (ref r) => r.ReadPeerUnchecked(), PeerId.Length);
+        if (!reader.IsValid())
             return false;
-        var peers = new PeerId[count];
-        for (var i = 0; i < count; i++)
-        {
-            if (!reader.TryReadRaw(PeerId.Length, out var bytes))
-                return false;
-            peers[i] = PeerId.FromRawUnchecked(bytes);
-        }
-
         target.SetKnownPeers(peers);
         return true;
     }

@@ -1,3 +1,6 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
@@ -12,5 +15,25 @@ internal static class JournalBlock
     /// <summary>The storage format version. This release reads and writes only this version.</summary>
     public const uint FormatVersion = 1;
 
+    public const int ChecksumOffset = Size - sizeof(ulong);
+
     public static long RoundUp(long bytes) => (bytes + Size - 1) / Size * Size;
+
+    /// <summary>Adds the magic number, the format version and the checksum to a file's header block, whose other fields are already written.</summary>
+    public static void CompleteHeader(Span<byte> block, ReadOnlySpan<byte> magic)
+    {
+        magic.CopyTo(block);
+        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], FormatVersion);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[ChecksumOffset..], XxHash3.HashToUInt64(block[..ChecksumOffset]));
+    }
+
+    /// <exception cref="JournalFormatException">The header was written by a newer release.</exception>
+    public static bool IsValidHeader(ReadOnlySpan<byte> block, ReadOnlySpan<byte> magic)
+    {
+        if (block.Length < Size || !block.StartsWith(magic)
+            || BinaryPrimitives.ReadUInt64LittleEndian(block[ChecksumOffset..]) != XxHash3.HashToUInt64(block[..ChecksumOffset]))
+            return false;
+        var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
+        return format == FormatVersion ? true : throw new JournalFormatException(format);
+    }
 }

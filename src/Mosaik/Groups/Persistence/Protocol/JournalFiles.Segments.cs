@@ -1,4 +1,3 @@
-using System.Buffers;
 using Mosaik.FileSystem;
 
 namespace Mosaik.Groups.Persistence.Protocol;
@@ -15,6 +14,7 @@ internal sealed partial class JournalFiles
     // fsync must visit all blocks of that unit.
     private const int ZeroChunkBytes = 32 << 10;
     private const int AveragingWindow = 8;
+    private static readonly byte[] Zeros = new byte[ZeroChunkBytes];
 
     // An exponential moving average.
     private long _averageBatchBytes;
@@ -41,19 +41,8 @@ internal sealed partial class JournalFiles
     private static void FillWithZeros(IDisk disk, long length)
     {
         using var file = disk.CreateFile(PreallocatedName);
-        var chunk = ArrayPool<byte>.Shared.Rent((int)Math.Min(length, ZeroChunkBytes));
-        try
-        {
-            var zeros = chunk.AsSpan(0, (int)Math.Min(length, ZeroChunkBytes));
-            zeros.Clear();
-            for (long offset = 0; offset < length; offset += zeros.Length)
-                file.Write(offset, zeros[..(int)Math.Min(zeros.Length, length - offset)]);
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(chunk);
-        }
-
+        for (long offset = 0; offset < length; offset += ZeroChunkBytes)
+            file.Write(offset, Zeros.AsSpan(0, (int)Math.Min(ZeroChunkBytes, length - offset)));
         file.Flush();
     }
 
@@ -72,7 +61,7 @@ internal sealed partial class JournalFiles
         _file?.Dispose();
         _file = null;
         var segment = new SegmentHeader(
-            _group, Incarnation, _segment.Number + 1, _nextBatchNumber, CreateSalt(), checked((int)GetFileLength(PreallocatedName)));
+            _group, Incarnation, _segment.Number + 1, _nextBatchNumber, _random.NextUInt64(), checked((int)GetFileLength(PreallocatedName)));
         var block = new byte[JournalBlock.Size];
         segment.Write(block);
         using (var file = _disk.OpenFile(PreallocatedName))
@@ -116,12 +105,5 @@ internal sealed partial class JournalFiles
     {
         using var file = _disk.OpenFile(name);
         return file.Length;
-    }
-
-    private ulong CreateSalt()
-    {
-        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
-        _random.Fill(bytes);
-        return BitConverter.ToUInt64(bytes);
     }
 }

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using Mosaik.FileSystem;
 using Mosaik.Primitives;
@@ -17,30 +16,25 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal readonly record struct SegmentHeader(
     GroupId Group, Incarnation Incarnation, ulong Number, ulong FirstBatch, ulong Salt, int Length)
 {
-    private const int ChecksumOffset = JournalBlock.Size - sizeof(ulong);
-
     private static ReadOnlySpan<byte> Magic => "MOSKLOG1"u8;
 
     public void Write(Span<byte> block)
     {
-        block = block[..JournalBlock.Size];
-        block.Clear();
-        Magic.CopyTo(block);
-        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], JournalBlock.FormatVersion);
+        block[..JournalBlock.Size].Clear();
         Group.CopyTo(block[16..]);
         Incarnation.CopyTo(block[48..]);
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], Number);
         BinaryPrimitives.WriteUInt64LittleEndian(block[72..], FirstBatch);
         BinaryPrimitives.WriteUInt64LittleEndian(block[80..], Salt);
         BinaryPrimitives.WriteInt32LittleEndian(block[88..], Length);
-        BinaryPrimitives.WriteUInt64LittleEndian(block[ChecksumOffset..], XxHash3.HashToUInt64(block[..ChecksumOffset]));
+        JournalBlock.CompleteHeader(block, Magic);
     }
 
     /// <summary>Reads the checksum of a segment's header without verifying it.</summary>
     public static ulong ReadChecksum(IDiskFile segment)
     {
         Span<byte> bytes = stackalloc byte[sizeof(ulong)];
-        segment.Read(ChecksumOffset, bytes);
+        segment.Read(JournalBlock.ChecksumOffset, bytes);
         return BinaryPrimitives.ReadUInt64LittleEndian(bytes);
     }
 
@@ -49,12 +43,8 @@ internal readonly record struct SegmentHeader(
     public static bool TryRead(ReadOnlySpan<byte> block, out SegmentHeader header)
     {
         header = default;
-        if (block.Length < JournalBlock.Size || !block.StartsWith(Magic)
-            || BinaryPrimitives.ReadUInt64LittleEndian(block[ChecksumOffset..]) != XxHash3.HashToUInt64(block[..ChecksumOffset]))
+        if (!JournalBlock.IsValidHeader(block, Magic))
             return false;
-        var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
-        if (format != JournalBlock.FormatVersion)
-            throw new JournalFormatException(format);
         header = new SegmentHeader(
             GroupId.FromRaw(block.Slice(16, UniqueId.Length)),
             Incarnation.FromRaw(block.Slice(48, Incarnation.Length)),

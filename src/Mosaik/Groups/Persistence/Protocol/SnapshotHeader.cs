@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using Mosaik.Primitives;
 
@@ -18,23 +17,18 @@ namespace Mosaik.Groups.Persistence.Protocol;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex ConfigIndex, bool ContainsLogEntries)
 {
-    private const int ChecksumOffset = JournalBlock.Size - sizeof(ulong);
-
     private static ReadOnlySpan<byte> Magic => "MOSKSTA1"u8;
 
     public void Write(Span<byte> block)
     {
-        block = block[..JournalBlock.Size];
-        block.Clear();
-        Magic.CopyTo(block);
-        BinaryPrimitives.WriteUInt32LittleEndian(block[8..], JournalBlock.FormatVersion);
+        block[..JournalBlock.Size].Clear();
         Group.CopyTo(block[16..]);
         BinaryPrimitives.WriteUInt64LittleEndian(block[48..], Cursor.Term.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(block[56..], Cursor.Index.Value);
         BinaryPrimitives.WriteUInt64LittleEndian(block[64..], FirstBatch);
         BinaryPrimitives.WriteUInt64LittleEndian(block[72..], ConfigIndex.Value);
         block[80] = ContainsLogEntries ? (byte)1 : (byte)0;
-        BinaryPrimitives.WriteUInt64LittleEndian(block[ChecksumOffset..], XxHash3.HashToUInt64(block[..ChecksumOffset]));
+        JournalBlock.CompleteHeader(block, Magic);
     }
 
     /// <summary>Returns false if the block is corrupted or is not a snapshot header.</summary>
@@ -42,12 +36,8 @@ internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, 
     public static bool TryRead(ReadOnlySpan<byte> block, out SnapshotHeader header)
     {
         header = default;
-        if (!block.StartsWith(Magic)
-            || BinaryPrimitives.ReadUInt64LittleEndian(block[ChecksumOffset..]) != XxHash3.HashToUInt64(block[..ChecksumOffset]))
+        if (!JournalBlock.IsValidHeader(block, Magic))
             return false;
-        var format = BinaryPrimitives.ReadUInt32LittleEndian(block[8..]);
-        if (format != JournalBlock.FormatVersion)
-            throw new JournalFormatException(format);
         header = new SnapshotHeader(
             GroupId.FromRaw(block.Slice(16, UniqueId.Length)),
             new LogCursor(

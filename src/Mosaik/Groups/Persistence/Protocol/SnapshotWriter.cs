@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// Writes a snapshot, chunk by chunk, to a temporary file that replay ignores. The snapshot takes effect only when
 /// <see cref="JournalFiles.WriteCheckpoint"/> publishes it.
 /// </summary>
-internal sealed class SnapshotWriter : IDisposable
+internal sealed class SnapshotWriter(IDisk disk) : IDisposable
 {
     /// <summary>The size of each chunk's prefix, which consists of its length and its checksum.</summary>
     public const int ChunkPrefixBytes = sizeof(uint) + sizeof(ulong);
@@ -22,22 +22,14 @@ internal sealed class SnapshotWriter : IDisposable
     // Large snapshots are fsynced incrementally, because a single large fsync would keep the disk busy and delay the log's fsyncs.
     private const int MaxUnflushedBytes = 8 << 20;
 
-    private readonly IDiskFile _file;
+    private readonly IDiskFile _file = disk.CreateFile(TempFileName);
     private readonly byte[] _buffer = new byte[BufferLength];
     private long _position = JournalBlock.Size;
     private long _flushedPosition;
     private int _bufferedBytes;
     private ulong _chunkCount;
 
-    public SnapshotWriter(IDisk disk)
-    {
-        Disk = disk;
-        _file = disk.CreateFile(TempFileName);
-    }
-
     public static string TempFileName => "state.tmp";
-
-    public IDisk Disk { get; }
 
     /// <summary>The size of the file so far, including buffered bytes.</summary>
     public long Length => _position + _bufferedBytes;

@@ -28,7 +28,6 @@ internal static class VotersFile
         if (line.Split(' ', 3) is not [{ Length: 2 * GroupMember.Length } hex, ("disk" or "memory") and var storage, var name]
             || Convert.FromHexString(hex, id, out _, out _) != OperationStatus.Done)
             return null;
-        var member = new GroupMember(PeerId.FromRawUnchecked(id[..PeerId.Length]), Incarnation.FromRaw(id[PeerId.Length..]));
-        return new VoterRecord(member, RecentNames.IsValidName(name) ? name : null, storage is "disk");
+        return new VoterRecord(GroupMember.FromRaw(id), RecentNames.IsValidName(name) ? name : null, storage is "disk");
     }
 }

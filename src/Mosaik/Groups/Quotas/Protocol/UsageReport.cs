@@ -30,23 +30,14 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long UntrackedHeapB
     public static UsageReport? Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
-        Span<long> header = stackalloc long[6];
-        foreach (ref var number in header)
-        {
-            if (!TryRead(ref reader, out number))
-                return null;
-        }
-
+        var memory = new Usage(ReadSize(ref reader), ReadSize(ref reader));
+        var disk = new Usage(ReadSize(ref reader), ReadSize(ref reader));
+        var untrackedHeapBytes = ReadSize(ref reader);
+        var groupCount = Math.Min(ReadSize(ref reader), MaxGroups);
         List<GroupSize> groups = [];
-        var groupCount = Math.Min(header[5], MaxGroups);
-        while (groups.Count < groupCount)
-        {
-            if (!reader.TryReadUInt64(out var key) || !TryRead(ref reader, out var memory) || !TryRead(ref reader, out var snapshotBytes))
-                return null;
-            groups.Add(new(key, memory, snapshotBytes));
-        }
-
-        return new(Memory: new(header[0], header[1]), Disk: new(header[2], header[3]), UntrackedHeapBytes: header[4], groups);
+        while (groups.Count < groupCount && reader.IsValid())
+            groups.Add(new(reader.ReadUInt64(), ReadSize(ref reader), ReadSize(ref reader)));
+        return reader.IsValid() ? new UsageReport(memory, disk, untrackedHeapBytes, groups) : null;
     }
 
     public byte[] Encode()
@@ -107,12 +98,7 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long UntrackedHeapB
         return Math.Abs(group.Memory - otherSize.Memory) > threshold;
     }
 
-    private static bool TryRead(ref PostcardReader reader, out long bytes)
-    {
-        var isRead = reader.TryReadUInt64(out var number);
-        bytes = (long)Math.Min(number, Usage.Unlimited);
-        return isRead;
-    }
+    private static long ReadSize(ref PostcardReader reader) => (long)Math.Min(reader.ReadUInt64(), Usage.Unlimited);
 }
 
 /// <summary>The size of one group's state on a node.</summary>
