@@ -113,7 +113,6 @@ internal sealed class LogSegment(LogSegment? previous)
             _terms.AsSpan(0, _count).Fill(_term);
         }
 
-        if (_terms is not null)
-            _terms[_count] = term;
+        _terms?[_count] = term;
     }
 }

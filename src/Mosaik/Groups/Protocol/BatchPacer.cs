@@ -20,12 +20,8 @@ internal sealed class BatchPacer
     public TimeSpan NextBatchAt => _sentAt + MaxDelay;
 
     /// <summary>Records that the leader has appended a batch.</summary>
-    /// <param name="end">The last index of the batch.</param>
-    /// <param name="now">The current time.</param>
     public void OnBatchAppended(LogIndex end, TimeSpan now) => (_lastBatchEnd, _sentAt) = (end, now);
 
     /// <summary>Whether the next batch may start.</summary>
-    /// <param name="commitIndex">The commit index.</param>
-    /// <param name="now">The current time.</param>
     public bool CanStartBatch(LogIndex commitIndex, TimeSpan now) => commitIndex >= _lastBatchEnd || now >= NextBatchAt;
 }

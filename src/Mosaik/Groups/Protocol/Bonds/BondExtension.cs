@@ -4,6 +4,7 @@ using System.Text.Unicode;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Layouts;
 using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -108,16 +109,16 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         writer.WriteUInt64(Capabilities);
         var tlvs = new PostcardWriter(stackalloc byte[InitialTlvBytes]);
         if (Role is { } role)
-            WriteField(ref tlvs, RoleTlv, [(byte)role]);
+            tlvs.WriteTlv(RoleTlv, [(byte)role]);
 
         Write(ref tlvs, IncarnationTlv, Incarnation);
         Write(ref tlvs, StartIdTlv, StartId);
         Write(ref tlvs, Profile);
         if (Layouts is not null)
-            WriteField(ref tlvs, LayoutsTlv, Layouts.Encode());
+            tlvs.WriteTlv(LayoutsTlv, Layouts.Encode());
 
         if (History is not null)
-            WriteField(ref tlvs, HistoryTlv, History.Encode());
+            tlvs.WriteTlv(HistoryTlv, History.Encode());
 
         writer.WriteBytes(tlvs.Written);
         tlvs.Dispose();
@@ -137,13 +138,8 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
             || !reader.TryReadUInt64(out var capabilities)
             || !reader.TryReadBytes(out var tlvs))
             return false;
-        return TryReadTlvs(tlvs, capabilities, out extension);
-    }
-
-    private static void WriteField(ref PostcardWriter tlvs, uint type, scoped ReadOnlySpan<byte> value)
-    {
-        tlvs.WriteUInt32(type);
-        tlvs.WriteBytes(value);
+        extension = ReadTlvs(tlvs, capabilities);
+        return extension is not null;
     }
 
     private static void Write(ref PostcardWriter tlvs, uint type, Incarnation? value)
@@ -165,67 +161,50 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         }
 
         if (profile.Levels is var (max, active))
-            WriteField(ref tlvs, FeatureLevelsTlv, [(byte)max, (byte)active]);
+            tlvs.WriteTlv(FeatureLevelsTlv, [(byte)max, (byte)active]);
 
         if (profile.Zone is { } zone)
-            WriteField(ref tlvs, ZoneTlv, Encoding.UTF8.GetBytes(zone));
+            tlvs.WriteTlv(ZoneTlv, Encoding.UTF8.GetBytes(zone));
 
         if (profile.Name is { } name)
-            WriteField(ref tlvs, NameTlv, Encoding.UTF8.GetBytes(name));
+            tlvs.WriteTlv(NameTlv, Encoding.UTF8.GetBytes(name));
     }
 
-    private static bool TryReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities, out BondExtension? extension)
+    private static BondExtension? ReadTlvs(ReadOnlySpan<byte> bytes, ulong capabilities)
     {
-        extension = null;
-        GroupRole? role = null;
-        Incarnation? incarnation = null, startId = null;
-        MemberProfile profile = default;
-        LayoutClaim? layouts = null;
-        HistoryClaim? history = null;
+        var extension = new BondExtension(capabilities, Role: null, Incarnation: null);
         var seenTypes = new HashSet<ulong>();
         var reader = new PostcardReader(bytes);
-        while (!reader.IsAtEnd)
+        while (extension is not null && !reader.IsAtEnd)
         {
             if (!reader.TryReadUInt64(out var type) || !reader.TryReadBytes(out var value) || !seenTypes.Add(type))
-                return false;
-            switch (type)
-            {
-                case RoleTlv when value.Length == 1 && value[0] <= (byte)GroupRole.Voter:
-                    role = (GroupRole)value[0];
-                    break;
-                case IncarnationTlv when value.Length == Groups.Incarnation.Length:
-                    incarnation = Groups.Incarnation.FromRaw(value);
-                    break;
-                case StartIdTlv when value.Length == Groups.Incarnation.Length:
-                    startId = Groups.Incarnation.FromRaw(value);
-                    break;
-                case DesiredVotersTlv when value.Length == sizeof(int)
-                    && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters:
-                    profile = profile with { DesiredVoters = voters };
-                    break;
-                case NameTlv when Encoding.UTF8.GetString(value) is var name && RecentNames.IsValidName(name):
-                    profile = profile with { Name = name };
-                    break;
-                case FeatureLevelsTlv when value is [var max, > 0 and var active, ..] && active <= max:
-                    profile = profile with { Levels = (max, active) };
-                    break;
-                case ZoneTlv when value.Length <= MaxZoneBytes && Utf8.IsValid(value):
-                    profile = profile with { Zone = Encoding.UTF8.GetString(value) };
-                    break;
-                case LayoutsTlv:
-                    layouts = LayoutClaim.Decode(value);
-                    break;
-                case HistoryTlv when HistoryClaim.Decode(value) is { } claim:
-                    history = claim;
-                    break;
-                case RoleTlv or IncarnationTlv or DesiredVotersTlv or ZoneTlv or HistoryTlv or FeatureLevelsTlv:
-                    return false; // the value failed its check above; an invalid name or start id is only ignored
-            }
+                return null;
+            extension = extension.WithField(type, value);
         }
 
-        extension = new BondExtension(capabilities, role, incarnation) { StartId = startId, Profile = profile, Layouts = layouts, History = history };
-        return true;
+        return extension;
     }
+
+    private BondExtension? WithField(ulong type, ReadOnlySpan<byte> value) => type switch
+    {
+        RoleTlv when value.Length == 1 && value[0] <= (byte)GroupRole.Voter => this with { Role = (GroupRole)value[0] },
+        IncarnationTlv when value.Length == Groups.Incarnation.Length => this with { Incarnation = Groups.Incarnation.FromRaw(value) },
+        StartIdTlv when value.Length == Groups.Incarnation.Length => this with { StartId = Groups.Incarnation.FromRaw(value) },
+        DesiredVotersTlv when value.Length == sizeof(int) && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters =>
+            this with { Profile = Profile with { DesiredVoters = voters } },
+        NameTlv when Encoding.UTF8.GetString(value) is var name && RecentNames.IsValidName(name) =>
+            this with { Profile = Profile with { Name = name } },
+        FeatureLevelsTlv when value is [var max, > 0 and var active, ..] && active <= max =>
+            this with { Profile = Profile with { Levels = (max, active) } },
+        ZoneTlv when value.Length <= MaxZoneBytes && Utf8.IsValid(value) =>
+            this with { Profile = Profile with { Zone = Encoding.UTF8.GetString(value) } },
+        LayoutsTlv => this with { Layouts = LayoutClaim.Decode(value) },
+        HistoryTlv when HistoryClaim.Decode(value) is { } claim => this with { History = claim },
+
+        // The value failed its check above. An invalid name or start id is only ignored.
+        RoleTlv or IncarnationTlv or DesiredVotersTlv or ZoneTlv or HistoryTlv or FeatureLevelsTlv => null,
+        _ => this,
+    };
 
     private BondTraits MapCapability(ulong capability, BondTraits trait) => (Capabilities & capability) != 0 ? trait : BondTraits.None;
 }

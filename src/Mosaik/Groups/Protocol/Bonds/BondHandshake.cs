@@ -56,10 +56,8 @@ internal static class BondHandshake
     {
         response = default;
         var reader = new PostcardReader(payload.Span);
-        if (!reader.TryReadRaw(UniqueId.Length, out var bytes))
-            return false;
-        var proof = UniqueId.FromRaw(bytes);
-        if (!reader.TryReadCount(MinimumEntrySize, out var count))
+        var proof = reader.ReadId();
+        if (!reader.IsValid() || !reader.TryReadCount(MinimumEntrySize, out var count))
             return false;
         var entries = new List<ParsedPeerEntry>(Math.Min(count, 64));
         for (var i = 0; i < count; i++)

@@ -142,10 +142,7 @@ internal static class DefinitionCodec
         writer.WriteCount(group.Safety?.VoterCount ?? 0);
         writer.WriteCount((group.Safety as Safety.MajorityProfile)?.Members ?? 0);
         if (group.SeedPosition is { } seed)
-        {
-            writer.WriteUInt64(seed.Term.Value);
-            writer.WriteUInt64(seed.Index.Value);
-        }
+            seed.Write(ref writer);
 
         writer.WriteString(hasDescription ? group.Description : "");
     }

@@ -98,7 +98,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         var history = new GroupHistory(reader.ReadId(), reader.ReadId(), (long)reader.ReadUInt64(MaxTime), (long)reader.ReadUInt64(MaxTime))
         {
             FirstWriteAt = (long)reader.ReadUInt64(MaxTime),
-            RecoveryTerm = new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)),
+            RecoveryTerm = reader.ReadTerm(),
             SupersededIds = [.. reader.ReadList(MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length)],
             FencedBy = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             IsUnconfirmedRestore = reader.ReadBool(),

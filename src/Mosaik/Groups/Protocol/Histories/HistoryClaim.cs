@@ -48,7 +48,7 @@ internal sealed record HistoryClaim(
             ProvisionalId: reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             HasWrites: reader.ReadBool(),
             IsEmptyWithQuorum: reader.ReadBool(),
-            LastTerm: new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)),
+            LastTerm: reader.ReadTerm(),
             reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length))
         {
             ServingSince = (long)reader.ReadUInt64(long.MaxValue),
@@ -72,12 +72,5 @@ internal sealed record HistoryClaim(
         return writer.ToArrayAndDispose();
     }
 
-    public SharedFrame ToFrame()
-    {
-        var bytes = Encode();
-        var frame = SharedFrame.Rent(RaftWire.Overhead + bytes.Length);
-        var writer = RaftFrames.BeginMessage(frame, RaftMessageKind.History);
-        writer.WriteRaw(bytes);
-        return RaftFrames.EndMessage(frame, ref writer);
-    }
+    public SharedFrame ToFrame() => RaftFrames.Encode(RaftMessageKind.History, Encode());
 }

@@ -20,11 +20,7 @@ internal sealed class BondTable
 
     public List<BondView>.Enumerator GetEnumerator() => _bonds.GetEnumerator();
 
-    public BondView? Find(PeerId peer)
-    {
-        var index = BinarySearch(peer);
-        return index >= 0 ? _bonds[index] : null;
-    }
+    public BondView? Find(PeerId peer) => BinarySearch(peer) is >= 0 and var index ? _bonds[index] : null;
 
     public bool Contains(PeerId peer) => BinarySearch(peer) >= 0;
 
@@ -38,6 +34,24 @@ internal sealed class BondTable
     /// learner.
     /// </summary>
     public bool HasVoter(GroupMember member) => Find(member) is { IsVoterOrStandby: true };
+
+    public bool Any(Predicate<BondView> isMatch) => _bonds.Exists(isMatch);
+
+    /// <summary>Passes <paramref name="state"/> to the predicate, so that frequent callers allocate no closure.</summary>
+    public bool Any<TState>(TState state, Func<TState, BondView, bool> isMatch)
+    {
+        foreach (var bond in _bonds)
+        {
+            if (isMatch(state, bond))
+                return true;
+        }
+
+        return false;
+    }
+
+    public int CountWhere(Func<BondView, bool> isMatch) => _bonds.Count(isMatch);
+
+    public IEnumerable<BondView> Where(Func<BondView, bool> isMatch) => _bonds.Where(isMatch);
 
     public void Add(BondView bond)
     {

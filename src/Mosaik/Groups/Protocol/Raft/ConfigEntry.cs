@@ -30,9 +30,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     // them. Those releases skip unknown kinds when replaying their log, and would then use an outdated voter set.
     private const byte AddOperation = 0, RemoveOperation = 1, TargetSizeOperation = 2, FeatureLevelOperation = 3, SealedOperation = 4;
 
-    private static readonly ReadOnlyMemory<byte> NoOpEntry = new byte[] { (byte)EntryKind.NoOp };
-
-    public static ReadOnlyMemory<byte> NoOp => NoOpEntry;
+    public static ReadOnlyMemory<byte> NoOp { get; } = new byte[] { (byte)EntryKind.NoOp };
 
     /// <summary>
     /// The feature level (version of the state machine's behavior) from this entry onward. Every later configuration entry repeats it, so

@@ -53,16 +53,7 @@ internal sealed class ConfigLog
 
     public void Truncate(ulong entryIndex) => _entries.RemoveAll(e => e.Index >= entryIndex);
 
-    public ConfigEntry? FindEntry(ulong index)
-    {
-        foreach ((var entryIndex, var entry) in _entries)
-        {
-            if (entryIndex == index)
-                return entry;
-        }
-
-        return null;
-    }
+    public ConfigEntry? FindEntry(ulong index) => _entries.Find(e => e.Index == index).Entry;
 
     /// <summary>Replaces all entries with the configuration of a snapshot.</summary>
     public void Reset(ulong index, ConfigEntry? entry)

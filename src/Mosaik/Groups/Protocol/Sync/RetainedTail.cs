@@ -35,9 +35,8 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     private ulong _tailStart = 1;
     private ulong _tailEnd;
     private long _heldBytes;
-    private long _tailBytes;
 
-    public long FixedTailBytes => _tailBytes;
+    public long FixedTailBytes { get; private set; }
 
     /// <summary>An additional byte limit for the fixed tail, derived from the node's memory limit.</summary>
     public long MemoryLimitBytes { get; set; } = long.MaxValue;
@@ -54,16 +53,16 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
             // A snapshot was installed, and the log now starts after it.
             _firstHeld = _tailStart = lastPrunedIndex + 1;
             _tailEnd = lastPrunedIndex;
-            _heldBytes = _tailBytes = 0;
+            _heldBytes = FixedTailBytes = 0;
         }
 
         // Extend the tail to the commit index, and move what no longer fits into the held range.
         while (_tailEnd < commitIndex.Value)
-            _tailBytes += GetEntrySize(++_tailEnd);
-        while (_tailStart <= _tailEnd && (_tailEnd - _tailStart >= (ulong)maxEntries || _tailBytes > Math.Min(maxBytes, MemoryLimitBytes)))
+            FixedTailBytes += GetEntrySize(++_tailEnd);
+        while (_tailStart <= _tailEnd && (_tailEnd - _tailStart >= (ulong)maxEntries || FixedTailBytes > Math.Min(maxBytes, MemoryLimitBytes)))
         {
             var size = GetEntrySize(_tailStart++);
-            _tailBytes -= size;
+            FixedTailBytes -= size;
             _heldBytes += size;
         }
 

@@ -170,13 +170,7 @@ internal sealed class StateCatchUp : CatchUp
     /// <summary>Requests a snapshot from a follower, or from the leader if all followers have refused.</summary>
     private void RequestSnapshot()
     {
-        PeerId? source = null;
-        foreach (var bond in Host.Bonds)
-        {
-            if (bond.Peer != Leader.Peer && !_failedSources.Contains(bond.Peer))
-                source ??= bond.Peer;
-        }
-
+        var source = Host.Bonds.Where(bond => bond.Peer != Leader.Peer && !_failedSources.Contains(bond.Peer)).FirstOrDefault()?.Peer;
         if (source is null && _failedSources.Contains(Leader.Peer))
         {
             // All members have refused, so all are asked again after a backoff.

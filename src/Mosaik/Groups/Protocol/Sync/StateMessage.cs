@@ -135,8 +135,7 @@ internal abstract record StateMessage
     {
         var value = new PostcardWriter(new byte[TermHistory.MaxLength]);
         terms.Write(ref value);
-        writer.WriteUInt64(TermHistory.TlvType);
-        writer.WriteBytes(value.Written);
+        writer.WriteTlv(TermHistory.TlvType, value.Written);
     }
 
     private static Offer? ReadOffer(scoped ref PostcardReader reader, int voterCount)

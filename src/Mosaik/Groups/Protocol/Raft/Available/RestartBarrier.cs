@@ -57,14 +57,9 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
         if (!_havePeersChanged || settings.IsMajorityMode)
             return;
         _havePeersChanged = false;
-        List<PeerId> connectedPeers = [];
-        foreach (var bond in bonds)
-        {
-            // A peer without a disk is not worth waiting for: it is either running and will connect soon, or has lost its state.
-            if (bond.IsDurable)
-                connectedPeers.Add(bond.Peer);
-        }
 
+        // A peer without a disk is not worth waiting for: it is either running and will connect soon, or has lost its state.
+        var connectedPeers = bonds.Where(static bond => bond.IsDurable).Select(static bond => bond.Peer).ToList();
         if (!connectedPeers.SequenceEqual(KnownPeers))
             KnownPeers = connectedPeers;
     }

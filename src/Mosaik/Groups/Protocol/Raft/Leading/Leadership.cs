@@ -226,8 +226,7 @@ internal sealed class Leadership
     /// <summary>Stops appending, and transfers leadership once a member has the whole log. Returns false if no member could take over.</summary>
     public bool BeginTransfer()
     {
-        foreach (var bond in _bonds)
-            _isTransferringLeadership |= _progress.CanBeSuccessor(bond);
+        _isTransferringLeadership |= _bonds.Any(_progress.CanBeSuccessor);
         return _isTransferringLeadership;
     }
 
@@ -331,14 +330,9 @@ internal sealed class Leadership
             return;
 
         // Prefer a member that is staying. Choose a departing member only if no staying member is eligible.
-        var requiredDeparturePhase = DeparturePhase.Announced;
-        foreach (var bond in _bonds)
-        {
-            if (bond is { SupportsExtensions: true, Departure: DeparturePhase.None }
-                && _progress.CanBeSuccessor(bond) && _progress.GetMatchIndex(bond) is not null)
-                requiredDeparturePhase = DeparturePhase.None;
-        }
-
+        var isStayingMemberEligible = _bonds.Any(bond => bond is { SupportsExtensions: true, Departure: DeparturePhase.None }
+            && _progress.CanBeSuccessor(bond) && _progress.GetMatchIndex(bond) is not null);
+        var requiredDeparturePhase = isStayingMemberEligible ? DeparturePhase.None : DeparturePhase.Announced;
         foreach (var bond in _bonds)
         {
             if (bond.Departure != requiredDeparturePhase || !_progress.CanBeSuccessor(bond))

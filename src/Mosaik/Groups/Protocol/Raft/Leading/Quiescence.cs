@@ -47,11 +47,8 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
     {
         if (!settings.MayQuiesce || log.Committed != log.Last || !progress.AreAllVotersPresent)
             return false;
-        foreach (var bond in bonds)
-        {
-            if (!bond.HasSharedHeartbeat || bond.ReportedIndex != log.Last.Index.Value)
-                return false;
-        }
+        if (bonds.Any(log.Last.Index.Value, static (lastIndex, bond) => !bond.HasSharedHeartbeat || bond.ReportedIndex != lastIndex))
+            return false;
 
         replicator.BeginQuiescence();
         return IsActive = true;

@@ -14,16 +14,9 @@ internal sealed class UnsealCoordinator
     /// Returns whether all other voters are connected and have recently requested unsealing. A disconnected voter prevents unsealing,
     /// because it may still be running the migration.
     /// </summary>
-    public static bool HaveAllVotersAgreed(VoterSet voters, GroupMember self, BondTable bonds, TimeSpan now)
-    {
-        foreach (var bond in bonds)
-        {
-            if (bond.IsVoterOrStandby && !(now - bond.UnsealRequestedAt <= RequestLifetime))
-                return false;
-        }
-
-        return voters.Members.All(voter => voter == self || bonds.Contains(voter));
-    }
+    public static bool HaveAllVotersAgreed(VoterSet voters, GroupMember self, BondTable bonds, TimeSpan now) =>
+        !bonds.Any(bond => bond.IsVoterOrStandby && !(now - bond.UnsealRequestedAt <= RequestLifetime))
+        && voters.Members.All(voter => voter == self || bonds.Contains(voter));
 
     /// <summary>
     /// Returns whether to send an unseal request now. The first request is delayed by one interval, because a migration opens its source

@@ -19,7 +19,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     public VoterSelection Selection => field ??= new VoterSelection(settings, bonds, configs, knownMembers, this);
 
     /// <summary>Whether the shutdown timeout of a leaving member is about to expire.</summary>
-    public bool IsUrgent => _isUrgent || AnyBondMatches(static (_, bond) => bond is { Departure: DeparturePhase.Announced, IsDepartureUrgent: true });
+    public bool IsUrgent => _isUrgent || bonds.Any(static bond => bond is { Departure: DeparturePhase.Announced, IsDepartureUrgent: true });
 
     /// <summary>The phase of this node's own departure.</summary>
     public DeparturePhase Phase { get; private set; }
@@ -30,20 +30,14 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
 
     /// <summary>Whether this node or a connected member is waiting to be released.</summary>
     public bool IsAnyAwaitingRelease =>
-        Phase == DeparturePhase.Announced || AnyBondMatches(static (_, bond) => bond.Departure == DeparturePhase.Announced);
+        Phase == DeparturePhase.Announced || bonds.Any(static bond => bond.Departure == DeparturePhase.Announced);
 
     /// <summary>The members that wait to be released, in the order of their announcements. This node comes last.</summary>
     public List<GroupMember> MembersAwaitingRelease
     {
         get
         {
-            List<BondView> leavingBonds = [];
-            foreach (var bond in bonds)
-            {
-                if (bond.Departure == DeparturePhase.Announced)
-                    leavingBonds.Add(bond);
-            }
-
+            var leavingBonds = bonds.Where(static bond => bond.Departure == DeparturePhase.Announced);
             List<GroupMember> members = [.. leavingBonds.OrderBy(static bond => bond.DepartureAnnouncedAt).Select(static bond => bond.Member)];
             if (Phase == DeparturePhase.Announced)
                 members.Add(settings.Member);
@@ -56,7 +50,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     /// applies only while at least one voter or standby (a member that could replace a voter) is not leaving.
     /// </summary>
     public bool ShouldPreserveQuorum => settings.PreservesQuorumOnShutdown && !configs.IsBelowMajority
-        && (Phase == DeparturePhase.None || AnyBondMatches(static (_, bond) => bond.IsStayingVoterOrStandby));
+        && (Phase == DeparturePhase.None || bonds.Any(static bond => bond.IsStayingVoterOrStandby));
 
     // Long enough for the leader to respond, and for announcements from members that are leaving at the same time to arrive.
     private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
@@ -174,7 +168,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             return false;
         if (IsMembershipChanging(voterSet) || ShouldPreserveQuorum)
             return true;
-        return AnyBondMatches(static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
+        return bonds.Any(this, static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
             || Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null;
     }
 
@@ -188,15 +182,4 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     // in id order. Each waits until the remaining voters plus one standby can commit the entry that adds the standby.
     private bool IsNextToLeave(VoterSet voterSet) => !IsMembershipChanging(voterSet) && CountPresentNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
         && !voterSet.Members.Any(member => member < settings.Member && GetPhase(member) == DeparturePhase.Announced);
-
-    private bool AnyBondMatches(Func<DepartureTracker, BondView, bool> isMatch)
-    {
-        foreach (var bond in bonds)
-        {
-            if (isMatch(this, bond))
-                return true;
-        }
-
-        return false;
-    }
 }

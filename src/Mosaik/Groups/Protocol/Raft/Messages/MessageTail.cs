@@ -52,19 +52,13 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     public void Write(ref PostcardWriter writer)
     {
         if (Lineage is { } lineage)
-        {
-            writer.WriteUInt64(LineageType);
-            writer.WriteBytes(lineage.AsSpan());
-        }
+            writer.WriteTlv(LineageType, lineage.AsSpan());
 
         if (Round is { } round)
             WriteNumber(ref writer, RoundType, round);
 
         if (Successor is { } successor)
-        {
-            writer.WriteUInt64(SuccessorType);
-            writer.WriteBytes(successor.AsSpan());
-        }
+            writer.WriteTlv(SuccessorType, successor.AsSpan());
 
         if (Side is { } side)
         {
@@ -76,19 +70,13 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
             WriteNumber(ref writer, TermType, term.Value);
 
         if (BeginsQuiescence)
-        {
-            writer.WriteUInt64(QuiescenceType);
-            writer.WriteBytes([]);
-        }
+            writer.WriteTlv(QuiescenceType, []);
 
         if (SnapshotBytes is { } snapshotBytes)
             WriteNumber(ref writer, SnapshotBytesType, snapshotBytes);
 
         if (IsResponseOptional)
-        {
-            writer.WriteUInt64(OptionalResponseType);
-            writer.WriteBytes([]);
-        }
+            writer.WriteTlv(OptionalResponseType, []);
     }
 
     public static bool TryRead(scoped ref PostcardReader reader, bool supportsExtensions, out MessageTail tail)
@@ -117,52 +105,29 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         Span<byte> buffer = stackalloc byte[10];
         var value = new PostcardWriter(buffer);
         value.WriteUInt64(number);
-        writer.WriteUInt64(type);
-        writer.WriteBytes(value.Written);
+        writer.WriteTlv(type, value.Written);
     }
 
     private bool TryReadField(ulong type, ReadOnlySpan<byte> value, out MessageTail tail)
     {
-        tail = this;
-        if (type == LineageType)
+        var reader = new PostcardReader(value);
+        tail = type switch
         {
-            if (!UniqueId.TryFromRaw(value, out var lineage))
-                return false;
-            tail = this with { Lineage = lineage };
-        }
-        else if (type is RoundType or TermType or SnapshotBytesType)
+            LineageType => this with { Lineage = reader.ReadId() },
+            RoundType => this with { Round = reader.ReadUInt64() },
+            TermType => this with { Term = new Term(reader.ReadUInt64()) },
+            SnapshotBytesType => this with { SnapshotBytes = reader.ReadUInt64() },
+            SuccessorType => this with { Successor = reader.ReadPeerUnchecked() },
+            SideType => this with { Side = PartitionSide.Read(value) },
+            QuiescenceType => this with { BeginsQuiescence = true },
+            OptionalResponseType => this with { IsResponseOptional = true },
+            _ => this,
+        };
+        return type switch
         {
-            var reader = new PostcardReader(value);
-            if (!reader.TryReadUInt64(out var number) || !reader.IsAtEnd)
-                return false;
-            tail = type switch
-            {
-                RoundType => this with { Round = number },
-                TermType => this with { Term = new Term(number) },
-                _ => this with { SnapshotBytes = number },
-            };
-        }
-        else if (type == SuccessorType)
-        {
-            if (value.Length != PeerId.Length)
-                return false;
-            tail = this with { Successor = PeerId.FromRawUnchecked(value) };
-        }
-        else if (type == SideType)
-        {
-            if (PartitionSide.Read(value) is not { } side)
-                return false;
-            tail = this with { Side = side };
-        }
-        else if (type == QuiescenceType)
-        {
-            tail = this with { BeginsQuiescence = true };
-        }
-        else if (type == OptionalResponseType)
-        {
-            tail = this with { IsResponseOptional = true };
-        }
-
-        return true;
+            LineageType or RoundType or TermType or SnapshotBytesType or SuccessorType => reader.IsValid() && reader.IsAtEnd,
+            SideType => tail.Side is not null,
+            _ => true,
+        };
     }
 }

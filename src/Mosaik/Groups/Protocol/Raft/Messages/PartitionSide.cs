@@ -19,17 +19,11 @@ internal sealed record PartitionSide(ulong Size, IReadOnlyList<LogCursor> TermHi
     public static PartitionSide? Read(ReadOnlySpan<byte> value)
     {
         var reader = new PostcardReader(value);
-        if (!reader.TryReadUInt64(out var size))
-            return null;
+        var size = reader.ReadUInt64();
         var termEnds = new List<LogCursor>();
-        while (!reader.IsAtEnd)
-        {
-            if (termEnds.Count == MaxTerms || !LogCursor.TryRead(ref reader, out var end) || !RaftWire.IsInRange(end))
-                return null;
-            termEnds.Add(end);
-        }
-
-        return termEnds.Count > 0 ? new PartitionSide(size, termEnds) : null;
+        while (!reader.IsAtEnd && reader.Require(termEnds.Count < MaxTerms))
+            termEnds.Add(reader.ReadCursor());
+        return reader.Require(termEnds.Count > 0) ? new PartitionSide(size, termEnds) : null;
     }
 
     /// <summary>Writes the length and the value of the TLV.</summary>

@@ -139,38 +139,22 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
-    public static SharedFrame EncodeActivateLevel(int featureLevel)
-    {
-        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
-        var writer = BeginMessage(frame, RaftMessageKind.ActivateLevel);
-        writer.WriteByte((byte)featureLevel);
-        return EndMessage(frame, ref writer);
-    }
+    public static SharedFrame EncodeActivateLevel(int featureLevel) => Encode(RaftMessageKind.ActivateLevel, [(byte)featureLevel]);
 
     // Asks to seal the group (make it read-only), or to unseal it.
-    public static SharedFrame EncodeSealRequest(bool isSealed)
-    {
-        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
-        var writer = BeginMessage(frame, RaftMessageKind.Seal);
-        writer.WriteByte(isSealed ? (byte)1 : (byte)0);
-        return EndMessage(frame, ref writer);
-    }
+    public static SharedFrame EncodeSealRequest(bool isSealed) => Encode(RaftMessageKind.Seal, [isSealed ? (byte)1 : (byte)0]);
 
     // Asks an idle leader to resume its heartbeats.
-    public static SharedFrame EncodeWake()
-    {
-        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
-        var writer = BeginMessage(frame, RaftMessageKind.Wake);
-        return EndMessage(frame, ref writer);
-    }
+    public static SharedFrame EncodeWake() => Encode(RaftMessageKind.Wake, []);
 
-    public static SharedFrame EncodeLeaving(LeavingStep step, bool isUrgent = false)
+    public static SharedFrame EncodeLeaving(LeavingStep step, bool isUrgent = false) =>
+        Encode(RaftMessageKind.Leaving, isUrgent ? [(byte)step, 1] : [(byte)step]);
+
+    public static SharedFrame Encode(RaftMessageKind kind, ReadOnlySpan<byte> body)
     {
-        var frame = SharedFrame.Rent(MaxFixedFieldBytes);
-        var writer = BeginMessage(frame, RaftMessageKind.Leaving);
-        writer.WriteByte((byte)step);
-        if (isUrgent)
-            writer.WriteByte(1);
+        var frame = SharedFrame.Rent(MaxFixedFieldBytes + body.Length);
+        var writer = BeginMessage(frame, kind);
+        writer.WriteRaw(body);
         return EndMessage(frame, ref writer);
     }
 

@@ -77,6 +77,15 @@ internal static class RaftWire
 
     /// <summary>Reads an index and checks its range. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.</summary>
     public static LogIndex ReadIndex(this ref PostcardReader reader) => new(reader.ReadUInt64(TermAndIndexLimit - 1));
+
+    public static Term ReadTerm(this ref PostcardReader reader) => new(reader.ReadUInt64(TermAndIndexLimit - 1));
+
+    /// <summary>Writes a type-length-value field.</summary>
+    public static void WriteTlv(this ref PostcardWriter writer, ulong type, scoped ReadOnlySpan<byte> value)
+    {
+        writer.WriteUInt64(type);
+        writer.WriteBytes(value);
+    }
 }
 
 internal enum RaftMessageKind : byte

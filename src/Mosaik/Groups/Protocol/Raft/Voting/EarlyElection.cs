@@ -40,13 +40,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
                 return false;
             if (_hasRestoredState)
                 return bonds.Count == 0; // any peer may have newer data
-            foreach (var bond in bonds)
-            {
-                if (!bond.IsNew)
-                    return false;
-            }
-
-            return true;
+            return !bonds.Any(static bond => !bond.IsNew);
         }
     }
 
@@ -84,11 +78,5 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
 
     // Members start their early elections in id order. Two simultaneous candidates would split the vote and then wait a whole election
     // timeout.
-    private int GetRank()
-    {
-        var rank = 0;
-        foreach (var bond in bonds)
-            rank += bond.BootstrapsEarly && bond.Peer < settings.LocalId ? 1 : 0;
-        return rank;
-    }
+    private int GetRank() => bonds.CountWhere(bond => bond.BootstrapsEarly && bond.Peer < settings.LocalId);
 }

@@ -6,22 +6,12 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// Counts the votes in one election. Only members that were connected when the election started are asked for a vote. In Available mode, a
 /// former leader that was detected as failed is left out, even if its connection is still open.
 /// </summary>
-internal sealed class Election
+internal sealed class Election(GroupMember self, BondTable bonds, bool includesFailedLeader)
 {
-    private readonly SortedSet<GroupMember> _participants = [];
-    private readonly SortedSet<GroupMember> _supporters = [];
+    private readonly SortedSet<GroupMember> _participants =
+        [self, .. bonds.Where(bond => includesFailedLeader || !bond.IsFailedLeader).Select(static bond => bond.Member)];
+    private readonly SortedSet<GroupMember> _supporters = [self];
     private readonly SortedSet<GroupMember> _abstainers = [];
-
-    public Election(GroupMember self, BondTable bonds, bool includesFailedLeader)
-    {
-        _participants.Add(self);
-        _supporters.Add(self);
-        foreach (var bond in bonds)
-        {
-            if (includesFailedLeader || !bond.IsFailedLeader)
-                _participants.Add(bond.Member);
-        }
-    }
 
     /// <summary>The members that were asked, including the candidate, in ascending order.</summary>
     public IReadOnlyCollection<GroupMember> Participants => _participants;

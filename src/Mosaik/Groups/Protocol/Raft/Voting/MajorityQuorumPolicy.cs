@@ -104,16 +104,7 @@ internal sealed class MajorityQuorumPolicy(
 
     private int RunningVoterCount => ConnectedVoterCount + (_hasVoterRole ? 1 : 0);
 
-    private int ConnectedVoterCount
-    {
-        get
-        {
-            var count = 0;
-            foreach (var bond in bonds)
-                count += bond.IsVoterOrStandby ? 1 : 0;
-            return count;
-        }
-    }
+    private int ConnectedVoterCount => bonds.CountWhere(static bond => bond.IsVoterOrStandby);
 
     public override void BecomeVoter() => _hasVoterRole = true;
 
@@ -214,29 +205,11 @@ internal sealed class MajorityQuorumPolicy(
         ? settings.Member != member
         : bonds.Find(member.PeerId) is { } bond && bond.Member != member;
 
-    private bool HasEveryVote(Election election)
-    {
-        foreach (var bond in bonds)
-        {
-            if (bond.IsVoterOrStandby && !election.HasGranted(bond.Member))
-                return false;
-        }
-
-        return true;
-    }
+    private bool HasEveryVote(Election election) => !bonds.Any(bond => bond.IsVoterOrStandby && !election.HasGranted(bond.Member));
 
     // Do not try to bootstrap if a connected voter has a log, because that voter will deny its vote. Campaigning would only raise this
     // node's term, and a leader steps down when it sees a higher term. This node could then depose one leader after another.
-    private bool HasVoterWithLog()
-    {
-        foreach (var bond in bonds)
-        {
-            if (bond is { IsVoterOrStandby: true, HasLog: true })
-                return true;
-        }
-
-        return false;
-    }
+    private bool HasVoterWithLog() => bonds.Any(static bond => bond is { IsVoterOrStandby: true, HasLog: true });
 
     private void ReportTooManyVoters(int count, int limit)
     {

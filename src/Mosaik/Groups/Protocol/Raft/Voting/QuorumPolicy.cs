@@ -87,10 +87,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public abstract bool ShouldWithholdVote(LogCursor last);
 
     /// <inheritdoc cref="RaftCore.SetBootstrapPermit"/>
-    public virtual void SetBootstrapPermit(BootstrapPermit permit)
-    {
-        // Ignored unless a policy overrides this method.
-    }
+    public abstract void SetBootstrapPermit(BootstrapPermit permit);
 
     /// <summary>Whether a member is known to be outside the current voter set.</summary>
     public virtual bool IsOutsider(GroupMember member) => false;

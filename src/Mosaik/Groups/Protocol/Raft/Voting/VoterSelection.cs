@@ -132,11 +132,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         var eligibleMembers = GetDroppableVoters(voterSet);
         if (eligibleMembers.Length == 0 || eligibleMembers.Length == voterSet.Count)
             return null;
-        foreach (var bond in bonds)
-        {
-            if (bond.Profile.DesiredVoters is null)
-                return null; // this member runs a release that cannot read entries with a target size
-        }
+        if (bonds.Any(static bond => bond.Profile.DesiredVoters is null))
+            return null; // a member runs a release that cannot read entries with a target size
 
         // False sorts first: drop absent or stopping voters, then leaving voters, then diskless voters. Among equals, this node is last.
         return voterSet.Members.Except(eligibleMembers).All(CanLeadReducedSet)

@@ -7,19 +7,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 internal sealed class ZoneCounter(RaftSettings settings, BondTable bonds)
 {
     /// <summary>Whether this node and the connected voters span more than one zone.</summary>
-    public bool HasMultipleZones
-    {
-        get
-        {
-            foreach (var bond in bonds)
-            {
-                if (bond.IsVoterOrStandby && !IsSameZone(bond.Profile.Zone, settings.Zone))
-                    return true;
-            }
-
-            return false;
-        }
-    }
+    public bool HasMultipleZones => bonds.Any(settings.Zone, static (zone, bond) => bond.IsVoterOrStandby && !IsSameZone(bond.Profile.Zone, zone));
 
     /// <summary>The number of other voters in a member's zone that are present and not leaving.</summary>
     /// <param name="member">This node or a connected member.</param>
