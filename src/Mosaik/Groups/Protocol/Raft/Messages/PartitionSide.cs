@@ -1,4 +1,5 @@
 using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
