@@ -66,8 +66,9 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         if (location == _location)
             return true;
         using var scope = provider.CreateScope();
-        _location = GetLocation(ResolveContext(scope)); // the cached location may be missing or outdated
-        return location == _location;
+        var currentLocation = GetLocation(ResolveContext(scope)); // the cached location may be missing or outdated
+        _location = currentLocation;
+        return location == currentLocation;
     }
 
     /// <summary>Throws if the context cannot be resolved, or if its model has no outbox.</summary>
