@@ -66,7 +66,7 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
     /// </summary>
     internal void Succeed(T result)
     {
-        if (!SetResult(result))
+        if (!SetResultAndCheckForAwaiter(result))
             return;
         if (!_isNodeWork || !ContinuationChain.TryHandOff(this))
             Post();
@@ -77,7 +77,7 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
     /// </summary>
     internal void SucceedAndRunNext(T result)
     {
-        if (!SetResult(result))
+        if (!SetResultAndCheckForAwaiter(result))
             return;
         if (!UsesThreadPool || !ContinuationChain.TrySetSuccessor(this))
             Post();
@@ -89,7 +89,7 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
     /// </summary>
     internal void SucceedAndCollect(T result)
     {
-        if (!SetResult(result))
+        if (!SetResultAndCheckForAwaiter(result))
             return;
         if (!UsesThreadPool || !ContinuationChain.TryCollect(this))
             Post();
@@ -100,14 +100,14 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
     /// </summary>
     internal void SucceedDeferred(T result)
     {
-        if (SetResult(result))
+        if (SetResultAndCheckForAwaiter(result))
             Post(preferLocal: false);
     }
 
     /// <summary>Completes the wait and runs the awaiter inline. With a custom scheduler, the awaiter is queued instead.</summary>
     internal void SucceedInline(T result)
     {
-        if (!SetResult(result))
+        if (!SetResultAndCheckForAwaiter(result))
             return;
         if (UsesThreadPool)
             Execute();
@@ -176,7 +176,7 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
 
     void IChainableContinuation.Queue() => Post();
 
-    private bool SetResult(T result)
+    private bool SetResultAndCheckForAwaiter(T result)
     {
         _result = result;
         return MarkCompleted();

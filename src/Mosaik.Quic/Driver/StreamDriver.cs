@@ -198,13 +198,13 @@ internal sealed class StreamDriver
     public void OnReadable()
     {
         if (_readOperation is { IsWaiting: true } operation)
-            operation.Continue();
+            operation.Retry();
     }
 
     public void OnWritable()
     {
         if (_writeOperation is { IsWaiting: true } operation)
-            operation.Continue();
+            operation.Retry();
     }
 
     /// <summary>Handles the peer's STOP_SENDING.</summary>
@@ -337,7 +337,7 @@ internal sealed class StreamDriver
             Token = cancellationToken;
         }
 
-        public void Continue() => CompleteOrWait();
+        public void Retry() => CompleteOrWait();
 
         protected override void CompleteOrWait()
         {
@@ -374,7 +374,7 @@ internal sealed class StreamDriver
             Token = cancellationToken;
         }
 
-        public void Continue() => CompleteOrWait();
+        public void Retry() => CompleteOrWait();
 
         protected override void CompleteOrWait()
         {

@@ -36,7 +36,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     private readonly ByteQueue _inOrderBytes = new(pool);
     private Fragment[] _fragments = [];
     private int _head; // the array index of the first fragment
-    private int _count;
+    private int _fragmentCount;
     private int _fragmentMemory;
     private int _fragmentPayload;
     private int _rangeLimit = GetRangeLimit(window);
@@ -72,7 +72,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         }
         if (offset > ReadableEnd)
             return InsertOutOfOrder(offset, data);
-        if (_count == 0)
+        if (_fragmentCount == 0)
             _inOrderBytes.Append(data);
         else
             InsertInOrder(offset, data);
@@ -91,10 +91,10 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     public void Clear()
     {
         _inOrderBytes.Clear();
-        for (var i = 0; i < _count; i++)
+        for (var i = 0; i < _fragmentCount; i++)
             pool.Return(GetFragment(i).Buffer);
         _head = 0;
-        _count = 0;
+        _fragmentCount = 0;
         _fragments = [];
         _fragmentMemory = 0;
         _fragmentPayload = 0;
@@ -108,7 +108,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     {
         while (!data.IsEmpty)
         {
-            var gap = _count == 0 ? data.Length : (int)Math.Min(GetFragment(0).Offset - offset, (ulong)data.Length);
+            var gap = _fragmentCount == 0 ? data.Length : (int)Math.Min(GetFragment(0).Offset - offset, (ulong)data.Length);
             _inOrderBytes.Append(data[..gap]);
             data = data[gap..];
             MoveReadyFragments();
@@ -121,10 +121,10 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>Moves the fragments that are now in order to the queue.</summary>
     private void MoveReadyFragments()
     {
-        if (_count == 0 || GetFragment(0).Offset != ReadableEnd)
+        if (_fragmentCount == 0 || GetFragment(0).Offset != ReadableEnd)
             return;
         RangeCount--;   // adjacent fragments form one range
-        while (_count > 0 && GetFragment(0).Offset == ReadableEnd)
+        while (_fragmentCount > 0 && GetFragment(0).Offset == ReadableEnd)
         {
             ref var fragment = ref GetFragment(0);
             _fragmentMemory -= fragment.Buffer.Length;
@@ -133,9 +133,9 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             pool.Return(fragment.Buffer);
             fragment.Buffer = null!;   // the slot is now unused
             _head++;
-            _count--;
+            _fragmentCount--;
         }
-        if (_count > 0)
+        if (_fragmentCount > 0)
             return;
         _head = 0;
         _currentMergeThreshold = MergeThreshold;
@@ -146,7 +146,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         var index = FindFirstEndingAfter(offset);
         while (!data.IsEmpty)
         {
-            if (index < _count && GetFragment(index).Offset <= offset)
+            if (index < _fragmentCount && GetFragment(index).Offset <= offset)
             {
                 var duplicateBytes = (int)Math.Min(GetFragment(index).End - offset, (ulong)data.Length);
                 data = data[duplicateBytes..];
@@ -154,12 +154,12 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
                 index++;
                 continue;
             }
-            var gap = index < _count ? (int)Math.Min(GetFragment(index).Offset - offset, (ulong)data.Length) : data.Length;
+            var gap = index < _fragmentCount ? (int)Math.Min(GetFragment(index).Offset - offset, (ulong)data.Length) : data.Length;
             index = FillGap(index, offset, data[..gap]);
             data = data[gap..];
             offset += (ulong)gap;
         }
-        if (_count - RangeCount >= _currentMergeThreshold || _fragmentMemory > 2 * _fragmentPayload + MaxSlackBytes)
+        if (_fragmentCount - RangeCount >= _currentMergeThreshold || _fragmentMemory > 2 * _fragmentPayload + MaxSlackBytes)
             MergeFragments();
         return RangeCount <= _rangeLimit;
     }
@@ -170,7 +170,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     private int FillGap(int index, ulong offset, ReadOnlySpan<byte> data)
     {
         var touchesLeft = index > 0 && GetFragment(index - 1).End == offset;
-        var touchesRight = index < _count && GetFragment(index).Offset == offset + (ulong)data.Length;
+        var touchesRight = index < _fragmentCount && GetFragment(index).Offset == offset + (ulong)data.Length;
         RangeCount += 1 - (touchesLeft ? 1 : 0) - (touchesRight ? 1 : 0); // one new range, less one for each neighbor that it joins
         _fragmentPayload += data.Length;
         if (touchesLeft)
@@ -211,11 +211,11 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     private void MergeFragments()
     {
         var target = 0;
-        for (var source = 0; source < _count;)
+        for (var source = 0; source < _fragmentCount;)
         {
             var next = source + 1;
             var length = GetFragment(source).Length;
-            while (next < _count && GetFragment(next).Offset == GetFragment(next - 1).End && length + GetFragment(next).Length <= MaxFragmentSize)
+            while (next < _fragmentCount && GetFragment(next).Offset == GetFragment(next - 1).End && length + GetFragment(next).Length <= MaxFragmentSize)
                 length += GetFragment(next++).Length;
             var mergedFragment = GetFragment(source);
             var isOversized = mergedFragment.Buffer.Length > Math.Max(BlockPool.MinBlockSize, 2 * length);
@@ -224,12 +224,12 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             source = next;
             GetFragment(target++) = mergedFragment;
         }
-        for (var i = target; i < _count; i++)
+        for (var i = target; i < _fragmentCount; i++)
             GetFragment(i).Buffer = null!;   // the slot is now unused
-        _count = target;
+        _fragmentCount = target;
         // Fragments of the maximum size cannot be merged. Raise the threshold by their number, so that they do not trigger a merge on every
         // insertion.
-        _currentMergeThreshold = _count - RangeCount + MergeThreshold;
+        _currentMergeThreshold = _fragmentCount - RangeCount + MergeThreshold;
     }
 
     private Fragment Join(int from, int to, int length)
@@ -254,10 +254,10 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// </summary>
     private int FindFirstEndingAfter(ulong offset)
     {
-        if (_count == 0 || GetFragment(_count - 1).End <= offset)
-            return _count;
+        if (_fragmentCount == 0 || GetFragment(_fragmentCount - 1).End <= offset)
+            return _fragmentCount;
         var low = 0;
-        var high = _count;
+        var high = _fragmentCount;
         while (low < high)
         {
             var middle = (low + high) >> 1;
@@ -271,16 +271,16 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 
     private void InsertFragment(int index, in Fragment fragment)
     {
-        if (_head + _count == _fragments.Length)
+        if (_head + _fragmentCount == _fragments.Length)
         {
             var target = _head > _fragments.Length / 2 ? _fragments : new Fragment[Math.Max(8, _fragments.Length * 2)];
-            Array.Copy(_fragments, _head, target, 0, _count);
+            Array.Copy(_fragments, _head, target, 0, _fragmentCount);
             _fragments = target;
             _head = 0;
         }
-        Array.Copy(_fragments, _head + index, _fragments, _head + index + 1, _count - index);
+        Array.Copy(_fragments, _head + index, _fragments, _head + index + 1, _fragmentCount - index);
         _fragments[_head + index] = fragment;
-        _count++;
+        _fragmentCount++;
     }
 
     private ref Fragment GetFragment(int index) => ref _fragments[_head + index];

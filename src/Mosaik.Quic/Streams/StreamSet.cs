@@ -36,7 +36,7 @@ internal sealed partial class StreamSet : IDisposable
     private SendCredit _sendCredit;
     private ReceiveCredit _receiveCredit;
     private ulong _streamWindowGrowthBudget;      // the total by which stream windows may still grow
-    private StreamState? _cachedStream;
+    private StreamState? _lastFoundStream;
     private int _unacknowledgedBytes;
 
     /// <summary>Creates an empty set. No stream can be opened and no data sent before <see cref="ApplyPeerParameters"/> is called.</summary>
@@ -139,7 +139,7 @@ internal sealed partial class StreamSet : IDisposable
             stream.Receive?.DiscardUnread(ref _receiveCredit);
         }
         _streams.Clear();
-        _cachedStream = null;
+        _lastFoundStream = null;
         _controlStreams.Clear();
         _retransmitStreams.Clear();
         _newDataStreams.Clear();
@@ -164,12 +164,12 @@ internal sealed partial class StreamSet : IDisposable
 
     private bool TryFind(ulong id, [NotNullWhen(true)] out StreamState? stream)
     {
-        stream = _cachedStream;
+        stream = _lastFoundStream;
         if (stream is not null && stream.Id == id)
             return true;
         if (!_streams.TryGetValue(id, out stream))
             return false;
-        _cachedStream = stream;
+        _lastFoundStream = stream;
         return true;
     }
 
@@ -234,8 +234,8 @@ internal sealed partial class StreamSet : IDisposable
         Unlink(stream.RetransmitNode);
         Unlink(stream.NewDataNode);
         Unlink(stream.BlockedWriterNode);
-        if (_cachedStream == stream)
-            _cachedStream = null;
+        if (_lastFoundStream == stream)
+            _lastFoundStream = null;
         if (!IsLocal(stream.Id))
             _remoteStreamCounters[GetTypeIndex(stream.Id.IsBidirectional)].FinishedCount++;
         _events.Enqueue(new StreamEvent(StreamEventKind.Finished, stream.Id));

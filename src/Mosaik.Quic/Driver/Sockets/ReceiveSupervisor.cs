@@ -22,14 +22,14 @@ namespace Mosaik.Quic.Driver.Sockets;
 internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string watchdogName, TimeSpan watchInterval) : IDisposable
 {
     private readonly object _lock = new();
-    private readonly long _epoch = Clock.GetTimestamp();
+    private readonly long _createdAt = Clock.GetTimestamp();
     private Thread? _receiveThread;
     private Thread? _watchdog;
     private bool _isClosed;
     private bool _isWatching;
     private long _state;
     private long _runCount;
-    private long _cooldownUntil;
+    private long _cooldownEndTicks;
     private volatile bool _hasStuckThread;
 
     /// <summary>Whether the receive thread may run a continuation inline now.</summary>
@@ -40,7 +40,7 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
 
     private static TimeProvider Clock => TimeProvider.System;
 
-    private TimeSpan Elapsed => Clock.GetElapsedTime(_epoch);
+    private TimeSpan Elapsed => Clock.GetElapsedTime(_createdAt);
 
     public void Start()
     {
@@ -101,7 +101,7 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
     /// <summary>Advances to the next generation. Returns false if the continuation has returned in the meantime.</summary>
     private bool TryRetireThread(long runningState) => Interlocked.CompareExchange(ref _state, runningState + 1, runningState) == runningState;
 
-    private TimeSpan GetRemainingCooldown(TimeSpan time) => TimeSpan.FromTicks(Volatile.Read(ref _cooldownUntil)) - time;
+    private TimeSpan GetRemainingCooldown(TimeSpan time) => TimeSpan.FromTicks(Volatile.Read(ref _cooldownEndTicks)) - time;
 
     private void RunBatch(IChainableContinuation first)
     {
@@ -113,7 +113,7 @@ internal sealed class ReceiveSupervisor(Func<long, Thread> startThread, string w
             var end = Elapsed;
             // A built-in step (the event loop of QUIC or of a replicated data type) may run longer than application code.
             var cooldown = ReceiveSchedulingPolicy.ComputeCooldown(GetRemainingCooldown(end), end - start, ContinuationChain.HasRunBuiltInStep);
-            Volatile.Write(ref _cooldownUntil, (end + cooldown).Ticks);
+            Volatile.Write(ref _cooldownEndTicks, (end + cooldown).Ticks);
             if (end - batchStart >= ReceiveSchedulingPolicy.MaxBatchTime)
                 Batch.MoveAllToOtherThreads();
             start = end;

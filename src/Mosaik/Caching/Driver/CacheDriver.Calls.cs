@@ -244,7 +244,7 @@ internal sealed partial class CacheDriver
     /// Logs and counts the writes that completed without a peer's acknowledgement. Runs outside the lock, because loggers and meter
     /// listeners call application code.
     /// </summary>
-    private void ReportUnacknowledgedWrites()
+    private void ReportUnconfirmedWrites()
     {
         (int Count, PeerId Peer) unconfirmed;
         lock (_lock)

@@ -136,7 +136,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             Close();
         }
 
-        ReportUnacknowledgedWrites();
+        ReportUnconfirmedWrites();
         await _broadcast.DisposeAsync().ConfigureAwait(false);
         await sendTask.ConfigureAwait(false);
         await _loops.WhenEmptyAsync().ConfigureAwait(false);
@@ -291,7 +291,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
                 ProcessOutputs();
             }
 
-            ReportUnacknowledgedWrites();
+            ReportUnconfirmedWrites();
             Metrics.RecordStatistics(Count, Bytes, memberCount, _core.Table.EvictionCount, invalidatedCount);
             if (invalidatedCount > 0 && _logLimiter.ShouldLog(nameof(CacheLog.Invalidating), out var suppressedCount))
                 CacheLog.Invalidating(_logger, _displayName, invalidatedCount, Options.InvalidationSpread, suppressedCount);

@@ -25,7 +25,7 @@ internal sealed partial class CacheCore
     private int _lookupRequestCount, _lookupRequestBytes;
     private bool _isHeartbeatDue = true;
     private bool _shouldRequestAcks;
-    private bool _isLatestMessageBroadcast;
+    private bool _wasLastMessageBroadcast;
     private long _lastHeartbeatTick;
     private int _messageNumber;
 
@@ -69,8 +69,8 @@ internal sealed partial class CacheCore
         };
 
         // Alternate between broadcasts and unicast replies, so that a burst of local writes does not delay the callers on other nodes.
-        var isBroadcast = HasBroadcast && !(_isLatestMessageBroadcast && HasUnicast);
-        _isLatestMessageBroadcast = isBroadcast;
+        var isBroadcast = HasBroadcast && !(_wasLastMessageBroadcast && HasUnicast);
+        _wasLastMessageBroadcast = isBroadcast;
         var isHeartbeat = isBroadcast && _isHeartbeatDue;
         RemoteWriter? recipient = null; // null addresses all nodes
         if (isBroadcast)

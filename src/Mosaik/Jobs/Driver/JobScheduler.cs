@@ -164,7 +164,7 @@ internal sealed class JobScheduler(JobDriver driver)
         await driver.ExecuteOperationAsync(RequestQueue.NoOpOperation, cancellationToken).ConfigureAwait(false);
         while (plan(ReadSchedules().ByName.GetValueOrDefault(name)) is { } change)
         {
-            if (await WriteAsync(change, cancellationToken).ConfigureAwait(false) == JobReply.Accepted)
+            if (await WriteAtLevelTwoAsync(change, cancellationToken).ConfigureAwait(false) == JobReply.Accepted)
             {
                 PlanSoon();
                 return true;
@@ -174,7 +174,7 @@ internal sealed class JobScheduler(JobDriver driver)
         return false;
     }
 
-    private ValueTask<int> WriteAsync(ScheduleChange change, CancellationToken cancellationToken) => driver.ExecuteControlAsync(
+    private ValueTask<int> WriteAtLevelTwoAsync(ScheduleChange change, CancellationToken cancellationToken) => driver.ExecuteControlAsync(
         new JobControl(ControlVerb.ChangeSchedule) { Schedule = change.WithToken(driver.Context.Random.NextUInt64()) }, cancellationToken);
 
     [SuppressMessage("Design", "CA1031", Justification = "The application's payload factory may throw any exception, and the change is retried.")]
@@ -192,7 +192,7 @@ internal sealed class JobScheduler(JobDriver driver)
             {
                 ({ } job, _) => driver.EnqueueAsync(job, change.Job?.Details ?? default, CancellationToken.None),
                 (_, { } operation) => driver.ExecuteOperationAsync(operation, CancellationToken.None),
-                _ => WriteAsync(change, CancellationToken.None),
+                _ => WriteAtLevelTwoAsync(change, CancellationToken.None),
             };
             isAccepted = await reply.ConfigureAwait(false) == JobReply.Accepted;
             if (isAccepted is true && change.Value is { } value)

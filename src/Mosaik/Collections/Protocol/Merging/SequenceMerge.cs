@@ -79,7 +79,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         foreach (var (position, isNew) in EnumerateTail(baseItems, CommittedItems))
         {
             if (isNew)
-                OnAppended(CommittedItems[position]);
+                CrossOff(CommittedItems[position]);
             yield return 1;
         }
     }
@@ -90,7 +90,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         if (!mayBeFromMerge || !mayAppendLocalElements || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
             return;
         foreach (var element in entry.After.GetRange(entry.Before.Count, entry.After.Count - entry.Before.Count))
-            OnAppended(element);
+            CrossOff(element);
     }
 
     protected override List<byte[]> BuildNextBatch()
@@ -174,7 +174,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
             OnMarker(claim with { Kind = MergeMarkerKind.Claim }, mergedEntries: new());
     }
 
-    private void OnAppended(StoredItem element)
+    private void CrossOff(StoredItem element)
     {
         if (!TryDecrementCount(_pendingCounts, element))
             return;

@@ -25,7 +25,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
 
     private readonly Lock _lock = new();
     private readonly long _startTimestamp = discovery.TimeProvider.GetTimestamp();
-    private readonly List<DnsSeed> _dnsSeeds = [];
+    private readonly List<DnsName> _dnsNames = [];
 
     // The known addresses of each peer that was configured by id and has not sent its catalog yet.
     private readonly SortedDictionary<PeerId, List<Seed>> _seedsByUnsyncedPeer = new(discovery.Options.BootstrapPeers
@@ -45,7 +45,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     public void AddName(DnsEndPoint name)
     {
         lock (_lock)
-            _dnsSeeds.Add(new DnsSeed(name));
+            _dnsNames.Add(new DnsName(name));
     }
 
     /// <summary>Records the result of a DNS lookup.</summary>
@@ -56,13 +56,13 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     {
         lock (_lock)
         {
-            var dnsSeed = _dnsSeeds.First(n => n.EndPoint.Equals(name));
+            var dnsName = _dnsNames.First(n => n.EndPoint.Equals(name));
 
             // Ignore addresses of an IP version that this node cannot use, unless the name has no other addresses. A dual-stack name lists
             // the same hosts under both IP versions.
             var hasUsableAddress = includesLocalNode || remoteSeeds.Exists(CanSendTo);
-            dnsSeed.Seeds = UpdateSeeds(dnsSeed.Seeds, hasUsableAddress ? remoteSeeds.Where(CanSendTo) : remoteSeeds);
-            dnsSeed.IncludesLocalNode = includesLocalNode;
+            dnsName.Seeds = UpdateSeeds(dnsName.Seeds, hasUsableAddress ? remoteSeeds.Where(CanSendTo) : remoteSeeds);
+            dnsName.IncludesLocalNode = includesLocalNode;
         }
     }
 
@@ -71,7 +71,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     {
         lock (_lock)
         {
-            foreach (var seed in _dnsSeeds.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.EndPoint.Equals(endPoint)))
+            foreach (var seed in _dnsNames.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.EndPoint.Equals(endPoint)))
             {
                 seed.Peer = peer;
                 seed.PortClosedUntil = TimeSpan.Zero;
@@ -92,11 +92,11 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         var confirmedPeers = discovery.State.SignedEntries.Values.Select(static p => p.Entry).Where(entry => !isUnconfirmed(entry.Id)).ToList();
         lock (_lock)
         {
-            var unresolvedNames = _dnsSeeds.Where(static n => n.Seeds is null);
+            var unresolvedNames = _dnsNames.Where(static n => n.Seeds is null);
             var unresponsiveSeeds = unresolvedNames.Select(static n => $"dns:{n.EndPoint.Host}:{n.EndPoint.Port}").ToList();
 
             // Exclude addresses that lead back to this node, which can happen behind NAT or a load balancer.
-            var remoteSeeds = _dnsSeeds.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
+            var remoteSeeds = _dnsNames.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
             unresponsiveSeeds.AddRange(ProbeUnmatchedSeeds(remoteSeeds, confirmedPeers).Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
 
             // A peer that was configured by id is unresponsive if all its addresses are, or if it has no known address.
@@ -144,11 +144,11 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         var isAwaitingFirstAnswer = discovery.InitialSync.GetRemainingTime() is null;
         lock (_lock)
         {
-            var unmatchedSeeds = _dnsSeeds.Count == 0
+            var unmatchedSeeds = _dnsNames.Count == 0
                 ? []
-                : ProbeUnmatchedSeeds(_dnsSeeds.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
-            var includesLocalNode = _dnsSeeds.Exists(static n => n.IncludesLocalNode);
-            if (_dnsSeeds.Find(static n => n.Seeds is null) is { } unresolvedName)
+                : ProbeUnmatchedSeeds(_dnsNames.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);
+            var includesLocalNode = _dnsNames.Exists(static n => n.IncludesLocalNode);
+            if (_dnsNames.Find(static n => n.Seeds is null) is { } unresolvedName)
                 return (PeerCoverage.Incomplete, $"The peer name {unresolvedName.EndPoint.Host} has not resolved yet.");
 
             // If the coverage cannot be complete, a wrong IP version is the most specific explanation.
@@ -158,7 +158,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
             if (unmatchedSeeds.FindAll(IsUnresponsive) is [_, ..] unresponsiveSeeds)
                 return (PeerCoverage.Incomplete,
                     $"This node has not reached {FormatList(unresponsiveSeeds)}. Check that UDP is allowed between the replicas.");
-            if (isAwaitingFirstAnswer && _dnsSeeds.Count == 0)
+            if (isAwaitingFirstAnswer && _dnsNames.Count == 0)
                 return (PeerCoverage.Incomplete, "None of the configured peers has answered.");
             if (unmatchedSeeds.Count > 0 && !includesLocalNode)
                 return (PeerCoverage.Unverified, $"No node runs at {FormatList(unmatchedSeeds)}, and the peer names do not include this node. "
@@ -218,7 +218,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         });
     }
 
-    private sealed class DnsSeed(DnsEndPoint endPoint)
+    private sealed class DnsName(DnsEndPoint endPoint)
     {
         public DnsEndPoint EndPoint => endPoint;
 

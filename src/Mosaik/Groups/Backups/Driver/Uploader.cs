@@ -47,7 +47,7 @@ internal sealed partial class Uploader
         _historyGate = historyGate;
         History = history;
         Term = raft.Term;
-        _reader = new BackupReader(client with { ShouldRetry = HandleFailure });
+        _reader = new BackupReader(client with { ShouldRetry = ReportAndShouldRetry });
         _wakeSignal = new Signal(client.Scheduler, client.Time);
         _core = new UploadCore(group.NodeBackup.Settings.Limits, group.Components.Machine, raft.Committed.Index.Value, Now, group.NodeBackup.UnixTimeMs);
         Completion = client.Scheduler.Start(RunAsync);
@@ -138,7 +138,7 @@ internal sealed partial class Uploader
         catch (Exception error)
         {
             // The group starts another uploader after this one has exited, so the delay prevents a busy loop.
-            HandleFailure(new BackupException(BackupProblem.Mismatch, $"the upload has failed with {error.GetType().Name}", error));
+            ReportAndShouldRetry(new BackupException(BackupProblem.Mismatch, $"the upload has failed with {error.GetType().Name}", error));
             await _reader.Client.DelayAsync(RetryDelay, stopSource.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -169,7 +169,7 @@ internal sealed partial class Uploader
             {
                 // The first three failures are not reported, because the nodes of a new cluster are still exchanging their cluster ids.
                 var retriesSilently = delay <= 4 * FirstRetryDelay && !_isCanceled;
-                if (!retriesSilently && !HandleFailure(error))
+                if (!retriesSilently && !ReportAndShouldRetry(error))
                     throw;
             }
 
@@ -277,7 +277,7 @@ internal sealed partial class Uploader
     }
 
     /// <summary>Logs a failure, and returns whether to retry. A former leader stops retrying if a successor can upload its writes.</summary>
-    private bool HandleFailure(BackupException error)
+    private bool ReportAndShouldRetry(BackupException error)
     {
         _error = error;
         _groupBackup.LogFailure(error);
@@ -290,7 +290,7 @@ internal sealed partial class Uploader
     private bool HandleSnapshotFailure(BackupException error)
     {
         _snapshotFailure = new SnapshotFailure(error, _snapshotFailure?.FirstFailedAt ?? Now);
-        return HandleFailure(error);
+        return ReportAndShouldRetry(error);
     }
 
     private async Task RunOnLoopAsync(Action action)

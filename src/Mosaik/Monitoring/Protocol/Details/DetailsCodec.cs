@@ -20,7 +20,7 @@ internal static class DetailsCodec
     public const int MaxListLength = 64;
 
     private const byte NameTag = 0xb2, DetailsTag = 0xb3, ConfigurationTag = 0xb4;
-    private const byte AbsentVotersTag = 0xb7, ConflictsTag = 0xb8, LongReasonsTag = 0xb9, QuotasTag = 0xba, FindingsTag = 0xbb;
+    private const byte AbsentVotersTag = 0xb7, ConflictsTag = 0xb8, MissingVotersTextsTag = 0xb9, QuotasTag = 0xba, FindingsTag = 0xbb;
     private const int MaxEventTextLength = 120, MaxLongTextLength = 600;
     private const int HasPeerFlag = 1, HasOtherPeerFlag = 2, HasSubjectFlag = 4;
 
@@ -58,7 +58,7 @@ internal static class DetailsCodec
             Write(ref writer, group, voter);
         foreach (var conflict in BeginSection(ref writer, ConflictsTag, details.Conflicts, MaxListLength))
             writer.WriteBytes(new ClusterReply.Member(conflict).Encode());
-        WriteLongReasons(ref writer, report.Groups);
+        WriteMissingVotersTexts(ref writer, report.Groups);
         if (details.Quotas is { } quotas)
         {
             writer.WriteByte(QuotasTag);
@@ -89,7 +89,7 @@ internal static class DetailsCodec
         AbsentVoters = reader.TryReadSectionTag(AbsentVotersTag)
             ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), ReadVoter(ref r))) : [],
         Conflicts = ReadConflicts(ref reader),
-        FullMissingVotersTexts = reader.TryReadSectionTag(LongReasonsTag)
+        FullMissingVotersTexts = reader.TryReadSectionTag(MissingVotersTextsTag)
             ? reader.ReadList(MaxListLength, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxLongTextLength))) : [],
         Quotas = reader.TryReadSectionTag(QuotasTag) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
         Findings = reader.TryReadSectionTag(FindingsTag) ? reader.ReadList(FindingSources.MaxFindings, ReadFinding) : [],
@@ -211,10 +211,10 @@ internal static class DetailsCodec
     /// Writes the full text of long <see cref="GroupFigures.MissingVoters"/> explanations, which <see cref="PersistenceCodec"/> must
     /// truncate for compatibility with older releases.
     /// </summary>
-    private static void WriteLongReasons(ref PostcardWriter writer, IEnumerable<GroupFigures> groups)
+    private static void WriteMissingVotersTexts(ref PostcardWriter writer, IEnumerable<GroupFigures> groups)
     {
         var truncatedGroups = groups.Where(static group => group.MissingVoters?.Length > PersistenceCodec.MaxReasonLength).ToList();
-        foreach (var group in BeginSection(ref writer, LongReasonsTag, truncatedGroups, MaxListLength))
+        foreach (var group in BeginSection(ref writer, MissingVotersTextsTag, truncatedGroups, MaxListLength))
         {
             writer.WriteRaw(group.Id.AsSpan());
             WriteText(ref writer, group.MissingVoters ?? "", MaxLongTextLength);

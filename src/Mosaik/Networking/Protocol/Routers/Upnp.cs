@@ -37,7 +37,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     private (Service Service, int Port)? _grantedMapping;
     private Stage _stage;
     private uint _lifetimeSeconds;
-    private int _port;
+    private int _externalPort;
     private int _portAttemptCount;
 
     private enum Stage
@@ -64,7 +64,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         Stage.AddingMapping => CreateSoapRequest(
             _services.Peek(),
             "AddPortMapping",
-            $"{FormatMappingKeyXml(_port)}<NewInternalPort>{_target.InternalEndPoint.Port}</NewInternalPort>"
+            $"{FormatMappingKeyXml(_externalPort)}<NewInternalPort>{_target.InternalEndPoint.Port}</NewInternalPort>"
             + $"<NewInternalClient>{_target.InternalEndPoint.Address}</NewInternalClient><NewEnabled>1</NewEnabled>"
             + $"<NewPortMappingDescription>Mosaik</NewPortMappingDescription><NewLeaseDuration>{_lifetimeSeconds}</NewLeaseDuration>"),
         _ => CreateSoapRequest(
@@ -77,7 +77,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         _target = target;
         _lifetimeSeconds = lifetimeSeconds;
         _stage = Stage.Searching;
-        _port = _grantedMapping?.Port ?? target.InternalEndPoint.Port;
+        _externalPort = _grantedMapping?.Port ?? target.InternalEndPoint.Port;
         _portAttemptCount = 0;
     }
 
@@ -145,8 +145,8 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
 
     private MappingStep.Granted OnAdded()
     {
-        _grantedMapping = (_services.Peek(), _port);
-        return new MappingStep.Granted(new IPEndPoint(_target.ObservedAddress, _port), TimeSpan.FromSeconds(_lifetimeSeconds));
+        _grantedMapping = (_services.Peek(), _externalPort);
+        return new MappingStep.Granted(new IPEndPoint(_target.ObservedAddress, _externalPort), TimeSpan.FromSeconds(_lifetimeSeconds));
     }
 
     private MappingStep OnAddFailed(int status, string xml)
@@ -155,7 +155,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
             return new MappingStep.Refused($"status {status}");
         if (error != MappingConflictError || ++_portAttemptCount == MaxPortAttempts)
             return new MappingStep.Refused($"error {error}");
-        _port = FirstUnprivilegedPort + random.NextBelow(IPEndPoint.MaxPort + 1 - FirstUnprivilegedPort);
+        _externalPort = FirstUnprivilegedPort + random.NextBelow(IPEndPoint.MaxPort + 1 - FirstUnprivilegedPort);
         return new MappingStep.SendNextRequest();
     }
 

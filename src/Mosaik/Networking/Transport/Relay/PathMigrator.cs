@@ -36,7 +36,7 @@ internal sealed class PathMigrator(
 
     private readonly MigrationSchedule _schedule = new();
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
-    private readonly long _epoch = options.TimeProvider.GetTimestamp();
+    private readonly long _startTimestamp = options.TimeProvider.GetTimestamp();
     private CancellationTokenSource _restartCancellation = new();
     private int _mustRestart;
     private TimeSpan _pathStartedAt;
@@ -71,7 +71,7 @@ internal sealed class PathMigrator(
                     RelayLog.PathMigrated(logger, peer, previousPath, remote);
                     Migrated?.Invoke();
                     previousPath = remote;
-                    _pathStartedAt = options.TimeProvider.GetElapsedTime(_epoch);
+                    _pathStartedAt = options.TimeProvider.GetElapsedTime(_startTimestamp);
                 }
 
                 // A working direct path cannot be improved, so sleep until that path stops responding.
@@ -90,7 +90,7 @@ internal sealed class PathMigrator(
 
     private async ValueTask TryNextPathAsync(bool isUnresponsive, CancellationToken cancellationToken)
     {
-        var now = options.TimeProvider.GetElapsedTime(_epoch);
+        var now = options.TimeProvider.GetElapsedTime(_startTimestamp);
         var restartToken = Volatile.Read(ref _restartCancellation).Token;
         if (Interlocked.Exchange(ref _mustRestart, 0) != 0)
             _schedule.Restart(now);

@@ -31,11 +31,11 @@ internal sealed class PortGuesser(
     private readonly Lock _lock = new();
     private readonly PortGuessSchedule _schedule = new(options.SecretKey.PeerId);
     private readonly List<PortGuessAttempt> _attempts = [];
-    private readonly long _epoch = options.TimeProvider.GetTimestamp();
+    private readonly long _startTimestamp = options.TimeProvider.GetTimestamp();
     private NatObservation? _observation;
-    private IPAddress? _observedAddress;
+    private IPAddress? _lastKnownPublicIp;
 
-    private TimeSpan Now => options.TimeProvider.GetElapsedTime(_epoch);
+    private TimeSpan Now => options.TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <summary>Returns the direct path last found to a peer, or null.</summary>
     public IPEndPoint? GetPath(PeerId peer)
@@ -53,9 +53,9 @@ internal sealed class PortGuesser(
         bool addressChanged;
         lock (_lock)
         {
-            addressChanged = observation is not null && !observation.Address.Address.Equals(_observedAddress);
+            addressChanged = observation is not null && !observation.Address.Address.Equals(_lastKnownPublicIp);
             _observation = observation;
-            _observedAddress = observation?.Address.Address ?? _observedAddress;
+            _lastKnownPublicIp = observation?.Address.Address ?? _lastKnownPublicIp;
             if (addressChanged)
                 _schedule.Clear();
         }

@@ -17,14 +17,14 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     private static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Signal _wake = new(options.Scheduler, options.TimeProvider);
-    private readonly long _epoch = options.TimeProvider.GetTimestamp();
+    private readonly long _startTimestamp = options.TimeProvider.GetTimestamp();
     private IPAddress? _observedAddress;
     private IPEndPoint? _mappedAddress;
 
     /// <summary>The external address that the router forwards to this node, or null.</summary>
     public IPEndPoint? MappedAddress => Volatile.Read(ref _mappedAddress);
 
-    private TimeSpan Now => options.TimeProvider.GetElapsedTime(_epoch);
+    private TimeSpan Now => options.TimeProvider.GetElapsedTime(_startTimestamp);
 
     /// <summary>Sets the translated address at which the node is observed, or null if none was reported. Thread-safe.</summary>
     public void OnAddressObserved(IPAddress? address)
