@@ -277,7 +277,8 @@ internal sealed class RelayClient : IAsyncDisposable
             {
                 _core.OnWritten();
                 _core.TryDequeue(Now, out message);
-                (isOpen, isClosing) = (_core.IsOpen, _core.IsClosing);
+                isOpen = _core.IsOpen;
+                isClosing = _core.IsClosing;
             }
 
             if (message.Buffer is not null)
@@ -337,6 +338,7 @@ internal sealed class RelayClient : IAsyncDisposable
                 RelayClientLog.Restarting(_options.Logger, Relay);
                 break;
             case RelayFrameType.Health or RelayFrameType.Status:
+                // A Health frame reports a second connection with this node's id as free text, and a Status frame as a code.
                 var isDuplicateId = frame.Type == RelayFrameType.Health
                     ? frame.Text.Contains("with the same", StringComparison.OrdinalIgnoreCase)
                     : frame.Payload[0] == (byte)RelayStatus.SameIdElsewhere;

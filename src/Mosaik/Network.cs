@@ -210,7 +210,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         try
         {
             dataDirectory = NodeDataDirectory.Open(
-                options.DataDirectory, options.Disk, networkId, options.SecretKey, options.Random, options.Scheduler, options.TimeProvider, options.LoggerFactory);
+                options.DataDirectory, options.Disk, networkId, options.SecretKey, options.Random, options.Scheduler, options.TimeProvider,
+                options.LoggerFactory);
             return new Network(networkId, options, metrics, dataDirectory);
         }
         catch

@@ -17,8 +17,9 @@ namespace Mosaik.Cli.Groups;
 
 /// <summary><c>mosaik group export</c>: rebuilds a collection from its stored snapshot and log, and writes its items as JSON Lines.</summary>
 /// <remarks>
-/// The group's metadata gives the shape (such as "map of u64, string") and the layout (the schema for converting values to JSON). The log is
-/// replayed into the kind's own <see cref="OfflineReplica"/> if it has one, and otherwise into the state machine (core) of a basic collection.
+/// The group's metadata gives the shape (such as "map of u64, string") and the layout (the schema for converting values to JSON). Some
+/// kinds, such as work queues, provide an <see cref="OfflineReplica"/> into which the log is replayed. For maps, sets and the other basic
+/// collections, the log is replayed into a <see cref="CollectionCore"/>, which applies their commands.
 /// </remarks>
 internal static class ExportCommand
 {
@@ -55,6 +56,7 @@ internal static class ExportCommand
     private static CollectionCore CreateCore(CollectionShape shape)
     {
         var keyCodec = CanonicalCodec<RawBytes>.Instance;
+        // Keys and values stay raw bytes. The last type name is the value's; a value in JSON or a custom format gets no codec.
         var valueCodec = JsonTranscoder.IsFormatName(shape.WireNames[^1]) ? null : keyCodec;
         if (shape.Kind == CollectionKind.PriorityQueue)
             throw new ToolException("the directory of a queue does not record its capacity and order; use 'mosaik queue export' with a running member");
@@ -70,7 +72,11 @@ internal static class ExportCommand
 
     public static Tree<StoredItem> RebuildItems(StoredGroup group, Replica replica, CancellationToken cancellation)
     {
-        Replay(group, (chunks, cursor) => new ItemSnapshotStore(replica).Restore(chunks, cursor), command => replica.Core.Apply(command.ToArray()), cancellation);
+        Replay(
+            group,
+            restore: (chunks, cursor) => new ItemSnapshotStore(replica).Restore(chunks, cursor),
+            apply: command => replica.Core.Apply(command.ToArray()),
+            cancellation);
         return replica.Core.FreezeItems();
     }
 

@@ -22,8 +22,9 @@ internal ref struct FrameReader
     private readonly FrameExtensions _extensions;
     private int _position;
 
-    // The frame being read. Frame is a union: Field1 to Field3 hold integers whose meaning depends on the frame type. The Read methods fill
-    // this field, because ref safety rules prevent an out parameter. A Read method that returns false without calling Fail means "truncated".
+    // The frame being read. Frame is a union: the meaning of the integers Field1 to Field3 depends on the frame type. CountOrOffset holds the
+    // number of padding bytes or ACK ranges, or else the offset of Data in the payload. The Read methods fill this field, because ref safety
+    // rules prevent an out parameter. Fail records an error and returns false; returning false without Fail means "truncated".
     private Frame _frame;
 
     public FrameReader(ReadOnlySpan<byte> payload, PacketType packetType, bool receiverIsServer, FrameExtensions extensions = default)
@@ -190,8 +191,9 @@ internal ref struct FrameReader
         _frame.Field1 = id;
         _frame.Field2 = offset;
         _frame.Fin = (flags & FinBit) != 0;
-        return TryReadData(length) && (offset + length <= VarInt.MaxValue
-            || Fail(QuicError.FrameEncodingError, "stream data beyond 2^62 - 1"));
+        if (!TryReadData(length))
+            return false;
+        return offset + length <= VarInt.MaxValue || Fail(QuicError.FrameEncodingError, "stream data beyond 2^62 - 1");
     }
 
     private bool ReadCrypto()
@@ -199,14 +201,18 @@ internal ref struct FrameReader
         if (!TryReadVarInt(out var offset) || !TryReadVarInt(out var length))
             return false;
         _frame.Field2 = offset;
-        return TryReadData(length) && (offset + length <= VarInt.MaxValue
-            || Fail(QuicError.FrameEncodingError, "CRYPTO data beyond 2^62 - 1"));
+        if (!TryReadData(length))
+            return false;
+        return offset + length <= VarInt.MaxValue || Fail(QuicError.FrameEncodingError, "CRYPTO data beyond 2^62 - 1");
     }
 
     private bool ReadDatagram()
     {
+        const ulong LengthBit = 0x01;
         var length = (ulong)(_payload.Length - _position);
-        return ((LastFrameType & 1) == 0 || TryReadVarInt(out length)) && TryReadData(length); // bit 0 = length present
+        if ((LastFrameType & LengthBit) != 0 && !TryReadVarInt(out length))
+            return false;
+        return TryReadData(length);
     }
 
     private bool ReadToken()

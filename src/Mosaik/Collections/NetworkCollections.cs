@@ -59,13 +59,15 @@ public sealed partial class NetworkCollections
     /// have the same name, the target is returned.
     /// </summary>
     /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
-    internal (ItemRenderer Table, CollectionState State, bool IsOnline)? Browse(StoreId store) =>
-        Services.GetInstances<CollectionInstance>().Where(collection => collection.StoreId == store)
-            .MaxBy(static collection => collection.MigrationGate is not null) is { } instance
-            ? (instance.Renderer.Value, instance.ReadState(), instance.Group.IsOnline)
-            : null;
+    internal (ItemRenderer Table, CollectionState State, bool IsOnline)? Browse(StoreId store)
+    {
+        var instance = Services.GetInstances<CollectionInstance>()
+            .Where(collection => collection.StoreId == store)
+            .MaxBy(static collection => collection.MigrationGate is not null); // only a migration's target has a gate
+        return instance is null ? null : (instance.Renderer.Value, instance.ReadState(), instance.Group.IsOnline);
+    }
 
-    /// <inheritdoc cref="ICustomStateMachine.CreateScratchReplica"/>
+    /// <summary>Returns a function that applies a command to a throwaway copy of a collection, and returns the copy's item count.</summary>
     private static Func<byte[], int> CreateScratchReplica(CollectionCore core) => command =>
     {
         core.Apply(command);
@@ -74,12 +76,15 @@ public sealed partial class NetworkCollections
 
     // Opens a handle. The first handle creates the CollectionInstance (this node's replica) and joins its Raft group; later handles attach
     // to that instance. Ordinary collections pass createCore, which creates the structure that applies their commands. Data types with a
-    // custom state machine, such as tables, pass createMachine instead. A signature is a hash of settings that goes into the group id.
+    // custom state machine, such as tables, pass createMachine instead.
+    // An item consists of parts, each with a role name: first the keyParts (such as "priority" and "key"), and then the value, if any.
+    // The store is the collection's name. A layout is a type's schema. A signature is a hash of settings that goes into the group id.
     private CollectionHandleContext Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types,
         ValueCodec? valueCodec, (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan migrationPlan,
         Func<CollectionInstance, UniqueId, ICustomStateMachine>? createMachine = null)
     {
+        // Resolve the options and the collection's identity.
         options ??= new CollectionOptions();
         options.Validate();
         options = options with { Safety = kind.CreateGroupOptions($"{store:N}", options, _context.DefaultSafety).Safety };
@@ -88,6 +93,7 @@ public sealed partial class NetworkCollections
         var definition = new ServiceDefinition(kind, store, types, typeNames);
         var idWithoutSafety = kind.ComputeBaseId(store, typeNames, options);
 
+        // Choose this node's Raft role. Only a writer can vote and lead.
         var mayLead = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner };
         LeadershipPreference? writerPreference = mayLead ? options.Preference : null;
         var role = mayLead ? GroupRole.Voter : GroupRole.Learner;
@@ -130,10 +136,15 @@ public sealed partial class NetworkCollections
             instance.Merger = new Merger(instance, _context, _logger);
             instance.ReadBarrier = new ReadBarrier(instance, _context);
             instance.AdjustWriterCount(writerPreference, 1);
-            IStateMachine<byte[], Unit, Unit, bool>? machine = instance.CustomStateMachine = createMachine?.Invoke(instance, signature);
-            machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // ordinary collection
-            var joinOptions = groupOptions with { Layouts = CreateLayouts(keyParts, valueCodec), OwningService = instance }; // layouts are schemas
+
+            // Create the state machine and join the group. createCore is set whenever there is no custom state machine.
+            instance.CustomStateMachine = createMachine?.Invoke(instance, signature);
+            IStateMachine<byte[], Unit, Unit, bool>? machine = instance.CustomStateMachine;
+            machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // see above
+            var joinOptions = groupOptions with { Layouts = CreateLayouts(keyParts, valueCodec), OwningService = instance };
             instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, joinOptions);
+
+            // Start the background work: warnings, merging after a network partition, and the migration.
             instance.Warnings = new OfflineWarnings(instance, _logger, _context);
             instance.Merger.Start();
             instance.CustomStateMachine?.Start();
@@ -152,7 +163,8 @@ public sealed partial class NetworkCollections
         void AttachToExistingInstance(CollectionInstance instance)
         {
             OptionCheck.Require(
-                migrationHandles is null || instance.Migrator is not null, nameof(options.Migration), $"must be set on the first handle of {store:N} that this node opens");
+                migrationHandles is null || instance.Migrator is not null, nameof(options.Migration),
+                $"must be set on the first handle of {store:N} that this node opens");
             if (migrationHandles is not null && instance.Migrator?.TryUpgradeToWriter(migrationHandles) is true)
                 migrationHandles = null;
             if (options.Sync != instance.Options.Sync || !Equals(valueCodec?.Format, instance.Codec?.Format))

@@ -17,8 +17,13 @@ public sealed class Job<T>
     internal Job(JobExecution execution, T value)
     {
         var body = new JobBody(execution.Job.Body);
-        (_execution, Value, Id, Key) = (execution, value, JobBody.ToStringOrNull(body.Id), JobBody.ToStringOrNull(body.Key));
-        (Number, Attempt, FencingToken) = (execution.Job.Number, execution.Job.CountFailedAttempts() + 1, execution.Attempt.Assignment.FencingToken);
+        _execution = execution;
+        Value = value;
+        Id = JobBody.ToStringOrNull(body.Id);
+        Key = JobBody.ToStringOrNull(body.Key);
+        Number = execution.Job.Number;
+        Attempt = execution.Job.CountFailedAttempts() + 1;
+        FencingToken = execution.Attempt.Assignment.FencingToken;
     }
 
     /// <summary>Gets the payload.</summary>

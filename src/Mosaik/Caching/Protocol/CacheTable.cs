@@ -27,8 +27,12 @@ internal sealed class CacheTable
     private long _staleUpToTimestamp = -1; // -1 if no scan for stale values is pending
 
     /// <summary>Creates an empty table. <paramref name="onDropped"/> is called for each entry removed without a tombstone.</summary>
-    public CacheTable(long maxBytes, Action<CacheVersion> onDropped) =>
-        (_spanLookup, _maxBytes, _currentMaxBytes, _onDropped) = (_entries.GetAlternateLookup<ReadOnlySpan<byte>>(), maxBytes, maxBytes, onDropped);
+    public CacheTable(long maxBytes, Action<CacheVersion> onDropped)
+    {
+        _spanLookup = _entries.GetAlternateLookup<ReadOnlySpan<byte>>();
+        _maxBytes = _currentMaxBytes = maxBytes;
+        _onDropped = onDropped;
+    }
 
     public long Bytes { get; private set; }
 
@@ -97,7 +101,8 @@ internal sealed class CacheTable
         {
             if (entry.MayBeStale || entry.Version.Timestamp > _staleUpToTimestamp)
                 continue;
-            var expiresAt = now + (spread * (++count * GoldenRatio % 1));
+            count++;
+            var expiresAt = now + (spread * (count * GoldenRatio % 1));
             entry.MayBeStale = true;
             entry.ExpiresAt = expiresAt < entry.ExpiresAt ? expiresAt : entry.ExpiresAt;
         }

@@ -27,6 +27,7 @@ internal struct TreeCursor<T>
     /// <summary>The current subtree or item.</summary>
     public readonly object Head => _path.Peek().Node[_path.Peek().At];
 
+    /// <summary>The 64-bit sort key that the tree stores for the head.</summary>
     public readonly ulong Rank => _path.Peek().Node.Ranks[_path.Peek().At];
 
     public readonly int ItemCount => Height == 0 ? 1 : Unsafe.As<TreeNode>(Head).Count; // above height 0, the head is a node

@@ -9,6 +9,8 @@ namespace Mosaik.Collections.Protocol;
 /// limit.
 /// </summary>
 /// <remarks>
+/// The items come from a tree. A <i>packed</i> leaf of that tree still holds its items serialized in one block, which can be sent as it is.
+/// The range is therefore a list of <i>segments</i>, each either a single item or a whole packed leaf.
 /// One instance is reused for all chunks to avoid allocations, because garbage collections are slow on a node with a large state.
 /// </remarks>
 internal sealed class ItemRange
@@ -22,7 +24,6 @@ internal sealed class ItemRange
     private readonly List<StoredItem> _segments = [];
     private readonly StoredItem[] _readAheadBuffer = new StoredItem[ReadAheadCount + TreeNode.Capacity];
 
-    /// <summary>The items in order. Each element is one item, or a packed tree leaf, whose items are still serialized in one block.</summary>
     public ReadOnlySpan<StoredItem> Segments => CollectionsMarshal.AsSpan(_segments);
 
     public int Count { get; private set; }
@@ -42,7 +43,7 @@ internal sealed class ItemRange
         for (var end = Math.Min(start + count, items.Count); start < end;)
         {
             var slotIndex = start;
-            var leaf = items.FindLeaf(ref slotIndex);
+            var leaf = items.FindLeaf(ref slotIndex); // converts the index in the tree to the index in the leaf
             var takeCount = Math.Min(leaf.Length - slotIndex, end - start);
             start += takeCount;
             var takesWholeLeaf = takeCount == leaf.Length;
@@ -85,7 +86,9 @@ internal sealed class ItemRange
     private bool AddWhileFitting(ReadOnlySpan<StoredItem> segments, long maxBytes)
     {
         // Total all segments first, then drop segments from the end until the rest fits. The range's first segment always stays.
-        var (count, bytes, fittingCount) = (Count, Bytes, segments.Length);
+        var count = Count;
+        var bytes = Bytes;
+        var fittingCount = segments.Length;
         foreach (var segment in segments)
             count += GetItemCount(segment);
         foreach (var segment in segments)
@@ -93,7 +96,8 @@ internal sealed class ItemRange
         while (bytes > maxBytes && fittingCount > 0 && _segments.Count + fittingCount > 1)
         {
             var segment = segments[--fittingCount];
-            (count, bytes) = (count - GetItemCount(segment), bytes - segment.Bytes.Length);
+            count -= GetItemCount(segment);
+            bytes -= segment.Bytes.Length;
         }
 
         _segments.AddRange(segments[..fittingCount]);

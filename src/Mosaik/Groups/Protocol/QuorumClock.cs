@@ -7,7 +7,10 @@ namespace Mosaik.Groups.Protocol;
 /// and jumps only as far as the clocks of a quorum have jumped. For example, if one of three voters sets its clock a day ahead, this time
 /// does not move, so no data expires early.
 /// </summary>
-/// <remarks>A clock is represented by its offset: its Unix time minus this node's monotonic time, in milliseconds.</remarks>
+/// <remarks>
+/// A clock is represented by its offset: its Unix time minus this node's monotonic time, in milliseconds. Because of network delay, a sample
+/// of a peer's clock gives only a range for that offset.
+/// </remarks>
 /// <param name="initialOffset">The offset of this node's clock, which applies until a quorum has been sampled.</param>
 internal sealed class QuorumClock(long initialOffset)
 {
@@ -31,7 +34,9 @@ internal sealed class QuorumClock(long initialOffset)
     /// <param name="voterCount">The number of voters from which the quorum size is computed, including voters that have not been sampled.</param>
     public void Update(long localOffset, bool isVoter, ClockSample[] peerSamples, int voterCount)
     {
-        (_isVoter, _peerSamples, _quorumSize) = (isVoter, peerSamples, (voterCount / 2) + 1);
+        _isVoter = isVoter;
+        _peerSamples = peerSamples;
+        _quorumSize = (voterCount / 2) + 1;
         Adjust(localOffset);
     }
 
@@ -52,11 +57,14 @@ internal sealed class QuorumClock(long initialOffset)
         UpperBound = null;
         if (clocks.Length < _quorumSize)
             return;
+
+        // A quorum of clocks is certainly at or above the lower bound, and a quorum is certainly at or below the upper bound. With a quorum
+        // of 2, the exact offsets 10, 20 and 900 give 20 for both bounds, whereas 10 and 900 alone give the bounds 10 and 900.
         var quorumLowerBound = clocks.Select(static clock => clock.MinOffset).OrderDescending().ElementAt(_quorumSize - 1);
         var quorumUpperBound = clocks.Select(static clock => clock.MaxOffset).Order().ElementAt(_quorumSize - 1);
 
-        // The initial offset came from the local clock alone, so the first quorum of samples replaces it, capped at the highest offset that
-        // a quorum may have reached. With just enough samples for a quorum, that cap is the slowest clock, so no data expires prematurely.
+        // An established offset moves only as far as needed to lie within the bounds. The first time, there is only the local clock to
+        // start from, so the upper limit is stricter (10 instead of 900 in the example). A fast local clock then cannot expire data early.
         _offset = _hasSampledQuorum
             ? Math.Clamp(_offset, quorumLowerBound, quorumUpperBound)
             : Math.Clamp(localOffset, quorumLowerBound, GetHighestOffsetReachedByQuorum(clocks));

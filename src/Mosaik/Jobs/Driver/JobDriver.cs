@@ -84,7 +84,11 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         _findingsRegistration.Dispose();
         JobWorker[] workers;
         lock (SyncRoot)
-            (_isDisposing, workers) = (true, [.. _session.Workers.Cast<JobWorker>()]);
+        {
+            _isDisposing = true;
+            workers = [.. _session.Workers.Cast<JobWorker>()];
+        }
+
         foreach (var worker in workers)
             Stop(worker, DefaultDrainTimeout);
 
@@ -99,7 +103,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     {
         if (Context.Now >= _nextCheckAt)
         {
-            _nextCheckAt = TimeMath.RoundDown(Context.Now + CheckInterval, CheckInterval); // all queues share one readiness evaluation
+            // Align the checks of all queues in time, so that they can share one evaluation of the node's readiness.
+            _nextCheckAt = TimeMath.RoundDown(Context.Now + CheckInterval, CheckInterval);
             if (Telemetry.HasGaugeListener)
                 Telemetry.Record(GetStatistics());
         }
@@ -183,8 +188,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             _session.InstallReplica(replica, Context.Now);
 
-            // Callers can wait for a job's result only at feature level 2 (the newer command format). A replica at level 1 was therefore
-            // reset and is empty, which must not be mistaken for its jobs having finished.
+            // Callers that wait for a job's result exist only at feature level 2 (the newer command format). If the new replica is at
+            // level 1, it was reset and is empty. Notifying those callers would then report their missing jobs as finished.
             if (replica.FeatureLevel > 1)
                 NotifyWaiters([.. _waiters.Keys]);
         }
@@ -231,15 +236,15 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             driver.Wake();
         }
 
-        // A command without jobs or administrative changes is housekeeping: workers renew their leases and register their schedules even if
-        // the queue is unused.
+        // Housekeeping commands occur even in a queue that nobody has used: workers renew their leases and register their schedules.
+        // Such a command has no jobs, and each of its controls (administrative operations) has one of the three forms below.
         public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is []
             && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control
                 is { Verb: ControlVerb.Barrier } // a no-op
                 or { Batch.Jobs: [] } // an empty batch from an outbox
                 or { Schedule: { RunAt: 0, Value: { Job: null, IsPaused: false, PendingTriggerCount: 0 } } }); // only registers a schedule
 
-        // After a restore, skips the numbers that the discarded log entries may have used.
+        // After a restore from a backup, advances the queue's counters past the numbers that the discarded log entries may have used.
         public void SkipNumbers(NumberSkip skip) => driver._session.Replica.SkipNumbers(skip);
 
         public Unit Query(Unit query) => query;

@@ -12,7 +12,8 @@ internal static class JobReports
     public static JobStatus[] GetLongestRunningJobs(QueueReplicaCore replica, int limit) =>
     [
         .. replica.RunningJobs.OrderBy(static attempt => attempt.FencingToken).Take(limit).Select(attempt => new JobStatus(
-            JobState.Running, attempt.Group, attempt.Job with { DueAt = attempt.StartedAt }, replica.FindProcess(attempt.Session)?.Heartbeat.Node, attempt.Job.History?.Error)),
+            JobState.Running, attempt.Group, attempt.Job with { DueAt = attempt.StartedAt },
+            node: replica.FindProcess(attempt.Session)?.Heartbeat.Node, attempt.Job.History?.Error)),
     ];
 
     /// <summary>
@@ -22,24 +23,31 @@ internal static class JobReports
     public static JobStatus[] GetDeadLetters(QueueReplicaCore replica, string? group, int limit) =>
     [
         .. replica.SelectGroups(group)
-            .SelectMany(consumerGroup => consumerGroup.DeadLetters.Values.Take(limit), static (consumerGroup, job) => new JobStatus(JobState.DeadLetter, consumerGroup.Name, job, node: null, job.History?.Error))
+            .SelectMany(
+                consumerGroup => consumerGroup.DeadLetters.Values.Take(limit),
+                static (consumerGroup, job) => new JobStatus(JobState.DeadLetter, consumerGroup.Name, job, node: null, job.History?.Error))
             .OrderBy(static job => job.Number).Take(limit),
     ];
 
     private static ConsumerGroupStatistics GetGroupStatistics(QueueReplicaCore replica, ConsumerGroupState group, long now, long maxBytes)
     {
+        // Rates are measured since an earlier sample of the counters. Sample a copy, because a report must not change the replicated state.
         var counters = group.Counters with { };
         counters.SampleIfDue(now);
         var seconds = Math.Max(1, (now - counters.OlderSample.TakenAt) / 1000.0);
 
         // An idle worker has a long lease, but reacts to a ready job immediately. If the worker has not reacted, it has probably crashed.
         var isWakeUpOverdue = !group.Policy.IsPaused && group.OldestReadyAt < now - WakeUpTimeoutMs;
-        var earliestStartedAt = replica.RunningJobs.Where(attempt => attempt.Group == group.Name).Select(static attempt => attempt.StartedAt).Append(now).Min();
+        bool IsPresumedCrashed(WorkerProcess process) =>
+            isWakeUpOverdue && process is { HasNoSlotsOrJobs: true, Heartbeat.LeaseMs: >= JobLimits.MinIdleLeaseMs };
+
+        var runningJobs = replica.RunningJobs.Where(attempt => attempt.Group == group.Name);
+        var earliestStartedAt = runningJobs.Select(static attempt => attempt.StartedAt).Append(now).Min();
+        var quota = replica.GetQuota(group, maxBytes);
         return new ConsumerGroupStatistics
         {
             Name = group.Name,
-            Workers = replica.Processes.Count(process => process.FindOffer(group.Name) is not null
-                && !(isWakeUpOverdue && process is { HasNoSlotsOrJobs: true, Heartbeat.LeaseMs: >= JobLimits.MinIdleLeaseMs })),
+            Workers = replica.Processes.Count(process => process.FindOffer(group.Name) is not null && !IsPresumedCrashed(process)),
             Waiting = group.WaitingCount,
             Delayed = group.Delayed,
             Running = replica.Processes.Sum(process => process.CountRunning(group.Name)),
@@ -50,7 +58,7 @@ internal static class JobReports
             FailuresSinceCompletion = group.RecentFailures.Count,
             LastError = group.RecentFailures.LastError,
             Bytes = group.Bytes,
-            MaxBytes = replica.GetQuota(group, maxBytes) is not long.MaxValue and var quota ? quota : 0,
+            MaxBytes = quota == long.MaxValue ? 0 : quota, // both values mean "no quota"
             IsPaused = group.Policy.IsPaused,
             OldestRunningAge = TimeSpan.FromMilliseconds(now - earliestStartedAt),
             OldestAge = TimeSpan.FromMilliseconds(now - Math.Min(now, group.OldestDueAt)),

@@ -17,8 +17,11 @@ internal sealed partial class QueueReplicaCore
     /// <summary>The types of the jobs that had no subscriber. Snapshots omit this diagnostic value, so replicas may disagree on it.</summary>
     public List<string> DroppedTypes { get; } = [];
 
-    public long GetRequiredBytes(NewJob job, string? type = null) =>
-        ((long)CountJobCopies(type) * (JobLimits.OverheadBytes + job.Body.Length)) + JobIds.GetSize(JobBody.ToStringOrNull(new JobBody(job.Body).Id));
+    public long GetRequiredBytes(NewJob job, string? type = null)
+    {
+        var bytesOfAllCopies = (long)CountJobCopies(type) * (JobLimits.OverheadBytes + job.Body.Length);
+        return bytesOfAllCopies + JobIds.GetSize(JobBody.ToStringOrNull(new JobBody(job.Body).Id));
+    }
 
     /// <summary>
     /// Truncates an error to fit into the queue. Errors are stored in full until they use an eighth of the queue's size limit, and are then
@@ -39,9 +42,14 @@ internal sealed partial class QueueReplicaCore
     }
 
     /// <summary>Returns the maximum body size that a job of this type could have if the queue were empty.</summary>
-    public long GetMaxJobBytes(string? type, long maxBytes) => _groups.Select(static group => group.Policy.Subscription)
-        .Where(item => item.MaxBytes > 0 && item.Includes(type)).Select(static item => item.MaxBytes)
-        .Append(maxBytes / Math.Max(1, CountJobCopies(type))).Min() - JobLimits.OverheadBytes;
+    public long GetMaxJobBytes(string? type, long maxBytes)
+    {
+        var bytesPerCopy = maxBytes / Math.Max(1, CountJobCopies(type));
+        var groupQuotas = _groups.Select(static group => group.Policy.Subscription)
+            .Where(subscription => subscription.MaxBytes > 0 && subscription.Includes(type))
+            .Select(static subscription => subscription.MaxBytes);
+        return groupQuotas.Append(bytesPerCopy).Min() - JobLimits.OverheadBytes;
+    }
 
     /// <summary>Returns the subscriber of a type that has the least space left in its quota.</summary>
     public ConsumerGroupState? FindFullestGroup(string? type, long maxBytes) => _groups.Where(group => group.Policy.Subscription.Includes(type))
@@ -52,7 +60,8 @@ internal sealed partial class QueueReplicaCore
     {
         { MaxBytes: > 0 and var quota } => quota,
 
-        // By default, a group's quota is the queue's free space, so a group whose workers are down always leaves space for other types.
+        // A group that subscribes to specific types may by default hold only as much as the queue still has free. If the group's workers
+        // are down, its backlog therefore always leaves space for other types.
         { Types: not [] } when _groups.Count > 1 && group.Bytes > 0 => Math.Max(1, maxBytes - Bytes),
         _ => long.MaxValue,
     };
@@ -62,10 +71,11 @@ internal sealed partial class QueueReplicaCore
     {
         var isFull = false;
         return Array.TrueForAll(admission.Groups, TryEnsureGroup)
-            ? Enqueue(new NewJob(job.Body, job.DelayMs, null), job.Details, JobOrigin.Publisher, admission, ref isFull)
+            ? Enqueue(new NewJob(job.Body, job.DelayMs, ScheduleOccurrence: null), job.Details, JobOrigin.Publisher, admission, ref isFull)
             : JobReply.TooManyGroups;
     }
 
+    // All jobs of one command share the isFull flag, which is set when the first of them does not fit into the queue.
     private int Enqueue(NewJob job, JobDetails details, JobOrigin origin, AdmissionSettings admission, ref bool isFull)
     {
         var id = JobBody.ToStringOrNull(new JobBody(job.Body).Id);
@@ -98,7 +108,12 @@ internal sealed partial class QueueReplicaCore
         if (exceedsQuota)
             return JobReply.GroupFull;
 
-        // The job is accepted.
+        Store(job, details, id, existingEntry, admission);
+        return JobReply.Accepted;
+    }
+
+    private void Store(NewJob job, JobDetails details, string? id, IdEntry? existingEntry, AdmissionSettings admission)
+    {
         if (_groups.Count == 0)
             TryEnsureGroup(""); // the placeholder group
         if (existingEntry is not null)
@@ -121,13 +136,11 @@ internal sealed partial class QueueReplicaCore
             group.Counters.EnqueuedCount++;
             AdjustSize(group, storedJob, sign: 1);
         }
-
-        return JobReply.Accepted;
     }
 
     private int CountJobCopies(string? type)
     {
-        var count = _groups.Count == 0 ? 1 : 0;
+        var count = _groups.Count == 0 ? 1 : 0; // the placeholder group will store one copy
         foreach (var group in _groups)
             count += group.Policy.Subscription.Includes(type) ? 1 : 0;
         return count;
@@ -141,8 +154,8 @@ internal sealed partial class QueueReplicaCore
 
     private bool HasUnfinishedCopy(IdEntry entry) => entry.CopyCount > _groups.Count(group => group.DeadLetters.ContainsKey(entry.Number));
 
-    // Whether a new job (the successor) must wait for the running job with the same id that it replaces. It need not if both jobs have the
-    // same ordering key, which already prevents an overlap and also keeps the new job's position among that key's jobs.
+    // A new job waits in the Successor list while the job that it replaces is still running, so that the two never overlap. The wait is
+    // unnecessary if both jobs have the same ordering key, because such jobs already run one at a time, in order.
     private bool MustWaitForReplacedJob(ConsumerGroupState group, StoredJob job, string id) => FindRunning(id).Exists(attempt =>
         attempt.Group == group.Name && (new JobBody(job.Body).Key.IsEmpty || !JobBody.OrderingKeyComparer.Equals(attempt.Job.Body, job.Body)));
 

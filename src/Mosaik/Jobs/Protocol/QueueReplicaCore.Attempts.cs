@@ -8,6 +8,7 @@ namespace Mosaik.Jobs.Protocol;
 // 3. Settle applies the result that the process reports. Returned and Declined (cannot deserialize) do not use up an attempt.
 // 4. If the process stops renewing its lease instead, ExpireLease counts a crash against each of its jobs.
 // A withdrawn job was canceled or replaced while running, and is not retried. Its replacement, the successor, waits for the attempt to end.
+// Jobs with the same ordering key run one at a time, and ReleaseKey lets the next job with that key run.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
@@ -28,7 +29,7 @@ internal sealed partial class QueueReplicaCore
         process.Subscriptions = subscriptions ?? process.Subscriptions;
         foreach (var offer in heartbeat.Offers)
             TryEnsureGroup(offer.Group); // on failure, the sender sees that the group is missing and fails its worker
-        UpdateSubscriptions(previousOffers, heartbeat.Offers, subscriptions is not null);
+        UpdateSubscriptions(previousOffers, heartbeat.Offers, hasNewSubscriptions: subscriptions is not null);
         return process;
     }
 
@@ -36,7 +37,9 @@ internal sealed partial class QueueReplicaCore
     {
         if (!sender.RunningJobs.Remove(settlement.Token, out var attempt))
             return JobReply.Ignored;
-        var (group, job, history) = (GetGroup(attempt), attempt.Job, attempt.Job.History ?? JobHistory.None);
+        var group = GetGroup(attempt);
+        var job = attempt.Job;
+        var history = job.History ?? JobHistory.None;
         var isWithdrawn = sender.WithdrawnJobs.Remove(settlement.Token);
         if (settlement.Outcome == Outcome.Completed)
         {
@@ -67,18 +70,21 @@ internal sealed partial class QueueReplicaCore
 
     private void ExpireLease(LeaseExpiration expiration, AdmissionSettings admission)
     {
+        // Ignore the expiration if the process has renewed its lease since the expiration was proposed.
         if (FindProcess(expiration.Session) is not { } process || process.Heartbeat.RenewalTicks != expiration.RenewalTicks)
             return;
         _processes.Remove(process.Session);
         UpdateSubscriptions(process.Heartbeat.Offers, [], hasNewSubscriptions: false);
         foreach (var attempt in process.RunningJobs.Values)
         {
-            var (group, job, history) = (GetGroup(attempt), attempt.Job, attempt.Job.History ?? JobHistory.None);
+            var group = GetGroup(attempt);
+            var job = attempt.Job;
+            var history = job.History ?? JobHistory.None;
             history = history with { CrashCount = history.CrashCount + 1 };
             var isRetried = history.CrashCount < attempt.MaxCrashes;
             var times = history.CrashCount == 1 && isRetried ? "once" : FormattableString.Invariant($"{history.CrashCount} times");
             var error = $"The process that ran this job crashed or lost its lease {times}. The last node was {process.Heartbeat.Node}.";
-            history = history with { Error = RecordFailure(group, job, error, !isRetried, admission) };
+            history = history with { Error = RecordFailure(group, job, error, isDeadLetter: !isRetried, admission) };
             if (process.WithdrawnJobs.ContainsKey(attempt.FencingToken))
                 Finish(group, job, JobState.Canceled, isWithdrawn: true);
             else if (isRetried)
@@ -139,7 +145,10 @@ internal sealed partial class QueueReplicaCore
         foreach (var process in Processes.OrderBy(process => process.Session <= group.Counters.LastAssignedSession))
         {
             var isResponsive = Time - process.LastSeenAt <= process.Heartbeat.LeaseMs / 4;
-            if (isResponsive && process.FindOffer(group.Name) is { } offer && offer.Slots - process.CountRunning(group.Name) is > 0 and var freeSlots)
+            if (!isResponsive || process.FindOffer(group.Name) is not { } offer)
+                continue;
+            var freeSlots = offer.Slots - process.CountRunning(group.Name);
+            if (freeSlots > 0)
                 candidates.Enqueue((process, offer, freeSlots));
         }
 

@@ -20,7 +20,9 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
 
     public bool AffectsReadiness => context.IsFormatImplicit && mismatch.UsesNodeFormat;
 
-    private IEnumerable<PeerInfo> MismatchedProducers => context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => peer.Id != context.LocalId && !peer.Entry.HasStream(stream));
+    // Each format has its own stream id, and mismatch.Id is this stream's id in the other format.
+    private IEnumerable<PeerInfo> MismatchedProducers =>
+        context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => peer.Id != context.LocalId && !peer.Entry.HasStream(stream));
 
     /// <summary>Registers the health checks. Called at the first mismatch, so that consumers without a mismatch add no overhead.</summary>
     public void Activate()
@@ -32,11 +34,14 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
     }
 
     /// <summary>Ignores producers that started after this node, so that a rollback does not take the serving replicas out of service.</summary>
-    public ComponentReadiness CheckReadiness(ReadinessContext readinessContext) => MismatchedProducers.Any(peer => peer.StartedAt < context.Discovery.Driver.Local.Entry.StartedAt)
-        ? ComponentReadiness.NotReady(
+    public ComponentReadiness CheckReadiness(ReadinessContext readinessContext)
+    {
+        if (!MismatchedProducers.Any(peer => peer.StartedAt < context.Discovery.Driver.Local.Entry.StartedAt))
+            return ComponentReadiness.Ready;
+        return ComponentReadiness.NotReady(
             "uses JSON, the default of AddMosaikCluster, but running nodes use postcard, the default of AddMosaik. To exchange messages with these "
-            + "nodes, set Mosaik:Format to Postcard. To change the format and lose messages during the update, set it to Json")
-        : ComponentReadiness.Ready;
+            + "nodes, set Mosaik:Format to Postcard. To change the format and lose messages during the update, set it to Json");
+    }
 
     public void Dispose()
     {
@@ -51,7 +56,8 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
         if (!MismatchedProducers.Any())
             yield break;
         yield return new Finding(
-            "format-mismatch", FindingLevel.Degraded, $"{Name} is open with two formats.", $"Some nodes use {mismatch.ProducerFormat}, and others use {mismatch.ConsumerFormat}.",
+            "format-mismatch", FindingLevel.Degraded, $"{Name} is open with two formats.",
+            $"Some nodes use {mismatch.ProducerFormat}, and others use {mismatch.ConsumerFormat}.",
             "Nodes with different formats do not receive each other's messages or cache updates.",
             "Set the same Format on all nodes. The default is Postcard with AddMosaik, and Json with AddMosaikCluster.");
     }

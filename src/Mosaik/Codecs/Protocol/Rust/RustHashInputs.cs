@@ -59,8 +59,15 @@ internal static class RustHashInputs
     };
 
     /// <summary>Returns the hash input writer for a type, or null if Rust's hash input for it is unknown.</summary>
-    public static HashInputWriter? Create<T>() => SimpleWriters.GetValueOrDefault(typeof(T))
-        ?? (!RuntimeFeature.IsDynamicCodeSupported && PostcardSerializer.CanEncodeWithoutShape<T>() ? null : Create(PostcardSerializer.ShapeOf<T>(), []));
+    public static HashInputWriter? Create<T>()
+    {
+        if (SimpleWriters.TryGetValue(typeof(T), out var simpleWriter))
+            return simpleWriter;
+
+        // Other types are inspected through their shape (PolyType's type metadata), which may be missing under Native AOT.
+        var mayLackShape = !RuntimeFeature.IsDynamicCodeSupported && PostcardSerializer.CanEncodeWithoutShape<T>();
+        return mayLackShape ? null : Create(PostcardSerializer.ShapeOf<T>(), ancestors: []);
+    }
 
     private static HashInputWriter? Create(ITypeShape shape, HashSet<ITypeShape> ancestors)
     {
@@ -73,7 +80,8 @@ internal static class RustHashInputs
         {
             IEnumTypeShape => WriteDiscriminant,
             IOptionalTypeShape o => CreateOptionWriter(Create(o.ElementType, ancestors)),
-            IEnumerableTypeShape e when !e.Type.IsDefined(typeof(InlineArrayAttribute), inherit: false) => CreateSequenceWriter(Create(e.ElementType, ancestors)),
+            IEnumerableTypeShape e when !e.Type.IsDefined(typeof(InlineArrayAttribute), inherit: false) =>
+                CreateSequenceWriter(Create(e.ElementType, ancestors)),
             IDictionaryTypeShape d => CreateSequenceWriter(Concat([Create(d.KeyType, ancestors), Create(d.ValueType, ancestors)])),
             IObjectTypeShape o => CreateFieldsWriter(o, ancestors),
             IUnionTypeShape u => CreateUnionWriter(u, ancestors),
@@ -141,11 +149,14 @@ internal static class RustHashInputs
     private static void WriteId(ref PostcardReader value, ref PostcardWriter hashInput) =>
         Write(ref hashInput, value.TryReadRaw(PeerId.Length, out var id) ? id : default);
 
-    private static HashInputWriter CreateRawWriter(int length) => (ref input, ref output) => output.WriteRaw(input.TryReadRaw(length, out var bytes) ? bytes : default);
+    private static HashInputWriter CreateRawWriter(int length) =>
+        (ref input, ref output) => output.WriteRaw(input.TryReadRaw(length, out var bytes) ? bytes : default);
 
-    private static HashInputWriter CreateUnsignedWriter(int width) => (ref input, ref output) => Write(ref output, input.TryReadUInt64(out var number) ? number : 0, width);
+    private static HashInputWriter CreateUnsignedWriter(int width) =>
+        (ref input, ref output) => Write(ref output, input.TryReadUInt64(out var number) ? number : 0, width);
 
-    private static HashInputWriter CreateSignedWriter(int width) => (ref input, ref output) => Write(ref output, input.TryReadInt64(out var number) ? (ulong)number : 0, width);
+    private static HashInputWriter CreateSignedWriter(int width) =>
+        (ref input, ref output) => Write(ref output, input.TryReadInt64(out var number) ? (ulong)number : 0, width);
 
     private static void Write(ref PostcardWriter hashInput, ReadOnlySpan<byte> bytes)
     {

@@ -31,20 +31,25 @@ internal sealed class MergeScope
         if (remote is null)
             return;
 
-        // A VersionVector is a set of entries. GetTermEndsAfter returns a log's own entries after an index; after the default, all of them.
+        // Find the entries that the local state includes and the remote state lacks. A VersionVector is a set of entries, and
+        // GetTermEndsAfter returns the set of a log's own entries after an index.
         HasEntryIds = true;
+        var logStart = default(LogIndex);
         var inheritedEntries = unfinishedScope?.MissingEntries ?? new();
-        RemoteEntries = VersionVector.Union(remote.MergedEntries, remote.GetTermEndsAfter(default, remoteLineage));
-        LocalEntries = VersionVector.Union(local.MergedEntries, local.GetTermEndsAfter(default, localLineage), inheritedEntries);
+        RemoteEntries = VersionVector.Union(remote.MergedEntries, remote.GetTermEndsAfter(logStart, remoteLineage));
+        LocalEntries = VersionVector.Union(local.MergedEntries, local.GetTermEndsAfter(logStart, localLineage), inheritedEntries);
         var rolledBackEntries = local.GetTermEndsAfter(fork, localLineage);
         MissingEntries = VersionVector.Union(local.MergedEntries, inheritedEntries, rolledBackEntries).Except(RemoteEntries);
+
+        // Decide what this merge claims, and whether another member has claimed some of the missing entries first.
         var openClaims = local.ClaimedEntries.Except(local.MergedEntries); // merges into the local log that never finished
         EntriesToClaim = VersionVector.Union(openClaims.Except(RemoteEntries), MissingEntries);
         IsClaimed = remote.ClaimedEntries.Except(remote.MergedEntries).SharesTermWith(MissingEntries);
 
-        // Imported entries came from a third log since the fork point, so the remote log may have received them too. A merge that was in
-        // progress when the logs diverged continues in both logs, even if no later marker shows it.
-        var claimedEntries = local.LastMarkerIndex > fork.Value ? local.ClaimedEntries : openClaims;
+        // Detect overlapping merges. Entries that the local log imported from a third log may have reached the remote log too. Without a
+        // marker since the fork point, only the merges that were still open at the fork point can have imported entries.
+        var hasMarkerSinceFork = local.LastMarkerIndex > ForkIndex;
+        var claimedEntries = hasMarkerSinceFork ? local.ClaimedEntries : openClaims;
         var importedEntries = VersionVector.Union(claimedEntries, inheritedEntries);
         OverlapsOtherMerge = IsClaimed || importedEntries.SharesTermWith(RemoteEntries) || importedEntries.SharesTermWith(remote.ClaimedEntries);
         NeedsVersions = unfinishedScope is not null

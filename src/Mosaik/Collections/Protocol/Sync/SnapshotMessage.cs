@@ -13,7 +13,9 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// The messages with which a lagging member of a collection requests and fetches a snapshot. A snapshot is identified by the last log entry
 /// that it includes. The member sends a <see cref="Request"/>, receives an <see cref="Offer"/> from each member that can serve it, and then
 /// sends a <see cref="Fetch"/> for each <see cref="Chunk"/>. .NET members append optional type-length-value (TLV) fields, the extensions,
-/// which Rust members do not support. The records at the end of the file describe the fields.
+/// which Rust members do not support. They carry the voter set, and what is needed to merge two logs after a partition: the <i>lineage</i>
+/// (the id of the bootstrap that started a log), the <i>causal history</i> (a summary of the entries that a state reflects), and the
+/// <i>suffix</i> (the sender's entries since the logs diverged).
 /// </summary>
 internal abstract record SnapshotMessage
 {
@@ -62,7 +64,7 @@ internal abstract record SnapshotMessage
         if (lastCommitted is { } cursor)
         {
             cursor.Write(ref writer);
-            new MessageTail(lineage, null).Write(ref writer);
+            new MessageTail(lineage, Round: null).Write(ref writer);
             WriteTlv(ref writer, CausalHistoryTlvType, historyBytes);
         }
 
@@ -153,7 +155,7 @@ internal abstract record SnapshotMessage
             var isValid = type switch
             {
                 VotersTlvType => voters is null && SnapshotVoters.TryRead(value, out voters),
-                CausalHistoryTlvType => history is null && (history = CausalHistory.Read(value))?.Terms.Last == offer.LastIncluded,
+                CausalHistoryTlvType => history is null && TryReadHistory(value, offer.LastIncluded, out history),
                 SuffixTlvType => suffix is null && (suffix = LogSuffix.Read(value, offer.LastIncluded)) is not null,
                 _ => true,
             };
@@ -164,16 +166,16 @@ internal abstract record SnapshotMessage
         return offer with { VoterSet = voters, CausalHistory = history, Suffix = suffix };
     }
 
-    /// <summary>
-    /// Requests a snapshot, or only the log entries after the requester's last committed entry. <c>Lineage</c> identifies the bootstrap
-    /// that started the requester's log.
-    /// </summary>
+    private static bool TryReadHistory(ReadOnlySpan<byte> bytes, LogCursor expectedEnd, out CausalHistory? history)
+    {
+        history = CausalHistory.Read(bytes);
+        return history is not null && history.Terms.Last == expectedEnd;
+    }
+
+    /// <summary>Requests a snapshot, or only the log entries after the requester's last committed entry.</summary>
     internal sealed record Request(LogCursor? LastCommitted, UniqueId? Lineage, CausalHistory? CausalHistory = null) : SnapshotMessage;
 
-    /// <summary>
-    /// Announces a snapshot of <c>Count</c> items. For merging after a partition, <c>CausalHistory</c> summarizes the log entries that the
-    /// snapshot reflects, and <c>Suffix</c> holds the sender's entries since the two logs diverged.
-    /// </summary>
+    /// <summary>Announces a snapshot of <c>Count</c> items.</summary>
     internal sealed record Offer(
         LogCursor LastIncluded, int Count, SnapshotVoters? VoterSet, CausalHistory? CausalHistory = null, LogSuffix? Suffix = null) : SnapshotMessage;
 

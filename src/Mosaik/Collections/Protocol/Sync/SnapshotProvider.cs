@@ -11,8 +11,10 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>
 /// Serves a collection's state to lagging members. If possible, the leader resends only the missing log entries. Otherwise, it appends the
 /// member's request to the log, so that every member takes a snapshot at the same index and offers it. Only .NET members support the
-/// protocol extensions; Rust members do not. A bond is the connection to a member. <c>replica.MergeHistory</c> tracks what is needed to
-/// merge writes after a network partition, and is null if the collection never merges.
+/// protocol extensions; Rust members do not. A bond is the connection to a member.
+/// <para><c>replica.MergeHistory</c> tracks what is needed to merge writes after a network partition, and is null if the collection never
+/// merges. With it, an offer also carries the causal history (a summary of the entries that the snapshot reflects) and the entries since
+/// the fork (the point where the two logs diverged). A lineage id tells separately bootstrapped logs apart.</para>
 /// </summary>
 internal sealed class SnapshotProvider(ISyncHost host, Replica replica, SnapshotSyncOptions options) : SyncProvider
 {
@@ -132,7 +134,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                 host.Send(sender.Peer, SnapshotMessage.CreateUnavailableFrame(lastSharedEntry));
         }
 
-        // The peer has asked before, and that request has not been committed yet.
+        // The peer's previous request has not been committed yet. In Majority mode, the quorum may depend on that peer.
         if (_requestedAt.TryGetValue(sender.Peer, out var requestedAt))
         {
             if (host.Now < requestedAt + MinRequestInterval)
@@ -210,7 +212,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     private void ServeFetch(BondView sender, SnapshotMessage.Fetch fetch)
     {
         var snapshot = _retainedSnapshots.Find(s => s.LastIncluded == fetch.LastIncluded);
-        var count = Math.Min(fetch.End > fetch.Start ? fetch.End - fetch.Start : 0, (ulong)options.FetchBatchSize);
+        var requestedCount = fetch.End > fetch.Start ? fetch.End - fetch.Start : 0;
+        var count = Math.Min(requestedCount, (ulong)options.FetchBatchSize);
         if (snapshot is null || fetch.Start > (ulong)snapshot.Count || count > (ulong)snapshot.Count - fetch.Start)
         {
             if (sender.SupportsExtensions)
@@ -222,8 +225,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             return;
         ExtendExpiry(snapshot);
         var start = (int)fetch.Start; // checked against the item count above
-        var items = snapshot.GetChunk(
-            start, (int)count, sender.SupportsExtensions ? options.ChunkSoftLimitBytes : MaxRustResponseBytes, isForRust: !sender.SupportsExtensions);
+        var maxBytes = sender.SupportsExtensions ? options.ChunkSoftLimitBytes : MaxRustResponseBytes;
+        var items = snapshot.GetChunk(start, (int)count, maxBytes, isForRust: !sender.SupportsExtensions);
         host.Send(sender.Peer, SnapshotMessage.CreateChunkFrame(fetch.LastIncluded, start, items));
     }
 }

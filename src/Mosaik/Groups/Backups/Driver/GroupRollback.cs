@@ -13,7 +13,8 @@ namespace Mosaik.Groups.Backups.Driver;
 /// the other members. Synchronous methods run on the group's event loop. <c>group</c> is the group's backup driver.
 /// </summary>
 /// <remarks>
-/// The steps are <see cref="PlanAsync"/>, <see cref="Start"/>, <see cref="StartDownload"/>, and <see cref="Complete"/> or <see cref="Abandon"/>.
+/// <see cref="PlanAsync"/> finds the restore point, <see cref="Start"/> discards the leader's copy, and <see cref="StartDownload"/> loads the
+/// point. <see cref="Complete"/> or <see cref="Abandon"/> then reports the result.
 /// </remarks>
 internal sealed partial class GroupRollback(GroupBackup group)
 {
@@ -40,12 +41,14 @@ internal sealed partial class GroupRollback(GroupBackup group)
     /// <exception cref="BackupException">The group cannot be restored to that time.</exception>
     public async Task<RollbackPlan> PlanAsync(RaftStatus status, DateTimeOffset time, CancellationToken cancellationToken)
     {
+        // Some groups are skipped instead of failing the restore.
         if (IsExcluded || group.IsStateless)
             return new RollbackPlan(Point: null, "it coordinates the running processes or holds their keys");
         if (status.IsSealed)
             return new RollbackPlan(Point: null, "a migration has made it read-only");
         if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true })
             return new RollbackPlan(Point: null, "it has never been written");
+
         var reader = GetReader();
         var upload = group.PopulateStatus(new GroupBackupStatus(default, "")); // the id and the name are not needed
         var age = group.Context.TimeProvider.GetUtcNow() - time;
@@ -104,8 +107,8 @@ internal sealed partial class GroupRollback(GroupBackup group)
         UndoTime = 0;
         request.Result.TrySetResult(null);
 
-        // Log indexes must keep growing, and a restored log uses its start time in microseconds as its first index. So read the old log's
-        // last index as a time, and start at least a second later. That time can be in the future after a restore with a faster clock.
+        // The restored log's first index is StartedAt in microseconds, and must exceed the old log's last index. The current time usually
+        // ensures that, but not if an earlier restore used a clock that was ahead. So start at least a second after that last index.
         var lastIndexAsUnixMs = (long)(request.LastLogPosition.Index.Value / 1000);
         return restoredHistory with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restoredHistory.StartedAt, lastIndexAsUnixMs + 1000) };
     }

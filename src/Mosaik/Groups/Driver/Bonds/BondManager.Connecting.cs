@@ -13,6 +13,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 // A background task then opens a link, both nodes prove that they know the group key, and the result is posted to the group's event loop.
 // Dials are numbered, so that the loop recognizes the result of an obsolete dial.
 // An entry is a node's signed discovery record. An extension is the part of the handshake that only .NET nodes send.
+// _membershipEvidence records why each peer is believed to be a member: its entry lists the group, or another member has sent a hint.
 internal sealed partial class BondManager
 {
     /// <summary>The maximum number of consecutive retries after the peer responds with UnknownPeer.</summary>
@@ -128,7 +129,8 @@ internal sealed partial class BondManager
         if (!HasRequiredExtension(response.Extension))
             return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
 
-        // An older release, which sends no DesiredVoters, cannot join a group whose voter count was changed. Only the loop knows whether it was.
+        // A peer that sends no DesiredVoters runs an older release, which cannot join a group whose voter count was changed. That check reads
+        // the group's state, so it must run on the event loop.
         if (_context.RequiresQuorum && response.Extension?.Profile.DesiredVoters is null
             && await _context.Loop.InvokeAsync(() => LacksRequiredResizeSupport(dial.Peer, response.Extension)).ConfigureAwait(false))
             return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
@@ -182,8 +184,10 @@ internal sealed partial class BondManager
 
     // A .NET node at its connection limit rejects a dial with NoCapacity or, if the dial has a connection of its own, with Cancelled. All
     // other causes of Cancelled during a handshake are transient. Rust nodes have no connection limit.
-    private bool IsCapacityRejection(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
-        || (code == CloseCode.Cancelled && !dial.IsShared && _membershipEvidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsRustPeer == false);
+    private bool IsCapacityRejection(DialAttempt dial, CloseCode? code) =>
+        code == CloseCode.NoCapacity || (code == CloseCode.Cancelled && !dial.IsShared && IsKnownDotNetPeer(dial.Peer));
+
+    private bool IsKnownDotNetPeer(PeerId peer) => _membershipEvidence.GetValueOrDefault(peer)?.Entry is { Entry.IsRustPeer: false };
 
     /// <summary>
     /// Notifies the observer when this node becomes, or stops being, excluded from the group. A node is excluded if it is suspended, or if
@@ -207,6 +211,8 @@ internal sealed partial class BondManager
             && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(entry, response.Extension));
         if (isIncompatible)
             _dialTable.OnDialFailed(dial.Peer, dial.Number, isPersistentRejection: true, _context.Now);
+
+        // The dial table returns false for an obsolete dial, which includes the incompatible dial that was just reported as failed.
         if (!_isStopped && entry is not null
             && _dialTable.OnDialSucceeded(dial.Peer, dial.Number, number, response.Extension?.ProcessInstanceId, _context.Now))
         {
@@ -214,7 +220,6 @@ internal sealed partial class BondManager
             return;
         }
 
-        // The dial table accepts no dial that is obsolete, or that was reported as failed above.
         var obsoleteDialCode = _isStopped ? CloseCode.Cancelled : CloseCode.AlreadyBonded;
         link.Abort(isIncompatible ? CloseCode.GroupNotAllowed : obsoleteDialCode);
         _tasks.Start(async () => await link.DisposeAsync().ConfigureAwait(false));

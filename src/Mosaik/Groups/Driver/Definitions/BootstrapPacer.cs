@@ -9,6 +9,10 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// Delays a group's first election while the node creates many groups (docs/protocol/groups.md#many-new-groups). Simultaneous elections
 /// would delay each other's votes beyond the election timeout. Used only on the group's event loop.
 /// </summary>
+/// <remarks>
+/// The period in which the node creates many groups is a <i>burst</i>. During a burst, a node-wide queue lets only a limited number of groups
+/// campaign at a time. A group's <i>turn</i> starts when that queue admits it. Bonds are the connections to the group's other members.
+/// </remarks>
 internal sealed class BootstrapPacer(GroupContext context)
 {
     // A turn is limited, so that groups that cannot win their elections do not block the other groups.
@@ -23,7 +27,7 @@ internal sealed class BootstrapPacer(GroupContext context)
     /// <summary>Whether the group waits for its turn. A waiting group needs neither its election timer nor polling.</summary>
     public bool IsWaiting { get; private set; }
 
-    /// <summary>Whether the election timeout has elapsed during the wait, so that the catalog exchange for an early election is unnecessary.</summary>
+    /// <summary>Whether the election timeout elapsed while the group was waiting, so that the election can start as soon as its turn does.</summary>
     public bool IsElectionDue { get; private set; }
 
     /// <summary>Returns <paramref name="decision"/>, or a decision to wait if the election must not start yet.</summary>
@@ -33,24 +37,15 @@ internal sealed class BootstrapPacer(GroupContext context)
         if (mayBootstrap && context.NodeContext.Definitions.Pacing.Burst is { IsActive: true } burst)
             context.Loop.Burst = burst;
         var isPermitted = mayBootstrap && decision.Permit != BootstrapPermit.Wait;
-        var lacksVoters = decision is { Permit: BootstrapPermit.Wait, Reason: null };
+        var lacksVoters = decision is { Permit: BootstrapPermit.Wait, Reason: null }; // every other cause of a wait has a Reason
         _wasPermitted |= isPermitted;
-        if (context.Loop.Burst is not { IsActive: true } || !mayBootstrap || !(_wasPermitted || lacksVoters) || context.Now >= _turnEndsAt)
-        {
+        var needsPacing = context.Loop.Burst is { IsActive: true } && mayBootstrap && (_wasPermitted || lacksVoters);
+        if (!needsPacing || HasTurnExpired())
             Release();
-        }
         else if (lacksVoters || Array.Exists(bonds.All.ToArray(), CampaignsFirst))
-        {
-            // A bootstrap needs the vote of every initial voter, so a second candidate would make the election fail.
-            Release();
-            (IsWaiting, NextDeadline) = (true, context.Now + RecheckInterval);
-        }
+            WaitOutsideQueue();
         else
-        {
-            (_isQueued, IsElectionDue) = (true, IsWaiting && context.Now >= electionDeadline);
-            IsWaiting = !context.NodeContext.Definitions.Pacing.Bootstraps.TryAdmit(context.LocalId, this, context.Loop.Wake);
-            NextDeadline = IsWaiting ? TimeSpan.MaxValue : _turnEndsAt ??= context.Now + MaxTurn;
-        }
+            RequestTurn(electionDeadline);
 
         return IsWaiting && isPermitted ? Waiting : decision;
     }
@@ -60,8 +55,39 @@ internal sealed class BootstrapPacer(GroupContext context)
     {
         if (_isQueued)
             context.NodeContext.Definitions.Pacing.Bootstraps.Remove(context.LocalId, this);
-        (_isQueued, IsWaiting, IsElectionDue, NextDeadline) = (false, false, false, TimeSpan.MaxValue);
+        _isQueued = false;
+        IsWaiting = false;
+        IsElectionDue = false;
+        NextDeadline = TimeSpan.MaxValue;
     }
 
-    private bool CampaignsFirst(BondConnection bond) => bond.PeerId < context.LocalId && bond.Extension?.Traits.HasFlag(BondTraits.BootstrapsEarly) == true;
+    private bool HasTurnExpired() => _turnEndsAt is { } turnEndsAt && context.Now >= turnEndsAt;
+
+    // A group that will not campaign now must not occupy a turn.
+    private void WaitOutsideQueue()
+    {
+        Release();
+        IsWaiting = true;
+        NextDeadline = context.Now + RecheckInterval;
+    }
+
+    private void RequestTurn(TimeSpan electionDeadline)
+    {
+        _isQueued = true;
+        IsElectionDue = IsWaiting && context.Now >= electionDeadline;
+        IsWaiting = !context.NodeContext.Definitions.Pacing.Bootstraps.TryAdmit(context.LocalId, this, context.Loop.Wake);
+        if (IsWaiting)
+        {
+            NextDeadline = TimeSpan.MaxValue; // the queue wakes the event loop when the turn starts
+            return;
+        }
+
+        _turnEndsAt ??= context.Now + MaxTurn;
+        NextDeadline = _turnEndsAt.Value;
+    }
+
+    // A bootstrap needs the vote of every initial voter, so a second candidate would make the election fail. This node therefore leaves the
+    // election to a peer with a lower id that has announced that it will campaign.
+    private bool CampaignsFirst(BondConnection bond) =>
+        bond.PeerId < context.LocalId && bond.Extension is { } extension && extension.Traits.HasFlag(BondTraits.BootstrapsEarly);
 }

@@ -26,10 +26,11 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
     /// </summary>
     public bool HasLogMatching(Term term) => hasSingleBootstrap || (term != Term.One && !HasHadLegacyPeer);
 
-    /// <summary>Whether the local entries of term 1 are known to equal the sender's entries.</summary>
+    /// <summary>
+    /// Whether the local entries of term 1 are known to equal the sender's entries. The lineage ids decide if both are known and reliable.
+    /// Otherwise <c>SharesBootstrap</c> decides, which records that an earlier byte-by-byte comparison with that peer succeeded.
+    /// </summary>
     public bool AgreesWith(BondView sender, UniqueId? lineage) =>
-
-        // Compare the lineage ids if both are known. Otherwise rely on an earlier byte-by-byte comparison of the entries.
         !HasHadLegacyPeer && lineage is not null && Lineage is not null ? lineage == Lineage : sender.SharesBootstrap;
 
     /// <summary>Whether a lineage is known to belong to a different bootstrap.</summary>
@@ -46,6 +47,8 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
     {
         if (hasSingleBootstrap)
             return;
+
+        // A legacy leader sends no lineage id. The id can be computed only in term 1, whose leader has bootstrapped the group.
         leader.SharesBootstrap = true;
         if (leader.SupportsExtensions)
             Lineage = lineage;

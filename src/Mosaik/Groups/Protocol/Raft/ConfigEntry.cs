@@ -8,10 +8,11 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// (docs/protocol/groups.md#entries-with-a-kind).
 /// </summary>
 /// <remarks>
-/// An entry starts with an <see cref="EntryKind"/> byte. The subject is omitted only for Bootstrap. There are three formats:
+/// An entry starts with an <see cref="EntryKind"/> byte. The target size is the desired number of voters, and the level is the version of
+/// the state machine's behavior. The subject (the affected member) is omitted only for Bootstrap. There are three formats (‖ concatenates):
 /// <code>
 /// basic:            kind [‖ add or remove] [‖ subject] ‖ voters
-/// with target size: ConfigChange ‖ TargetSizeOperation ‖ change ‖ subject ‖ desired number of voters ‖ voters
+/// with target size: ConfigChange ‖ TargetSizeOperation ‖ change ‖ subject ‖ target size ‖ voters
 /// with level:       ConfigChange ‖ FeatureLevelOperation or SealedOperation ‖ level ‖ an entry with target size
 /// </code>
 /// </remarks>
@@ -77,6 +78,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
                 continue;
             }
 
+            // Otherwise, copy as many commands as fit into one block, each after its kind byte.
             var count = 1;
             var blockBytes = 1 + commands[0].Length;
             while (count < commands.Length && blockBytes + commands[count].Length < CommandBlockBytes)
@@ -160,15 +162,17 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         var hasValidHeader = HasTargetSize(entry)
             ? TryReadHeaderWithTargetSize(ref reader, out var change, out var subject, out targetSize)
             : TryReadHeader(ref reader, out change, out subject);
-        if (!hasValidHeader || (change is ConfigChangeKind.Activate or ConfigChangeKind.Seal && level == 1))
+        var requiresLevel = change is ConfigChangeKind.Activate or ConfigChangeKind.Seal;
+        if (!hasValidHeader || (requiresLevel && level == 1))
             return false;
 
-        // The voters must be sorted. With a target size, any nonzero count is valid. Otherwise the set has exactly voterCount members,
-        // except that Add has one more (a replacement adds before it removes) and Rebuild may have fewer.
-        var expectedCount = change == ConfigChangeKind.Add ? voterCount + 1 : voterCount;
+        var expectedCount = change == ConfigChangeKind.Add ? voterCount + 1 : voterCount; // a replacement adds before it removes
         if (!reader.TryReadCount(GroupMember.Length, out var count)
-            || (targetSize is not null ? count == 0 : change == ConfigChangeKind.Rebuild ? count > expectedCount : count != expectedCount))
+            || (targetSize is not null ? count == 0 // a resized group may have any number of voters except zero
+                : change == ConfigChangeKind.Rebuild ? count > expectedCount : count != expectedCount)) // only Rebuild may have fewer
             return false;
+
+        // The voters must be in strictly ascending order.
         var members = new GroupMember[count];
         for (var i = 0; i < count; i++)
         {

@@ -111,8 +111,12 @@ internal sealed partial class RaftCore
         _partitionTieBreak = new PartitionTieBreak(settings, _step, _bonds, _log, _bootstrapHistory, _syncProvider);
     }
 
-    public RaftRole Role =>
-        _leadership is not null ? RaftRole.Leader : _election is not null ? RaftRole.Candidate : RaftRole.Follower;
+    public RaftRole Role => (_leadership, _election) switch
+    {
+        (not null, _) => RaftRole.Leader,
+        (_, not null) => RaftRole.Candidate,
+        _ => RaftRole.Follower,
+    };
 
     /// <summary>
     /// Whether this node has the role Voter instead of Learner, even if it is not in the voter set. Always true in Available mode.
@@ -144,7 +148,8 @@ internal sealed partial class RaftCore
     public LogCursor? DivergedAt => _log.DivergedAt;
 
     /// <summary>
-    /// The values published to the application. There, CanVote is the role, and IsVoter means being in the committed voter set.
+    /// The values published to the application. Two names differ: the status's CanVote is this class's <see cref="IsVoter"/>, and the
+    /// status's IsVoter is <see cref="IsCommittedVoter"/>.
     /// </summary>
     public RaftStatus Status => new()
     {

@@ -29,7 +29,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     private readonly HeapGuard? _earlyGcTrigger =
         context.Budget is { Probe: SystemProbe probe, MemoryQuota: < Usage.Unlimited } ? new(probe.HeapLimit) : null;
     private readonly HashSet<string> _warnedResources = [];
-    private readonly GuardedGauge _usedGauge = context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
+    private readonly GuardedGauge _usedGauge =
+        context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
     private readonly GuardedGauge _limitGauge = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
     private UsageReport? _lastAnnouncedReport;
     private long _discardableBytes;
@@ -120,8 +121,13 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private void MeasureHeap(IResourceProbe probe, bool isLoading)
     {
-        // A node that uses little of the heap leaves garbage collection to the runtime.
-        _earlyGcTrigger?.SetEnabled(Budget.TrackedBytes + Budget.IncomingState.Bytes + (isLoading ? Budget.FileBytes : 0) > probe.HeapLimit / 3);
+        // Collect garbage early only if the data, including the state still to be fetched or loaded from disk, exceeds a third of the heap.
+        if (_earlyGcTrigger is not null)
+        {
+            var expectedBytes = Budget.TrackedBytes + Budget.IncomingState.Bytes + (isLoading ? Budget.FileBytes : 0);
+            _earlyGcTrigger.SetEnabled(expectedBytes > probe.HeapLimit / 3);
+        }
+
         Budget.OnHeapMeasured(probe.HeapLimit, _heapEstimator.Update(probe.ReadHeap(), Budget.TrackedBytes, isLoading));
 
         // Force a garbage collection if the application's own allocations have reduced the quota. A node that rejects writes allocates
@@ -136,7 +142,9 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private void MeasureDisk(IResourceProbe probe)
     {
-        if (context.DataDirectory is not { } data || !Budget.MeasuresDisk || _isMeasuringDisk || context.Now < _nextDiskMeasurementAt)
+        if (context.DataDirectory is not { } data || !Budget.MeasuresDisk)
+            return;
+        if (_isMeasuringDisk || context.Now < _nextDiskMeasurementAt)
             return;
         _isMeasuringDisk = true;
         _nextDiskMeasurementAt = context.Now + PollInterval;
@@ -159,7 +167,9 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     /// </summary>
     private void ReclaimDisk(GroupDriver[] drivers)
     {
-        if (context.DataDirectory is not { } data || context.Now < _nextReclaimAt || !Budget.ShouldReclaimDisk(drivers.Length * data.Limits.Segments.MinBytes))
+        if (context.DataDirectory is not { } data || context.Now < _nextReclaimAt)
+            return;
+        if (!Budget.ShouldReclaimDisk(drivers.Length * data.Limits.Segments.MinBytes))
             return;
         _nextReclaimAt = context.Now + ReclaimInterval;
         foreach (var group in drivers)

@@ -4,6 +4,8 @@ namespace Mosaik.Groups.Quotas.Protocol;
 /// <remarks>
 /// The garbage collector can let garbage grow up to the limit. It then has no memory left to compact the heap, and throws
 /// <see cref="OutOfMemoryException"/> although a third of the heap is garbage. This is frequent with server GC.
+/// <para>The owner therefore polls the heap's size. Once the size is within a safety margin of the limit (30%, at most 384 MiB), the owner
+/// collects the young generations. If that frees too little, a full collection follows.</para>
 /// </remarks>
 internal sealed class HeapGuardCore(long heapLimit)
 {
@@ -21,6 +23,7 @@ internal sealed class HeapGuardCore(long heapLimit)
     /// <summary>Records the heap's size, including garbage, and returns whether the young generations must be collected.</summary>
     public bool OnPolled(long heapSize)
     {
+        // Growth is measured from the lowest size seen, because the runtime also collects on its own.
         _sizeAfterYoungCollection = Math.Min(_sizeAfterYoungCollection, heapSize);
         _sizeAfterFullCollection = Math.Min(_sizeAfterFullCollection, heapSize);
         return heapSize > Math.Max(heapLimit - _margin, _sizeAfterYoungCollection + MinGrowth);
@@ -33,8 +36,10 @@ internal sealed class HeapGuardCore(long heapLimit)
     public bool OnYoungCollected(long heapSize, long committedBytes)
     {
         _sizeAfterYoungCollection = heapSize;
-        return heapSize > Math.Max(heapLimit - _margin + MinGrowth, _sizeAfterFullCollection + MinGrowth)
-            || committedBytes > Math.Max(heapLimit - (_margin / 3), heapSize + (2 * MinGrowth));
+        var isStillNearlyFull = heapSize > Math.Max(heapLimit - _margin + MinGrowth, _sizeAfterFullCollection + MinGrowth);
+        var isCommittedNearLimit = committedBytes > heapLimit - (_margin / 3);
+        var hasMuchFreeMemory = committedBytes > heapSize + (2 * MinGrowth);
+        return isStillNearlyFull || (isCommittedNearLimit && hasMuchFreeMemory);
     }
 
     public void OnFullyCollected(long heapSize) => _sizeAfterYoungCollection = _sizeAfterFullCollection = heapSize;

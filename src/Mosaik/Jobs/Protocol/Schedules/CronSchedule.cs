@@ -15,25 +15,32 @@ internal sealed class CronSchedule(CronExpression expression, TimeZoneInfo zone)
     public static CronSchedule Parse(string cron, TimeZoneInfo zone)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(cron);
-        var schedule = TryParse(cron) is { } parsedExpression ? new CronSchedule(parsedExpression, zone) : throw new ArgumentException(
+        var parsedExpression = TryParse(cron) ?? throw new ArgumentException(
             $"\"{cron}\" must be a cron expression with five fields, such as \"0 3 * * *\", or with six fields if it starts with seconds. "
             + "A Quartz expression with seven fields must have * as its year, and names such as MON as its days of the week.", nameof(cron));
-        return schedule.FindNextOccurrence(0) != Never ? schedule : throw new ArgumentException($"The cron expression \"{cron}\" never occurs. Check its day and month.", nameof(cron));
+        var schedule = new CronSchedule(parsedExpression, zone);
+        if (schedule.FindNextOccurrence(afterTime: 0) == Never)
+            throw new ArgumentException($"The cron expression \"{cron}\" never occurs. Check its day and month.", nameof(cron));
+        return schedule;
     }
 
     /// <summary>Parses a stored rule, or returns null if this host does not know the time zone or the syntax.</summary>
     public static CronSchedule? FromRule(ScheduleRule rule) =>
-        TimeZoneInfo.TryFindSystemTimeZoneById(rule.TimeZoneId, out var zone) && TryParse(rule.Cron) is { } parsedExpression ? new(parsedExpression, zone) : null;
+        TimeZoneInfo.TryFindSystemTimeZoneById(rule.TimeZoneId, out var zone) && TryParse(rule.Cron) is { } parsed ? new(parsed, zone) : null;
 
     /// <summary>Returns the first occurrence after a time, or <see cref="Never"/>.</summary>
-    public long FindNextOccurrence(long afterTime) =>
-        Math.Min(Never, expression.GetNextOccurrence(DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(afterTime, Never)), zone)?.ToUnixTimeMilliseconds() ?? Never);
+    public long FindNextOccurrence(long afterTime)
+    {
+        var start = DateTimeOffset.FromUnixTimeMilliseconds(Math.Min(afterTime, Never));
+        return expression.GetNextOccurrence(start, zone) is { } next ? Math.Min(Never, next.ToUnixTimeMilliseconds()) : Never;
+    }
 
     public DateTimeOffset ToLocalTime(long time) => TimeZoneInfo.ConvertTime(DateTimeOffset.FromUnixTimeMilliseconds(time), zone);
 
     private static CronExpression? TryParse(string cron)
     {
-        // Only Quartz has a seventh field. Quartz numbers Sunday as 1 and cron as 0, so a numeric day of the week would run a day late.
+        // Accept a Quartz expression by dropping its seventh field (the year), but only if its weekday is not a number. Quartz numbers
+        // Sunday as 1 and cron as 0, so the job would run a day late. The digit in "MON#2" (the second Monday) is harmless.
         var fields = cron.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
         if (fields is [_, _, _, _, _, var weekday, "*"] && !weekday.Split('#')[0].Any(char.IsAsciiDigit))
             fields = fields[..6];

@@ -26,7 +26,8 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public async Task<List<MemberReport>> ListGroupsAsync(EndpointAddress peer, CancellationToken cancellationToken)
     {
         List<MemberReport> reports = [];
-        await SendAsync(peer, ClusterOperation.ListGroups, null, [], TryHandleReply, cancellationToken).ConfigureAwait(false);
+        await SendAsync(peer, ClusterOperation.ListGroups, member: null, historiesToDiscard: [], TryHandleReply, cancellationToken)
+            .ConfigureAwait(false);
         return reports;
 
         bool TryHandleReply(ClusterReply reply)
@@ -51,24 +52,33 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         var rejectionReason = "no member of that history is running";
         foreach (var member in keptSide.Members)
         {
-            var result = await SendAsync(member.Node, ClusterOperation.Keep, member, conflict.GetHistoriesToDiscard(keptSide), static _ => false, cancellationToken).ConfigureAwait(false);
-            rejectionReason = rejectionReason is null ? null : result; // stays null once any member has accepted
+            var historiesToDiscard = conflict.GetHistoriesToDiscard(keptSide);
+            var result = await SendAsync(member.Node, ClusterOperation.Keep, member, historiesToDiscard, static _ => false, cancellationToken)
+                .ConfigureAwait(false);
+            if (rejectionReason is not null) // no member has accepted yet
+                rejectionReason = result;
         }
 
         return rejectionReason;
     }
 
     /// <summary>Reads a member's copy of a collection. <c>Content</c> is the export's header, or null if the request was rejected.</summary>
-    public async Task<(ClusterReply.ExportHeader? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(MemberReport member, CancellationToken cancellationToken)
+    public async Task<(ClusterReply.ExportHeader? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(
+        MemberReport member, CancellationToken cancellationToken)
     {
-        var (header, items) = (default(ClusterReply.ExportHeader), new List<ExportedItem>());
+        ClusterReply.ExportHeader? header = null;
+        List<ExportedItem> items = [];
         var rejectionReason = await SendAsync(member.Node, ClusterOperation.Export, member, [], TryHandleReply, cancellationToken).ConfigureAwait(false);
         return (rejectionReason is null ? header : null, items, rejectionReason);
 
         bool TryHandleReply(ClusterReply reply)
         {
             if (header is null)
-                return (header = reply as ClusterReply.ExportHeader) is not null;
+            {
+                header = reply as ClusterReply.ExportHeader;
+                return header is not null;
+            }
+
             if (reply is not ClusterReply.Batch { Items.Count: > 0 } batch)
                 return false;
             items.AddRange(batch.Items);
@@ -116,7 +126,9 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
             token => node.OpenLinkAsync(WireProtocol.Cluster, peer, node.Termination, token), cancellationToken).ConfigureAwait(false);
         await using var linkDisposal = link.ConfigureAwait(false);
-        var proof = member is not null && getGroupKey(member) is { } key ? BondProof.Compute(key, BondSecrets.Export(link, member.Group), node.Id) : default;
+        var proof = member is not null && getGroupKey(member) is { } key
+            ? BondProof.Compute(key, BondSecrets.Export(link, member.Group), node.Id)
+            : default;
         var request = new ClusterRequest(node.NetworkId, operation, member?.Group ?? default, member?.HistoryId ?? default, proof, historiesToDiscard)
         {
             RestoreTime = Math.Max(0, time.ToUnixTimeMilliseconds()),

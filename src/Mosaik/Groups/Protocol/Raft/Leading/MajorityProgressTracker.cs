@@ -6,8 +6,9 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// Computes the leader's quorums in Majority mode, from the responses received in the current term. Standbys (members with the voter role
 /// outside the voter set) are tracked too, so that their progress counts as soon as they join the set. A bond is the connection to a member.
-/// <para>Each quorum question takes one value per voter and picks the highest that a quorum has reached: match indices 9, 7 and 4 give 7.
-/// The leader passes the maximum for itself where it is always up to date. Booleans work too, because true sorts above false.</para>
+/// <para>The commit index, the confirmed ReadIndex round and the last contact time are all computed alike: take one value per voter, and
+/// pick the highest that a quorum has reached. For example, match indices 9, 7 and 4 give 7. For rounds and contact times, the leader's own
+/// value is MaxValue, because the leader is always up to date. With Booleans, the result is true if it is true for a quorum.</para>
 /// </summary>
 internal sealed class MajorityProgressTracker : ProgressTracker
 {
@@ -96,7 +97,10 @@ internal sealed class MajorityProgressTracker : ProgressTracker
         _quorumPolicy.ReportSurplusVoters();
 
         // Warn only if the voter set stays below a majority of its target size, which is briefly normal while a cluster shuts down.
-        _belowMajoritySince = _configs.IsBelowMajority ? _belowMajoritySince ?? _step.Now : null;
+        if (_configs.IsBelowMajority)
+            _belowMajoritySince ??= _step.Now;
+        else
+            _belowMajoritySince = null;
         if (_belowMajoritySince is { } since && _step.Now - since >= _settings.FallbackElectionTimeout)
             _quorumPolicy.ReportMissingQuorum();
     }

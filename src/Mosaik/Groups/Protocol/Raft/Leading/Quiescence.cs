@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
 /// Suspends an idle leader's Raft heartbeats while all members have the whole log. Liveness is then checked with the connection-level
-/// heartbeat that all groups share (docs/protocol/groups.md#idle-groups).
+/// heartbeat that all groups share (docs/protocol/groups.md#idle-groups). A bond is the connection to one member.
 /// </summary>
 internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, ProgressTracker progress, Replicator replicator)
 {
@@ -30,7 +30,8 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
     {
         if (response.Vote == Vote.Denied)
             End();
-        (bond.ReportedIndex, bond.RespondedAt) = (response.Vote == Vote.Denied ? null : response.LastIndex.Value, step.Now);
+        bond.ReportedIndex = response.Vote == Vote.Denied ? null : response.LastIndex.Value;
+        bond.RespondedAt = step.Now;
     }
 
     /// <summary>Records a shared heartbeat, which confirms that the member was receiving from this node at the given time.</summary>
@@ -51,7 +52,8 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
             return false;
 
         replicator.BeginQuiescence();
-        return IsActive = true;
+        IsActive = true;
+        return true;
     }
 
     /// <summary>
