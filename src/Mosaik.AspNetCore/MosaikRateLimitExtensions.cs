@@ -45,7 +45,9 @@ public static class MosaikRateLimitExtensions
             return new MosaikRateLimits(batcher, logger);
         });
         mosaik.Services.PostConfigure<RateLimiterOptions>(AddRetryAfter);
-        mosaik.Services.PostConfigure<RateLimiterOptions>(static options => options.GlobalLimiter = options.GlobalLimiter is { } original ? new SinglePassLimiter(original) : null);
+        // The middleware tries all limiters twice when a shared limiter is in use. The wrapper charges the global limiter only once.
+        mosaik.Services.PostConfigure<RateLimiterOptions>(
+            static options => options.GlobalLimiter = options.GlobalLimiter is { } original ? new SinglePassLimiter(original) : null);
         return mosaik;
     }
 

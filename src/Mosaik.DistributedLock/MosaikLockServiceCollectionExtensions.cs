@@ -36,8 +36,10 @@ public static class MosaikLockServiceCollectionExtensions
         {
             var options = provider.GetRequiredService<IOptions<MosaikLockOptions>>().Value;
             var rootSection = new SettingsSection(provider.GetService<IConfiguration>(), MosaikBuilder.RootSection);
-            options.BaseReplicationOptions = rootSection.GetSection(options.NodeKey is { } key ? $"Networks:{key}:Locks" : "Locks").Bind(options.BaseReplicationOptions);
-            return new MosaikLockProvider(provider.RequireNode("AddMosaikLocks()", options.NodeKey), options, provider.GetService<ILogger<MosaikLockProvider>>());
+            var lockSection = rootSection.GetSection(options.NodeKey is { } key ? $"Networks:{key}:Locks" : "Locks");
+            options.BaseReplicationOptions = lockSection.Bind(options.BaseReplicationOptions);
+            var network = provider.RequireNode("AddMosaikLocks()", options.NodeKey);
+            return new MosaikLockProvider(network, options, provider.GetService<ILogger<MosaikLockProvider>>());
         });
         services.AddSingleton(static provider => new GroupInUse(provider.GetRequiredService<IOptions<MosaikLockOptions>>().Value.NodeKey));
         services.AddSingleton<IDistributedLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());

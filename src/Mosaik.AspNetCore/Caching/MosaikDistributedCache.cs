@@ -78,7 +78,8 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
 
     public void Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    public ValueTask DisposeAsync() => new(Task.WhenAll(_cache.DisposeAsync().AsTask(), _tagRecords.IsValueCreated ? _tagRecords.Value.DisposeAsync().AsTask() : Task.CompletedTask));
+    public ValueTask DisposeAsync() => new(Task.WhenAll(
+        _cache.DisposeAsync().AsTask(), _tagRecords.IsValueCreated ? _tagRecords.Value.DisposeAsync().AsTask() : Task.CompletedTask));
 
     private static bool IsTagRecord(string key) => key.Contains("__fc:t:", StringComparison.Ordinal);
 

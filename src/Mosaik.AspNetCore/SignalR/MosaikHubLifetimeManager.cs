@@ -35,9 +35,11 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         var network = services.RequireNode("AddSignalR().AddMosaik()", settings.NodeKey);
         string[] names = [.. hubOptions.Value.SupportedProtocols ?? globalHubOptions.Value.SupportedProtocols ?? []];
         _protocols = [.. names.Select(name => protocols.GetProtocol(name, names)).OfType<IHubProtocol>().Distinct()];
-        (_maxBytesPerClient, _logger) = (settings.MaxBytesPerClient, loggers.CreateLogger("Mosaik.SignalR"));
+        _maxBytesPerClient = settings.MaxBytesPerClient;
+        _logger = loggers.CreateLogger("Mosaik.SignalR");
         _maxMessageBytes = network.Streams.Options.MaxDatumBytes;
-        var hubName = typeof(THub).IsGenericType ? null : typeof(THub).GetCustomAttribute<WireNameAttribute>()?.Name.Replace("::", ".", StringComparison.Ordinal);
+        var nameAttribute = typeof(THub).IsGenericType ? null : typeof(THub).GetCustomAttribute<WireNameAttribute>();
+        var hubName = nameAttribute?.Name.Replace("::", ".", StringComparison.Ordinal);
         Backplane = new Backplane(network, hubName ?? typeof(THub).ToString(), _invocations, settings, _logger);
     }
 
@@ -157,6 +159,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
             return;
         }
 
+        // The connection is not local, so ask the server that has it.
         var request = await Backplane.CreateRequestAsync(connectionId, cancellationToken).ConfigureAwait(false);
         try
         {

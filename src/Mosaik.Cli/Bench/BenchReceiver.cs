@@ -58,7 +58,8 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
         var cpuPerMessage = (Environment.CpuUsage.TotalTime - _cpuAtStart).TotalMicroseconds / _count;
         _latencies.Sort();
         return new BenchResult(
-            _count, seconds, (_count - 1) / seconds, _bytes / seconds / 1e6, cpuPerMessage, GetLatencyMicroseconds(0.5), GetLatencyMicroseconds(0.99), GetLatencyMicroseconds(1));
+            _count, seconds, (_count - 1) / seconds, _bytes / seconds / 1e6, cpuPerMessage,
+            GetLatencyMicroseconds(0.5), GetLatencyMicroseconds(0.99), GetLatencyMicroseconds(1));
     }
 
     private double GetLatencyMicroseconds(double quantile) =>

@@ -11,24 +11,24 @@ internal static class ItemExport
 {
     private const int BufferBytes = 256 * 1024;
 
-    public static Argument<string> DestinationArgument { get; } = GroupCommands.CreateNonEmptyArgument("FILE", "The file to create, which must not exist, or - for stdout.");
+    public static Argument<string> DestinationArgument { get; } =
+        GroupCommands.CreateNonEmptyArgument("FILE", "The file to create, which must not exist, or - for stdout.");
 
-    /// <summary>Writes the rows to the destination that the <see cref="DestinationArgument"/> argument specifies.</summary>
-    /// <param name="parseResult">The command line.</param>
-    /// <param name="rows">The items of one snapshot.</param>
-    /// <param name="estimatedCount">The approximate number of items.</param>
-    /// <param name="cancellation">Cancels the export. A canceled export leaves no file behind.</param>
+    /// <summary>Writes the rows to the <see cref="DestinationArgument"/>. A canceled export leaves no file behind.</summary>
     public static void Write(ParseResult parseResult, IEnumerable<TextRow> rows, int estimatedCount, CancellationToken cancellation)
     {
-        var (path, output, stderr) = (parseResult.GetRequiredValue(DestinationArgument), parseResult.InvocationConfiguration.Output, parseResult.InvocationConfiguration.Error);
+        var path = parseResult.GetRequiredValue(DestinationArgument);
+        var (output, stderr) = (parseResult.InvocationConfiguration.Output, parseResult.InvocationConfiguration.Error);
+        var printsToTerminal = path == "-" && !Console.IsOutputRedirected; // a progress bar would garble the output
         var count = 0;
-        using (var progress = new ProgressBar(path == "-" && !Console.IsOutputRedirected ? TextWriter.Null : stderr, estimatedCount))
+        using (var progress = new ProgressBar(printsToTerminal ? TextWriter.Null : stderr, estimatedCount))
         {
             var lines = rows.Select(row =>
             {
                 cancellation.ThrowIfCancellationRequested();
                 progress.Report(++count);
-                return $"{{{string.Join(',', row.Fields.Where(static column => column.Name != "index").Select(static column => $"\"{column.Name}\":{column.Json}"))}}}";
+                var columns = row.Fields.Where(static column => column.Name != "index");
+                return "{" + string.Join(',', columns.Select(static column => $"\"{column.Name}\":{column.Json}")) + "}";
             });
             if (path != "-")
             {

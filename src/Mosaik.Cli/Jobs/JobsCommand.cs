@@ -42,8 +42,8 @@ internal static partial class JobsCommand
             static (context, queue, _) => PrintRunningOrDeadAsync(context, queue, showsDeadLetters: false)),
         WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, ConsumerGroupOption, Limit },
             static (context, queue, _) => PrintRunningOrDeadAsync(context, queue, showsDeadLetters: true)),
-        WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.") { Queue, ItemExport.DestinationArgument, StaleExport.From },
-            ExportAsync),
+        WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.")
+            { Queue, ItemExport.DestinationArgument, StaleExport.From }, ExportAsync),
         WithQueueAction(new("show", "Prints one page of the jobs in a state.") { Queue, StateArgument, ConsumerGroupOption, Limit, PageTokenOption },
             static (context, queue, _) => PrintPageAsync(context, queue)),
         WithQueueAction(new("status", "Prints the job with an id.") { Queue, IdArgument },
@@ -70,7 +70,8 @@ internal static partial class JobsCommand
         var command = new Command("list", "Prints the backlog, the age of the oldest job and the rates of all work queues.") { NodeOptions.Network, Wait };
         WatchOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the nodes answered" }, ListAsync, cancellation));
+            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the nodes answered" },
+            ListAsync, cancellation));
         return command;
     }
 
@@ -82,6 +83,7 @@ internal static partial class JobsCommand
         return ExitCode.Success;
     }
 
+    // Adds the common options, and an action that starts a node, opens the queue and passes the queue to the callback.
     private static Command WithQueueAction(Command command, Func<CommandContext, JobDriver, CancellationToken, Task> run)
     {
         command.Options.Add(NodeOptions.Network);
@@ -134,9 +136,10 @@ internal static partial class JobsCommand
             var assumedShape = new CollectionShape(QueueType.Instance, [new RawType(DatumFormat.Json().WireName ?? "")]);
             var (shape, safety) = await new CollectionSearch(context, name, assumedShape, isExplicit: []) { Secret = secret }.FindAsync(timeout.Token);
             var options = new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false };
-            queue = context.Network.Jobs.Open(new QueueIdentity(name, shape.WireNames[0]), options, null).Driver;
+            queue = context.Network.Jobs.Open(new QueueIdentity(name, shape.WireNames[0]), options, payloadCodec: null).Driver;
             // An empty query returns the leader's log position, which the local copy must reach before it is read.
-            var leaderResponse = await queue.Group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = Timeout.InfiniteTimeSpan }, timeout.Token);
+            var noTimeout = new CallOptions { Timeout = Timeout.InfiniteTimeSpan };
+            var leaderResponse = await queue.Group.QueryAsync(default, Consistency.Strong, noTimeout, timeout.Token);
             await queue.Group.When.Committed().Reaches(leaderResponse.Position).WaitAsync(timeout.Token);
             return queue;
         }
@@ -172,7 +175,7 @@ internal static partial class JobsCommand
     private static async Task RemoveGroupAsync(CommandContext context, JobDriver queue, CancellationToken cancellation)
     {
         var group = ValidateGroup(queue, context.ParseResult.GetRequiredValue(GroupToRemove)) ?? "";
-        await TranslateErrorsAsync(queue.ExecuteOperationAsync(new QueueOperation(Verb.RemoveGroup, group, 0, ""), cancellation));
+        await TranslateErrorsAsync(queue.ExecuteOperationAsync(new QueueOperation(Verb.RemoveGroup, group, Number: 0, Definition: ""), cancellation));
         if (queue.Read(replica => replica.FindGroup(group) is not null))
             await context.ParseResult.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
     }

@@ -32,6 +32,7 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
             return Task.CompletedTask;
         _stoppingRegistration = lifetime.ApplicationStopping.Register(() =>
         {
+            // A shutdown during startup makes the web server throw, which would otherwise crash the process.
             if (!lifetime.ApplicationStarted.IsCancellationRequested)
                 CanceledStartup.SuppressCrash(cancellationToken);
             StartDeadline();

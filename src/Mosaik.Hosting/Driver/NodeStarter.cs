@@ -16,7 +16,8 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>
 /// Starts a node exactly once, on first use. The first user is either the host, or a service that is created before the host starts.
 /// The node's options come from the configuration, then the application's callbacks, then the presets (the safe defaults of
-/// <c>AddMosaikCluster</c>). A host can have several nodes; the default node is the one whose registration has no key.
+/// <c>AddMosaikCluster</c>). A registration holds what the application declared for one node, including its components (groups,
+/// collections and streams). A host can have several nodes; the default node is the one whose registration has no service key.
 /// </summary>
 internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration registration) : IAsyncDisposable, IDisposable
 {
@@ -105,7 +106,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     {
         WarnOfLikelyTypos();
         var settings = Settings;
-        WarnOfUnusedSections($"{registration.Section}:Groups", registration.Components.Where(static p => p.Kind == "group").Select(static p => p.Name));
+        var groupNames = registration.Components.Where(static component => component.Kind == "group").Select(static group => group.Name);
+        WarnOfUnusedSections($"{registration.Section}:Groups", groupNames);
         // Only the first registration lists the host's nodes, so this check runs once.
         if (registration.Nodes.Count > 0)
             WarnOfUnusedSections($"{MosaikBuilder.RootSection}:Networks", registration.Nodes.Select(static n => n.Key).OfType<string>());
@@ -202,10 +204,15 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// <summary>Returns the names of the collections that can be configured in the <c>Collections</c> section.</summary>
     private IEnumerable<string> GetCollectionNames()
     {
-        var registeredNames = registration.Components.Where(static p => p.Kind is not ("group" or "producer" or "consumer" or "cache")).Select(static p => p.Name);
-        return registration.Key is not null
-            ? registeredNames
-            : [.. registeredNames, .. LiveSettings.FindAll(provider).Select(static s => s.Name), .. provider.GetServices<CollectionInUse>().Select(static c => c.Name)];
+        var registeredNames = registration.Components
+            .Where(static component => component.Kind is not ("group" or "producer" or "consumer" or "cache"))
+            .Select(static collection => collection.Name);
+        if (registration.Key is not null)
+            return registeredNames;
+
+        // The default node also holds the collections of replicated settings, and of integrations such as Data Protection.
+        return [.. registeredNames, .. LiveSettings.FindAll(provider).Select(static source => source.Name),
+            .. provider.GetServices<CollectionInUse>().Select(static collection => collection.Name)];
     }
 
     /// <summary>
@@ -232,7 +239,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     private void WarnOfUnusedSections(string section, IEnumerable<string> knownNames)
     {
         string[] names = [.. knownNames];
-        foreach (var name in new SettingsSection(provider.GetService<IConfiguration>(), section).GetUnknownKeys(names.Select(static n => n.Split(':')[0])))
+        var knownKeys = names.Select(static knownName => knownName.Split(':')[0]); // a colon in a name starts a nested section
+        foreach (var name in new SettingsSection(provider.GetService<IConfiguration>(), section).GetUnknownKeys(knownKeys))
             HostingLog.UnusedSection(provider.Logger, section, name, names.Length == 0 ? "none" : string.Join(", ", names));
     }
 }

@@ -64,7 +64,8 @@ internal sealed class NodeWorkSlot : IThreadPoolWorkItem
         }
 
         var postCount = Volatile.Read(ref _postCount);
-        (_intervalsWaited, _postCountAtLastCheck) = (postCount == _postCountAtLastCheck ? _intervalsWaited + 1 : 0, postCount);
+        _intervalsWaited = postCount == _postCountAtLastCheck ? _intervalsWaited + 1 : 0; // a new post restarts the wait
+        _postCountAtLastCheck = postCount;
         return _intervalsWaited;
     }
 }

@@ -17,8 +17,12 @@ internal abstract partial class CollectionCore
             .Where(static change => !StoredItem.AreEqual(change.Before, change.After));
 
     /// <summary>Returns a key's item in the given state, or null if the key is absent.</summary>
-    public StoredItem? Find(Tree<StoredItem> items, StoredItem key) => !IsKeyed ? items.Count > 0 ? items[0] : null
-        : items.TryFind(new KeyProbe(key.KeyBytes), out var item) ? item : null;
+    public StoredItem? Find(Tree<StoredItem> items, StoredItem key)
+    {
+        if (!IsKeyed)
+            return items.Count > 0 ? items[0] : null;
+        return items.TryFind(new KeyProbe(key.KeyBytes), out var item) ? item : null;
+    }
 
     public StoredItem? Find(StoredItem key) => Find(Items.Current, key);
 

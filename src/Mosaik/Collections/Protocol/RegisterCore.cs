@@ -41,6 +41,8 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
                 var expectsValue = command.ReadOptionTag();
                 var expected = expectsValue ? command.ReadValue() : default;
                 var replacement = command.ReadOptionTag() ? ReadItem(ref command, out _) : null;
+                // The register must be empty if no value is expected, and must otherwise hold the expected value. A marker byte at the
+                // end of the command means that the expected value is complete, including fields that the sender does not know.
                 var isMatch = expectsValue == Items.Count > 0
                     && (!expectsValue || ValueComparison.Matches(Items[0].GetPart(0), expected, valueNormalizer, command.IsAtCompleteValueMarker));
                 if (isMatch)
@@ -49,7 +51,7 @@ internal sealed class RegisterCore(CanonicalCodec? valueNormalizer) : Collection
                     command.FailCondition();
                 break;
             case Command.Clear:
-                Write(null, ref command);
+                Write(item: null, ref command);
                 break;
         }
     }

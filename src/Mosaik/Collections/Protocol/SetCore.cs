@@ -54,11 +54,11 @@ internal sealed class SetCore(CanonicalCodec elementCodec) : KeyedCore(elementCo
         var start = command.Position;
         var element = command.ReadKey(KeyCodec);
         if (!command.ShouldApply)
-            return;
+            return; // the command is malformed, or is only being validated
         var probe = new KeyProbe(element);
         if (!Items.TryFind(in probe, out var path, out _))
-            Items.Insert(path, probe.Rank, command.CreateItem(start, 1, element));
+            Items.Insert(path, probe.Rank, command.CreateItem(start, partCount: 1, element));
         else
-            command.FailCondition();
+            command.FailCondition(); // records that the element was already present
     }
 }

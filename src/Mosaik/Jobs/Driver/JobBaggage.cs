@@ -5,7 +5,7 @@ namespace Mosaik.Jobs.Driver;
 
 /// <summary>
 /// Stores distributed tracing baggage as a list member in a job's W3C <c>tracestate</c> header. The stored job format has no other field
-/// for baggage that all releases accept.
+/// for baggage that all releases accept. For example: <c>vendor=1,mosaik-baggage=tenant:acme;user:42;</c>.
 /// </summary>
 internal static class JobBaggage
 {
@@ -22,11 +22,16 @@ internal static class JobBaggage
     /// </summary>
     public static string CreateHeader(Activity span)
     {
-        var state = GetTraceState(span.TraceStateString) is { } text && JobText.IsValid(text, JobLimits.MaxTextLength) && System.Text.Ascii.IsValid(text) ? text : "";
+        var state = GetTraceState(span.TraceStateString);
+        if (state is null || !JobText.IsValid(state, JobLimits.MaxTextLength) || !System.Text.Ascii.IsValid(state))
+            state = "";
         var items = "";
         foreach (var (key, value) in span.Baggage.DistinctBy(static item => item.Key, StringComparer.Ordinal))
         {
-            if (key?.Length + value?.Length < MaxLength && $"{items}{Uri.EscapeDataString(key!)}:{Uri.EscapeDataString(value!)};" is { Length: <= MaxLength } extendedItems) // a null key or value makes the first comparison false
+            if (key is null || value is null || key.Length + value.Length >= MaxLength)
+                continue;
+            var extendedItems = $"{items}{Uri.EscapeDataString(key)}:{Uri.EscapeDataString(value)};";
+            if (extendedItems.Length <= MaxLength)
                 items = extendedItems;
         }
 
@@ -36,6 +41,7 @@ internal static class JobBaggage
     /// <summary>Returns the header with the baggage removed, or null if the header contains nothing else.</summary>
     public static string? GetTraceState(string? header) => string.Join(',', GetListMembers(header, isBaggage: false)) is { Length: > 0 } state ? state : null;
 
+    /// <summary>Adds the header's baggage to an activity. The items are added in reverse, because AddBaggage prepends.</summary>
     public static void Restore(string? header, Activity? span)
     {
         foreach (var item in GetListMembers(header, isBaggage: true).SelectMany(static member => member[MemberPrefix.Length..].Split(';')).Reverse())

@@ -5,7 +5,7 @@ using PolyType;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// The single command type of a work queue. One command batches all pending requests and job results of one process
+/// The single command type of a work queue. One command batches all pending requests and job results (settlements) of one process
 /// (docs/protocol/jobs.md#commands).
 /// </summary>
 /// <remarks>Each command carries the settings that apply to its requests, so releases with different settings can share a queue.</remarks>
@@ -22,15 +22,22 @@ internal sealed partial record JobCommand(
     public CommandExtension? Extension { get; init; }
 
     /// <summary>Whether the command is within the bounds that the state machine relies on.</summary>
-    public bool IsValid() =>
-        WorkerHeartbeat is { Node.Length: <= JobLimits.MaxNameLength, Offers.Length: <= JobLimits.MaxGroups, RenewalTicks: >= 0 and <= long.MaxValue / 2 }
-        && (Extension is null ? !RequiresLevelTwo() : Extension.IsValid(Jobs.Length))
-        && WorkerHeartbeat.LeaseMs is > 0 and <= JobLimits.MaxLeaseMs
+    public bool IsValid() => HasValidSender() && MatchesFeatureLevel() && HasValidLeaseAndOffers() && HasValidSettings() && HasValidItems();
+
+    private bool HasValidSender() => WorkerHeartbeat
+        is { Node.Length: <= JobLimits.MaxNameLength, Offers.Length: <= JobLimits.MaxGroups, RenewalTicks: >= 0 and <= long.MaxValue / 2 };
+
+    private bool MatchesFeatureLevel() => Extension is null ? !RequiresLevelTwo() : Extension.IsValid(Jobs.Length);
+
+    private bool HasValidLeaseAndOffers() => WorkerHeartbeat.LeaseMs is > 0 and <= JobLimits.MaxLeaseMs
         && Array.TrueForAll(WorkerHeartbeat.Offers, static offer => IsValidName(offer.Group) && offer.Slots is >= 0 and <= JobLimits.MaxConcurrency)
-        && WorkerHeartbeat.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == WorkerHeartbeat.Offers.Length
-        && AdmissionSettings is { Groups.Length: <= JobLimits.MaxGroups, DeduplicationWindowMs: >= 0 and <= JobLimits.MaxDelayMs }
-        && Array.TrueForAll(AdmissionSettings.Groups, IsValidName)
-        && Math.Max(Math.Max(Settlements.Length, Jobs.Length), Operations.Length) <= JobLimits.MaxBatchItems
+        && WorkerHeartbeat.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == WorkerHeartbeat.Offers.Length;
+
+    private bool HasValidSettings() =>
+        AdmissionSettings is { Groups.Length: <= JobLimits.MaxGroups, DeduplicationWindowMs: >= 0 and <= JobLimits.MaxDelayMs }
+        && Array.TrueForAll(AdmissionSettings.Groups, IsValidName);
+
+    private bool HasValidItems() => Math.Max(Math.Max(Settlements.Length, Jobs.Length), Operations.Length) <= JobLimits.MaxBatchItems
         && Array.TrueForAll(Settlements, IsValidSettlement)
         && Array.TrueForAll(Jobs, IsValidJob)
         && Array.TrueForAll(Operations, IsValidOperation);

@@ -5,15 +5,16 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// One process's client session with a work queue (docs/protocol/jobs.md#sessions). The session batches requests, job results (settlements)
-/// and its workers' capacity (offers) into commands, renews its lease, and starts and cancels the jobs that the replicated state assigns to
-/// this process. <c>TimeSpan</c> times are from the local monotonic clock; <c>time</c> is in Unix milliseconds.
+/// One process's client session with a replicated work queue (docs/protocol/jobs.md#sessions). The session starts and cancels the jobs that
+/// the queue assigns to this process, and sends one Raft command at a time. A command batches the application's requests, the results of
+/// finished jobs (settlements) and the workers' capacity (offers). It also renews the lease under which this process holds its jobs.
 /// </summary>
 /// <remarks>
 /// This class does no I/O. Its caller calls <see cref="Advance"/> after every input, and again at the deadline that the method returns. At
 /// <see cref="NextCommandAt"/>, the caller calls <see cref="TakeCommand"/>, retries the command until it is applied, and then calls
 /// <see cref="OnExecuted"/>. The feature level is the version of the command format. Level 2 adds an extension to each command, with
 /// subscriptions (the job types that workers want), details of the jobs, and controls (administrative requests).
+/// <c>TimeSpan</c> times are from the local monotonic clock; <c>time</c> is in Unix milliseconds.
 /// </remarks>
 internal sealed partial class JobSessionCore
 {
@@ -49,7 +50,7 @@ internal sealed partial class JobSessionCore
 
     /// <summary>
     /// The time at which this process next has a command to send. On the leader, an expiring lease or a delayed job that becomes due also
-    /// requires a command.
+    /// requires a command. Zero means immediately, and MaxValue means that nothing is due.
     /// </summary>
     public TimeSpan NextCommandAt
     {
@@ -65,7 +66,8 @@ internal sealed partial class JobSessionCore
             var next = Min(_requests.GetNextSendTime(Replica), localProcess is null ? TimeSpan.MaxValue : GetRenewalTime(localProcess));
             if (_leaderSince is null)
                 return next;
-            if (Replica.NextDueAt is not long.MaxValue and var dueAt)
+            var dueAt = Replica.NextDueAt; // of the next delayed job
+            if (dueAt != long.MaxValue)
             {
                 // The queue's time advances only when a command is applied.
                 var remainingMs = Math.Clamp(dueAt - Math.Max(Replica.Time, _wallClockMs), 0, JobLimits.MaxLeaseMs);
@@ -100,7 +102,9 @@ internal sealed partial class JobSessionCore
         // A renewal that is in both the old and the new state keeps its deadline, so that snapshots do not extend a crashed process's
         // lease.
         var previousProcesses = Replica.Processes;
-        (Replica, _lastAppliedAt, _hasReplicaChanged) = (replica, now, true);
+        Replica = replica;
+        _lastAppliedAt = now;
+        _hasReplicaChanged = true;
         foreach (var process in previousProcesses.Concat(replica.Processes))
             TrackLease(process.Session, now);
     }
@@ -117,24 +121,24 @@ internal sealed partial class JobSessionCore
 
     public JobCommand TakeCommand(TimeSpan now)
     {
-        _lastRenewalTicks = Math.Max(_lastRenewalTicks + 1, now.Ticks);
+        _lastRenewalTicks = Math.Max(_lastRenewalTicks + 1, now.Ticks); // identifies this lease renewal, so it must be unique
         var maxBytes = _requests.StartBatch(Replica, now);
 
         // The extension (the fields of feature level 2) is built before the jobs, so that a concurrent cancellation can never leave a job
         // without the details that the extension holds for it.
         var extension = Replica.FeatureLevel > 1 || _requests.BatchRequiresLevelTwo ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
-        return _inFlightCommand = new JobCommand(
+        _inFlightCommand = new JobCommand(
             Replica.Sessions.CreateCommandNumber(_sessionId, ++_lastCommandNumber),
             new WorkerHeartbeat(NodeName, _lastRenewalTicks, LeaseMs, [.. GetOffers()]),
             _settings.Admission with { MaxBytes = maxBytes },
             BuildSettlements(),
             _requests.BuildJobs(),
             _requests.BuildOperations(),
-            [.. Replica.Processes.Where(process => GetExpirationTime(process) <= now)
-                .Select(static process => new LeaseExpiration(process.Session, process.Heartbeat.RenewalTicks))])
+            FindExpiredLeases(now))
         {
             Extension = extension,
         };
+        return _inFlightCommand;
     }
 
     /// <summary>Rebuilds the in-flight command for a retry. Requests that have since failed or been canceled are replaced with no-ops.</summary>
@@ -176,6 +180,10 @@ internal sealed partial class JobSessionCore
         AdvanceWorkers(TimeSpan.MaxValue);
     }
 
+    private LeaseExpiration[] FindExpiredLeases(TimeSpan now) => [.. Replica.Processes
+        .Where(process => GetExpirationTime(process) <= now)
+        .Select(static process => new LeaseExpiration(process.Session, process.Heartbeat.RenewalTicks))];
+
     private Settlement[] BuildSettlements()
     {
         var settlements = _attemptsToSettle.Take(JobLimits.MaxBatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault()).ToArray();
@@ -183,14 +191,14 @@ internal sealed partial class JobSessionCore
         foreach (ref var settlement in settlements.AsSpan())
         {
             if (Replica.FeatureLevel == 1 && settlement.Outcome == Outcome.Discarded)
-                settlement = settlement with { Outcome = Outcome.DeadLetter };
+                settlement = settlement with { Outcome = Outcome.DeadLetter }; // level 1 cannot discard a failed job
             if (settlement is { Outcome: not Outcome.DeadLetter, Error.Length: > MaxRetryErrorLength })
                 settlement = settlement with { Error = JobText.Truncate(settlement.Error, MaxRetryErrorLength) };
             if (settlement.Outcome != Outcome.DeadLetter)
                 continue;
 
             // The state machine of level 1 stores the error of a dead letter without checking the queue's size, so the sender has to check.
-            // Other senders fill the same space concurrently. Overestimate their number, because the replica may not show all of them yet.
+            // Other processes use up the free space concurrently. Assume twice the known processes, because the replica may lack some.
             var senderCount = 2 * (Replica.Processes.Count + 1);
             settlement = settlement with { Error = Replica.TruncateError(settlement.Error, _settings.Admission.MaxBytes, errorBytes, senderCount) };
             errorBytes += 2 * settlement.Error.Length; // UTF-16

@@ -21,8 +21,10 @@ internal sealed class DashboardPage
     /// </param>
     public DashboardPage(Assembly assembly)
     {
-        var (style, script) = (ReadFiles(assembly, ".css"), "'use strict';\n" + ReadFiles(assembly, ".js"));
-        Html = ReadFiles(assembly, ".html").Replace("<style>", "<style>" + style, StringComparison.Ordinal).Replace("<script>", "<script>" + script, StringComparison.Ordinal);
+        var style = ReadFiles(assembly, ".css");
+        var script = "'use strict';\n" + ReadFiles(assembly, ".js");
+        Html = ReadFiles(assembly, ".html").Replace("<style>", "<style>" + style, StringComparison.Ordinal)
+            .Replace("<script>", "<script>" + script, StringComparison.Ordinal);
         ContentSecurityPolicy = "default-src 'none'; img-src data:; base-uri 'none'; frame-ancestors 'none'; connect-src 'self'; form-action 'none'; "
             + $"script-src {FormatCspHash(script)}; style-src {FormatCspHash(style)}";
     }

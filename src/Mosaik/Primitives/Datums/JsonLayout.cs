@@ -12,19 +12,21 @@ namespace Mosaik.Primitives;
 
 /// <summary>
 /// Builds the <see cref="Layout"/> (schema description) of a type that is serialized as JSON (docs/protocol/layouts.md#json-values).
-/// A layout is a list of nodes, one per type, that refer to each other by index. Node 0 lists the roles: the named top-level items, such as
-/// a map's "key". An opaque node stands for a type that cannot be described.
+/// Nodes and the CLI use layouts to check values without having the application's types. A layout is a list of layout nodes, one per
+/// type, that refer to each other by index. Index 0 lists the roles: the named top-level items, such as a map's "key".
 /// </summary>
 /// <remarks>
-/// A JSON value type adds one role, which holds two things. Replicas compare its list of enums, to check that they agree on the numeric
-/// values. The CLI validates writes against its full schema, which is a second layout embedded as bytes. The layout format has no fields
-/// for JSON details, so the Tag, Size and Default fields are reused.
+/// <para>This class adds the role "json", which holds two things. The first is a list of the numeric enums, which replicas compare, so that
+/// 1 cannot mean Paid on one replica and Canceled on another. The second is the full schema, against which the CLI validates writes. The
+/// schema is a separate layout, embedded as bytes in the role's Default field.</para>
+/// <para>The layout format has no fields for JSON details, so Tag and Size hold the constants below. A type that cannot be described, for
+/// example because of a custom converter, is "opaque". A contract is a type's <see cref="JsonTypeInfo"/>.</para>
 /// </remarks>
 internal sealed class JsonLayout
 {
     public const string RoleName = "json";
 
-    /// <summary>Values of <see cref="LayoutMember.Tag"/> for a record's members.</summary>
+    /// <summary>Values of <see cref="LayoutMember.Tag"/> for a record's members. A computed member is never deserialized.</summary>
     public const ulong OptionalTag = 0, RequiredTag = 1, ComputedTag = 2;
 
     /// <summary>Values of <see cref="LayoutNode.Size"/> for a record, which specify how it handles unknown properties.</summary>
@@ -37,7 +39,7 @@ internal sealed class JsonLayout
 
     private readonly List<LayoutNode> _nodes = [new(NodeKind.Roles, "", []), new(NodeKind.Opaque, "", [])];
     private readonly Dictionary<(Type Type, bool IsUnionCase), int> _nodeIndexes = [];
-    private readonly Dictionary<int, int> _optionNodeIndexes = [];
+    private readonly Dictionary<int, int> _optionNodeIndexes = []; // from a type's node to the node of its nullable form
 
     /// <summary>
     /// Adds the role for a JSON value type to <paramref name="keyLayout"/>, the layout of a collection's key type. If the result would exceed
@@ -47,8 +49,9 @@ internal sealed class JsonLayout
     {
         var builder = new JsonLayout();
         var root = builder.GetOrAddNode(type.Options.FindContract(type.Type));
-        var schemaRoles = new LayoutNode(NodeKind.Roles, "", [new("value", root)], Size: type.Options.MaxDepth);
-        var schema = new Layout([schemaRoles, .. builder._nodes.Skip(1)]);
+        var schemaRoles = new LayoutNode(NodeKind.Roles, Name: "", [new("value", root)], Size: type.Options.MaxDepth);
+        var schema = new Layout([schemaRoles, .. builder._nodes.Skip(1)]); // replaces the empty placeholder at index 0
+
         List<LayoutNode> nodes = [.. keyLayout?.Nodes ?? [new(NodeKind.Roles, "", [])]];
         var enumListIndex = builder.AppendEnumList(nodes, root);
 
@@ -136,7 +139,8 @@ internal sealed class JsonLayout
             return index;
 
         // Reserve the node index before describing the type, because a recursive type refers to its own index.
-        _nodeIndexes[(type.Type, isUnionCase)] = index = _nodes.Count;
+        index = _nodes.Count;
+        _nodeIndexes[(type.Type, isUnionCase)] = index;
         _nodes.Add(_nodes[OpaqueNodeIndex]);
         if (Describe(type, isUnionCase) is { } node)
             _nodes[index] = node;
@@ -146,11 +150,14 @@ internal sealed class JsonLayout
     private LayoutMember CreateMember(string name, JsonTypeInfo? type, bool isNullable, ulong tag = 0)
     {
         var index = GetOrAddNode(type);
-        if (isNullable && _optionNodeIndexes.TryAdd(index, _nodes.Count))
-            _nodes.Add(new(NodeKind.Option, "", [new("", index)]));
-        return new(name, isNullable ? _optionNodeIndexes[index] : index, tag);
+        if (!isNullable)
+            return new(name, index, tag);
+        if (_optionNodeIndexes.TryAdd(index, _nodes.Count))
+            _nodes.Add(new(NodeKind.Option, Name: "", [new(Name: "", index)]));
+        return new(name, _optionNodeIndexes[index], tag);
     }
 
+    // Returns null for an opaque type. A polymorphic type is a union, unless isUnionCase asks for the type's own properties.
     private LayoutNode? Describe(JsonTypeInfo type, bool isUnionCase)
     {
         var name = LayoutBuilder.GetTypeName(type.Type);

@@ -12,6 +12,7 @@ namespace Mosaik.Primitives;
 /// such members but skips them when reading, which loses their values. This class adds a setter that writes to the backing field. For
 /// example, the setter for the read-only view <c>Lines => _lines.AsReadOnly()</c> adds the deserialized items to <c>_lines</c>.
 /// </summary>
+/// <remarks>A contract is a type's <see cref="JsonTypeInfo"/>. <c>IsDeserialized</c> means that the serializer already reads a property.</remarks>
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = MemberStorage.TrimmingJustification)]
 [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = MemberStorage.TrimmingJustification)]
 internal static class JsonSetters
@@ -66,7 +67,7 @@ internal static class JsonSetters
     {
         var fieldType = field.FieldType;
         var isAssignable = property.PropertyType.IsAssignableTo(fieldType);
-        var isAlwaysReadAsEmpty = contract is not null && IsAlwaysReadAsEmpty(contract);
+        var isAlwaysReadAsEmpty = contract is not null && IsAlwaysReadAsEmpty(contract); // such as BigInteger, whose JSON restores nothing
         var isPlainValue = (fieldType.IsValueType && !isAlwaysReadAsEmpty) || fieldType == typeof(string);
         if (contract is null || isPlainValue)
             return isAssignable ? field.SetValue : null;
@@ -79,20 +80,22 @@ internal static class JsonSetters
         var isReadOnlyProperty = collectionInterface?.GetProperty(nameof(IList.IsReadOnly));
         var siblingCollections = MemberStorage.GetMembers(field.DeclaringType).OfType<FieldInfo>()
             .Where(other => other != field && other.FieldType.IsAssignableTo(typeof(IEnumerable))).ToArray();
-        return (owner, value) =>
+        return Set;
+
+        // Prefers the instance that the constructor created over the deserialized instance. Replacing it would lose its comparer, event
+        // subscribers and reference identity, none of which are in the JSON.
+        void Set(object owner, object? value)
         {
-            // Prefer the instance that the constructor created over the deserialized instance. Replacing it would lose its comparer, event
-            // subscribers and reference identity, none of which are in the JSON.
             var initialValue = field.GetValue(owner);
             if (value is null)
                 SetNull(owner, initialValue);
             else if (field.IsInitOnly && value is IEnumerable items && IsEmptyAndMutable(initialValue))
-                Fill(initialValue, items);
+                Fill(initialValue, items); // a readonly field that holds an empty collection
             else if (field.IsInitOnly && value is IEnumerable elements && FindListInSiblingField(owner, initialValue) is { } list)
-                Refill(list, elements);
+                Refill(list, elements); // a readonly field that holds a view of another field's list
             else if (initialValue is null || (!isAlwaysReadAsEmpty && !IsUnchanged(owner, value)))
-                field.SetValue(owner, ConvertToFieldType(value) ?? initialValue);
-        };
+                field.SetValue(owner, ConvertToFieldType(value) ?? initialValue); // the last resort: replace the instance
+        }
 
         // After a constructor runs Lines = _lines.AsReadOnly(), the items belong in _lines. A new view would not reflect later changes.
         IList? FindListInSiblingField(object owner, object? view)

@@ -123,7 +123,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             return --_handleCount == 0;
     }
 
-    // isAddressable is true if the consumer supports messages to selected recipients.
+    // Serves one consumer until its subscription closes, or refuses it. isAddressable means that it supports messages to selected recipients.
     public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable)
     {
         CriteriaMatcher<T>? matcher = null;
@@ -248,7 +248,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _core.OnConsumerProgress(subscription.Backlog, _context.Now);
     }
 
-    /// <summary>Marks a channel as connected after StartStream was written.</summary>
+    /// <summary>Marks a channel as connected, once the reply that accepts the subscription (StartStream) was written.</summary>
     internal void OnSubscriptionConnected(ChannelInfo channel)
     {
         if (Channels.SetState(channel, ChannelState.Connected) is not null)

@@ -47,7 +47,8 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
         var hadRows = false;
         while (driver.ReadLocked(core => core.Outbox.Read(address, OutboxBatch.MaxJobs)) is { } page)
         {
-            // The cursor's token identifies the last forwarded batch. Keep it, so that it still matches if the queue is opened again.
+            // A page's cursor records the forwarding progress, and its token identifies the last forwarded batch. Keep the token, so
+            // that it still matches if the queue is opened again.
             var ack = new OutboxAck(address, page.Cursor, [.. page.Rows.Select(static row => row.Id)], page.Cursor.Token, FollowsCursor: true);
             await AcknowledgeAsync(ack, cancellationToken).ConfigureAwait(false);
             hadRows = true;

@@ -13,7 +13,8 @@ namespace Mosaik.Tables.Driver;
 
 /// <summary>
 /// Submits this node's table transactions to the Raft group, in order and in batches. Each transaction is a <see cref="Proposal"/>: its read
-/// conditions and its writes. Every batch, even an empty one, also renews the lease that keeps this process's ephemeral rows alive.
+/// conditions and its writes. A call submits one transaction, or a chain: dependent transactions that commit together. Every batch, even
+/// an empty one, also renews the lease that keeps this process's ephemeral rows alive.
 /// </summary>
 /// <remarks>
 /// <see cref="SubmitAsync"/> queues a call. The base class's loop runs <see cref="Advance"/> whenever it wakes, and <see cref="SendAsync"/> at
@@ -56,9 +57,8 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     /// <summary>Submits a transaction. Returns null if it was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     /// <remarks>
     /// <paramref name="historyDiscarded"/> cancels the call if the table's log is replaced, which invalidates the revisions that were read.
-    /// Obtain it from <see cref="TableDriver.HistoryDiscarded"/> before reading any row. With a <paramref name="chain"/> (dependent
-    /// transactions that commit together), the chain's proposals are sent, and <paramref name="proposal"/> must list all their conditions
-    /// and writes.
+    /// Obtain it from <see cref="TableDriver.HistoryDiscarded"/> before reading any row. With a <paramref name="chain"/>, the chain's
+    /// proposals are sent, and <paramref name="proposal"/> must list all their conditions and writes.
     /// </remarks>
     public ValueTask<ulong?> SubmitAsync(
         Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
@@ -94,7 +94,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         }
     }
 
-    /// <summary>Starts the table's background work, fails timed-out calls, and returns when to run again.</summary>
+    /// <summary>Starts forwarding committed jobs to their queues, expires rows, fails timed-out calls, and returns when to run again.</summary>
     protected override TimeSpan Advance()
     {
         if (driver.HasOutboxJobs)

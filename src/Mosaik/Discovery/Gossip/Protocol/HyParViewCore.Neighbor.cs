@@ -3,13 +3,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 // Handles the Neighbor and Disconnect messages. A Neighbor message serves both as a request to become neighbors and as the reply that
-// accepts. emulatesIrohGossip disables the corrections that the Rust library iroh-gossip lacks.
+// accepts. The two look the same, so the meaning is inferred: a message from a peer in _pendingPeers, which were sent a Neighbor message,
+// is a reply. _repliedTo is the subset of those peers to which this node's own message was a reply. The active view holds the neighbors,
+// and the passive view holds spare peers. emulatesIrohGossip disables the corrections that the Rust library iroh-gossip lacks.
 internal sealed partial class HyParViewCore
 {
     private void OnNeighbor(PeerId sender, NeighborMessage message)
     {
         MarkForCleanup(sender);
-        var isReply = _pendingPeers.Remove(sender) && !TryAcceptRepeatedRequest(sender);
+        var wasPending = _pendingPeers.Remove(sender);
+        var isReply = wasPending && !TryAcceptRepeatedRequest(sender);
         _repliedTo.Remove(sender);
         // A reply is late if this node sent Disconnect while the reply was in flight. The peer will drop this node when the Disconnect
         // arrives, so do not add the peer as a neighbor.
@@ -46,7 +49,7 @@ internal sealed partial class HyParViewCore
         if (emulatesIrohGossip || _activeView.Contains(peer) || _pendingPeers.Contains(peer) || _disconnectSentTo.Contains(peer))
             return;
         AddBounded(_disconnectSentTo, peer);
-        effects.Send(peer, new DisconnectMessage(true));
+        effects.Send(peer, new DisconnectMessage(IsAlive: true));
         effects.DisconnectPeer(peer);
     }
 

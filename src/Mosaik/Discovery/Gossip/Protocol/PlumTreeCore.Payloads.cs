@@ -70,7 +70,7 @@ internal sealed partial class PlumTreeCore
         if (!_eagerPeers.Contains(closestSource.Peer))
         {
             MakeEager(closestSource.Peer);
-            effects.Send(closestSource.Peer, new GraftMessage(null, closestSource.Round));
+            effects.Send(closestSource.Peer, new GraftMessage(Id: null, closestSource.Round));
         }
 
         Prune(sender);
@@ -88,7 +88,7 @@ internal sealed partial class PlumTreeCore
         _pruningWindowStart = now;
     }
 
-    private bool MayPrune(MessageId id) => emulatesIrohGossip || id == _pruningPayload;
+    private bool MayPrune(MessageId id) => emulatesIrohGossip || id == _pruningPayload; // Rust's iroh-gossip prunes on every duplicate
 
     private void Prune(PeerId peer)
     {

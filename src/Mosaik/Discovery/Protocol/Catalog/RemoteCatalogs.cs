@@ -28,7 +28,8 @@ internal sealed class RemoteCatalogs
     public IReadOnlyList<PeerId> Update(RemoteCatalog catalog)
     {
         // If there is no previous catalog from this node, compare with the most recent catalog that lists the node.
-        var previousCatalog = _catalogs.GetValueOrDefault(catalog.Owner) ?? _catalogs.Values.Where(other => other.ListedPeers.Contains(catalog.Owner)).MaxBy(static other => other.ReadAt);
+        var previousCatalog = _catalogs.GetValueOrDefault(catalog.Owner)
+            ?? _catalogs.Values.Where(other => other.ListedPeers.Contains(catalog.Owner)).MaxBy(static other => other.ReadAt);
         if (_catalogs.Count == Capacity && !_catalogs.ContainsKey(catalog.Owner))
             _catalogs.Remove(_catalogs.Values.MaxBy(static other => (other.ListedPeers.Count, -other.ReadAt))!.Owner); // the table is not empty
         _catalogs[catalog.Owner] = catalog;

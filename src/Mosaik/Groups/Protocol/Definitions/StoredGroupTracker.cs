@@ -4,7 +4,8 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
 /// Remembers which groups are stored on the disks of peers that have stopped. Without this, a node could bootstrap a duplicate group while
-/// the peer that holds the data restarts during a rolling update (docs/protocol/definitions.md#closed-groups).
+/// the peer that holds the data restarts during a rolling update (docs/protocol/definitions.md#closed-groups). Each peer announces its
+/// groups with flags: Stored (it has entries on disk), Suspended (it is not participating) and Opening (it is still reading its disk).
 /// </summary>
 internal sealed class StoredGroupTracker(GroupDefinition definition)
 {
@@ -13,23 +14,25 @@ internal sealed class StoredGroupTracker(GroupDefinition definition)
     // For each group id, one peer that stores the group. These groups differ only in their voter count.
     private readonly SortedDictionary<GroupId, DiscoveredGroup> _rememberedGroups = [];
 
-    /// <summary>
-    /// Returns the announced groups plus the remembered groups of stopped peers. A node with an empty log must check both before
-    /// bootstrapping.
-    /// </summary>
-    /// <param name="peerGroups">The groups that the peers in the catalog announce.</param>
+    /// <summary>Returns the groups that peers announce, plus the remembered groups. A node must check both before bootstrapping.</summary>
     public List<DiscoveredGroup> MergeRememberedGroups(List<DiscoveredGroup> peerGroups)
     {
+        // If the application allows an empty start, remember nothing, and ignore suspended peers unless they can vote.
         if (definition.AllowsEmptyStart)
-            return peerGroups.FindAll(static s => !s.HasFlags(GroupStateFlags.Suspended) || s.HasFlags(GroupStateFlags.Voter));
+            return peerGroups.FindAll(static group => !group.HasFlags(GroupStateFlags.Suspended) || group.HasFlags(GroupStateFlags.Voter));
 
-        // When a peer is back, forget what was remembered about it and use its new announcement, even if it no longer has the group's
-        // directory.
-        foreach (var group in _rememberedGroups.Values.Where(h => peerGroups.Exists(s => s.Peer == h.Peer && !s.HasFlags(GroupStateFlags.Opening))).ToList())
+        // When a peer is back, its new announcement replaces the remembered one, even if the peer has lost the data.
+        foreach (var group in _rememberedGroups.Values.Where(IsPeerBack).ToList())
             _rememberedGroups.Remove(group.Id);
         List<DiscoveredGroup> allGroups = [.. peerGroups, .. _rememberedGroups.Values];
-        foreach (var discoveredGroup in peerGroups.Where(s => s.HasFlags(GroupStateFlags.Stored) && s.Safety is Safety.MajorityProfile && definition.MatchesIgnoringSafety(s)))
+        foreach (var discoveredGroup in peerGroups.Where(ShouldRemember))
             _rememberedGroups[discoveredGroup.Id] = discoveredGroup with { Flags = StoppedPeerFlags };
         return allGroups;
+
+        bool IsPeerBack(DiscoveredGroup remembered) =>
+            peerGroups.Exists(announced => announced.Peer == remembered.Peer && !announced.HasFlags(GroupStateFlags.Opening));
     }
+
+    private bool ShouldRemember(DiscoveredGroup group) =>
+        group.HasFlags(GroupStateFlags.Stored) && group.Safety is Safety.MajorityProfile && definition.MatchesIgnoringSafety(group);
 }

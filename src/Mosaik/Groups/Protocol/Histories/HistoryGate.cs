@@ -15,25 +15,25 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// it. Otherwise the younger history is fenced: its members follow no leader and start no election until an operator chooses.</para>
 /// </summary>
 /// <remarks>
-/// The driver routes all bond events and Raft messages through this class. In each iteration of its event loop (a step), the driver calls
-/// <see cref="EndStep"/> after flushing the core, and sends the result of <see cref="TakeClaimFrames"/> before any other frame. A peer therefore
-/// always knows which history a message belongs to.
+/// The driver (the group's event loop) routes all bond events and Raft messages through this class. In each iteration (a step), the driver
+/// calls <see cref="EndStep"/> after flushing the core, and sends the result of <see cref="TakeClaimFrames"/> before any other frame. A peer
+/// therefore always knows which history a message belongs to. Earlier releases send no claims, and their histories have no id.
 /// </remarks>
 internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log, IRaftMachine machine, GroupHistory? storedHistory)
 {
     private readonly SortedList<PeerId, Peer> _peers = [];
     private readonly WriteDetector _writeDetector = new(log, machine);
 
-    private GroupHistory? _history = storedHistory;
-    private UniqueId? _bootstrapEntryHash;
+    private GroupHistory? _history = storedHistory; // null until the local history has an id
+    private UniqueId? _bootstrapEntryHash; // the hash of the first log entry, which becomes a new group's history id
     private bool _hasApplicationWrites, _hasUnsentClaims;
-    private long _servingSinceUnixMs;
+    private long _servingSinceUnixMs; // since when the group has continuously had a quorum; 0 while it has none
     private (Term Term, GroupMember Leader)? _followedLeader;
 
     // A leader that sends no claims, but whose Raft messages prove that it has a different history. Without history ids, neither side can
     // tell which history is older.
     private GroupMember? _conflictingLeader;
-    private bool _isKeptByOperator;
+    private bool _isKeptByOperator; // an operator has chosen the local history, so _conflictingLeader no longer fences it
 
     /// <summary>The description of the local log that is sent to peers. The instance is replaced only when its content changes.</summary>
     public HistoryClaim Claim { get; private set; } = HistoryClaim.Empty;
@@ -175,7 +175,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     }
 
     /// <summary>Makes this empty member the first voter of a history that was restored from a backup (<see cref="RaftCore.StartRestored"/>).</summary>
-    public void StartRestored(GroupHistory history, LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry recovery, TimeSpan now, RaftEffects effects)
+    public void StartRestored(
+        GroupHistory history, LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry recovery, TimeSpan now, RaftEffects effects)
     {
         core.StartRestored(appliedPosition, entries, recovery, history.RecoveryTerm, now, effects);
         _history = history;
@@ -196,9 +197,11 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         _hasApplicationWrites = _hasApplicationWrites || _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: false);
         _writeDetector.SkipTo(skip.Target);
         core.SkipLogTo(skip.Target, now, effects);
-        var revision = counters.Revision ?? skip.RecoveryEntry.Index.Previous.Value;
+
+        // Record the skipped revisions in the history. If the state machine has no revision counter, log indexes serve as its revisions.
+        var revisionBeforeSkip = counters.Revision ?? skip.RecoveryEntry.Index.Previous.Value;
         counters.SkipNumbers(skip);
-        _history = history.WithSkippedRange(revision, counters.Revision ?? skip.Target.Index.Value);
+        _history = history.WithSkippedRange(revisionBeforeSkip, counters.Revision ?? skip.Target.Index.Value);
     }
 
     /// <summary>
@@ -281,28 +284,34 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     public bool IsConnectedWithHistorySupport(GroupMember voter) =>
         voter == self || (_peers.TryGetValue(voter.PeerId, out var peer) && peer.Member == voter && peer is { Claim: not null, IsHidden: false });
 
-    // Recomputes the local claim from the log and the Raft core. Returns whether the claim has changed.
-    private bool TryUpdateClaim()
+    private void UpdateHistoryAndWrites()
     {
         // A member without entries belongs to a history only while it follows a leader.
         if (core.Leader is null && log.Last.Index.IsZero)
             (_history, _hasApplicationWrites) = (null, false);
-        if (_history is null || !_hasApplicationWrites)
-        {
-            // Only a member without committed entries adopts the leader's history here. Others do so in ApplyClaim, given proof that it is theirs.
-            var leaderHistory = FindCompatibleLeaderHistory();
-            if (!Claim.BelongsToHistory)
-                _history ??= leaderHistory;
-            if (!_hasApplicationWrites)
-                _hasApplicationWrites = _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leaderHistory is not null);
-        }
+        if (_history is not null && _hasApplicationWrites)
+            return;
+
+        // A member without committed entries adopts the leader's history. Any other member needs proof that the logs match (see ApplyClaim).
+        var leaderHistory = FindCompatibleLeaderHistory();
+        if (!Claim.BelongsToHistory)
+            _history ??= leaderHistory;
+        if (!_hasApplicationWrites)
+            _hasApplicationWrites = _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leaderHistory is not null);
+    }
+
+    // Recomputes the local claim from the log and the Raft core. Returns whether the claim has changed.
+    private bool TryUpdateClaim()
+    {
+        UpdateHistoryAndWrites();
 
         // A new history's id is the hash of its bootstrap entry. The id is provisional until that entry commits the first voters.
         var isBootstrapping = _history is null && core.Voters.Count == 0;
         if (_history is null && !Claim.BelongsToHistory)
             _bootstrapEntryHash = isBootstrapping || core.Role == RaftRole.Leader ? HashBootstrapEntry() : null;
         var provisionalId = isBootstrapping ? _bootstrapEntryHash : null;
-        var isEmptyWithQuorum = !_hasApplicationWrites && HasReachableQuorum;
+        var isEmptyWithQuorum = !_hasApplicationWrites && HasReachableQuorum; // the tie-break between two histories without writes
+
         var hasSameIdentity = ReferenceEquals(_history, Claim.History) && provisionalId == Claim.ProvisionalId;
         var hasSameLog = ReferenceEquals(core.Voters, Claim.Voters) && _hasApplicationWrites == Claim.HasWrites && log.Last.Term == Claim.LastTerm;
         var hasSameQuorum = _servingSinceUnixMs == Claim.ServingSince && isEmptyWithQuorum == Claim.IsEmptyWithQuorum;
@@ -348,7 +357,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         var rival = _peers.Values.FirstOrDefault(
             static peer => peer is { IsVoter: true, Relation: HistoryRelation.LocalIsOlder or HistoryRelation.LocalIsYounger });
 
-        // A learner reports no conflict with a restore of its history. Either its voters are alive and report it, or it adopts the restore.
+        // A learner does not report a rival that supersedes its history. Either the learner's voters report it, or the learner joins the rival.
         if (!core.IsVoter && rival?.Claim?.History is { } rivalHistory && rivalHistory.Supersedes(Claim.Id))
             rival = null;
         if (rival is null && !IsFenced)
@@ -357,6 +366,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return new HistoryConflict(otherHistoryId, (rival?.Member ?? _conflictingLeader)?.PeerId, IsFenced);
     }
 
+    // Compares the histories. A peer of the same history contributes what it knows, and a voter of an older history fences this member.
     private void ApplyClaim(Peer peer)
     {
         if (peer.Claim is not { } claim)
@@ -371,8 +381,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             _history = _history?.Fence(history.Id);
     }
 
-    // Learners alone cannot serve a history. A learner's claim therefore counts only if it explicitly supersedes the local history, and a
-    // learner that has no voter of its own history adopts the history of another voter.
+    // The local history loses to any peer that supersedes it. Otherwise it loses only to a voter, because learners alone cannot serve a
+    // history: either the local history has no writes (LocalLoses), or this member is a learner that has lost all its voters.
     private bool LosesToPeer(Peer peer) => peer.Relation == HistoryRelation.LocalSuperseded
         || (peer.IsVoter && peer.Relation == HistoryRelation.LocalLoses)
         || (peer.IsVoter && !core.IsVoter && IsOrphanedLearner(peer));
@@ -386,7 +396,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         // Raft has missed the messages of a hidden bond, so such a bond is closed and reconnected instead of being made visible again. A
         // peer that sends no claims is disconnected instead of hidden, because it could not tell that it is being ignored.
-        if (isAllowed ? peer.IsHidden : peer is { IsHidden: false, IsBeingAdmitted: false, Claim: null })
+        var mustClose = isAllowed ? peer.IsHidden : peer is { IsHidden: false, IsBeingAdmitted: false, Claim: null };
+        if (mustClose)
             Close(peer, CloseCode.Cancelled, now, effects);
         else if (!isAllowed)
             Hide(peer, now, effects);

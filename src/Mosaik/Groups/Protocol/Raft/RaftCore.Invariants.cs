@@ -27,11 +27,15 @@ internal sealed partial class RaftCore
     {
         CheckSafety();
         Invariant.Holds(_log.Configs.LastIndex <= _log.Last.Index.Value);
+
+        // A member is at most one of leader (_leadership), candidate (_election) and follower of a known leader (_acceptedLeader).
         Invariant.Holds(_leadership is null || (_election is null && _acceptedLeader is null));
         Invariant.Holds(_election is null || _acceptedLeader is null);
         Invariant.Holds(_leadership is null || _preVote is null);
-        Invariant.Holds((_leadership is not null) == (_electionTimer.Deadline == TimeSpan.MaxValue));
+        Invariant.Holds((_leadership is not null) == (_electionTimer.Deadline == TimeSpan.MaxValue)); // only a leader stops the timer
         Invariant.Holds(_acceptedLeader is null || _acceptedLeader.Term == _term);
+
+        // Only an idle leader, or a follower that is not catching up, may be quiescent (pause the group's own heartbeats).
         Invariant.Holds(!IsQuiescent || (_leadership?.QueuedCount == 0 && _log.Committed == _log.Last) || _acceptedLeader is { CatchUp: null });
         Invariant.Holds(CatchUp is null || _acceptedLeader is { IsLogVerified: false });
     }

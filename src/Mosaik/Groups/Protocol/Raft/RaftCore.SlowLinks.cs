@@ -39,7 +39,7 @@ internal sealed partial class RaftCore
         _preVote = null;
         leader.LastContactAt = _step.Now;
         _electionTimer.Restart();
-        ExtendRequestDeadlines(bond, 0);
+        ExtendRequestDeadlines(bond, afterSequenceNumber: 0); // all requests that were forwarded on this connection
     }
 
     private void ExtendRequestDeadlines(BondView bond, long afterSequenceNumber)

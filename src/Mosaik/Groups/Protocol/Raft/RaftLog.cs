@@ -10,9 +10,10 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// collects the changes for the next disk write.
 /// </summary>
 /// <remarks>
-/// Unlike in standard Raft, both sides of a partition can commit in Available mode. The losing side later rolls back committed entries,
-/// and reports them to the application as a <see cref="RaftDivergence"/>. In Majority mode, such a conflict is fatal for a voter. Two sides
-/// can even bootstrap separately, both in term 1, so each log has a <i>lineage</i>: the id of the bootstrap that started it.
+/// <para>Majority mode is standard Raft, where a conflict with a committed entry is fatal for a voter. In Available mode, both sides of a
+/// partition can commit. The losing side later rolls back committed entries, and reports them as a <see cref="RaftDivergence"/>.</para>
+/// <para>Two sides can even bootstrap separately, both in term 1, so equal terms and indexes do not always prove that entries are equal
+/// (log matching). Each log therefore has a <i>lineage</i>: the id of the bootstrap that started it. A cursor is a term and an index.</para>
 /// </remarks>
 internal sealed partial class RaftLog
 {
@@ -167,10 +168,11 @@ internal sealed partial class RaftLog
         // mismatch means that the snapshot comes from an unrelated log.
         var isForeign = config is var (index, entry) && index <= Committed.Index
             && Configs.Committed is { } localVoters && !localVoters.HasSameMembers(entry.VoterSet);
+
         if ((isForeign ? LogCursor.Zero : FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry)) is { } lastKeptEntry)
         {
-            // The committed entries after lastKeptEntry are lost, which must not happen to a voter. Fail before changing the journal:
-            // only the in-memory state has been overwritten so far.
+            // The committed entries after lastKeptEntry (all of them, for an unrelated log) are lost, which must not happen to a voter.
+            // Fail before changing the disk: only the in-memory state has been overwritten so far.
             if (_settings is { IsMajorityMode: true, IsVoter: true })
                 throw new InvalidOperationException($"The snapshot of leader {leader} lacks committed entries of this node: the group has two histories.");
             var oldCommit = Committed;

@@ -8,8 +8,9 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// entries.
 /// </summary>
 /// <remarks>
-/// A response is limited to the configured batch size and to 4 MiB, although a single entry may be larger. It can carry the lineage (the id
-/// of the bootstrap that started the log). Rust peers are served by <see cref="LegacyReplayServer"/>.
+/// A member first asks which range is available, and then fetches parts of it. A response is limited to the configured batch size and to
+/// 4 MiB, although a single entry may be larger. It can carry the lineage (the id of the bootstrap that started the log). Peers without the
+/// .NET protocol extensions, such as Rust nodes, are served by <see cref="LegacyReplayServer"/>.
 /// </remarks>
 internal sealed class LogReplayProvider : SyncProvider
 {
@@ -58,7 +59,7 @@ internal sealed class LogReplayProvider : SyncProvider
                 Serve(sender, request.Range);
                 return SyncMessageResult.Handled;
             default:
-                return SyncMessageResult.ForCatchUp;
+                return SyncMessageResult.ForCatchUp; // a response, which belongs to this member's own catch-up
         }
     }
 

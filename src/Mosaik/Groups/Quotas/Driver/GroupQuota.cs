@@ -10,7 +10,8 @@ namespace Mosaik.Groups.Quotas.Driver;
 
 /// <summary>
 /// Records one group's memory and disk usage in the node's budget, and suspends the group on this node (disconnects it from the other
-/// members) if its data exceeds the node's quotas. The methods in this file run on the group's event loop.
+/// members) if its data exceeds the node's quotas. The budget sums the usage of all groups on the node. Members gossip their usage,
+/// so a joining member learns from the leader's report whether the state will fit. The methods in this file run on the group's event loop.
 /// </summary>
 /// <param name="context">The group's context.</param>
 /// <param name="machine">
@@ -54,7 +55,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         _isLearner = context.RequiresQuorum && !core.IsVoter;
         _leader = core.Leader;
         _hasFreedStateForSnapshot = core.IsUnloaded;
-        var stateBytes = (machine?.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes);
+        var stateBytes = (machine?.StateBytes ?? 0) + (isCompactionEnabled ? 0 : logBytes); // a log that is never compacted counts as state
         if (stateBytes != _stateBytes)
             context.Metrics.RecordStateSize(stateBytes);
 
@@ -92,7 +93,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
         // Writers ignore a learner's quota, so a learner is also suspended when the group grows beyond that quota. A voter that has
         // unloaded its state to receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
-        var shortage = (mustFetch && !_hasFreedStateForSnapshot) || _isLearner ? DescribeShortage(leaderSize) : null;
+        var maySuspend = (mustFetch && !_hasFreedStateForSnapshot) || _isLearner;
+        var shortage = maySuspend ? DescribeShortage(leaderSize) : null;
         Budget.IncomingState.Set(ref _incomingBytes, mustFetch && shortage is null ? leaderSize.Memory - _stateBytes : 0);
         if (shortage is null)
             _suspension = null;

@@ -4,7 +4,8 @@ namespace Mosaik.Jobs.Protocol.Outbox;
 
 /// <summary>
 /// Decides when this process forwards the rows of a transactional outbox (jobs committed with application data) to their work queues, and
-/// when the outbox counts as stuck (docs/protocol/outbox.md). A blocker is the reason for a failure.
+/// when the outbox counts as stuck (docs/protocol/outbox.md). A queue becomes due when rows are committed for it, or when a periodic poll
+/// finds rows. The caller takes the due queues, forwards their rows and reports each result. A blocker is the reason for a failure.
 /// </summary>
 internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
 {
@@ -27,7 +28,9 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     /// <summary>Records the result of a poll: the creation time of each queue's oldest row. Wall times are Unix milliseconds.</summary>
     public void OnPolled(Dictionary<string, long> oldestRowTimes, TimeSpan now, long wallTime)
     {
-        (_lastPollAt, NextPollAt, PollFailureReason) = (now, now + pollInterval, null);
+        _lastPollAt = now;
+        NextPollAt = now + pollInterval;
+        PollFailureReason = null;
         foreach (var (queue, destination) in _queues.Where(entry => !oldestRowTimes.ContainsKey(entry.Key)).ToList())
         {
             destination.OldestRow = null;

@@ -76,7 +76,8 @@ internal sealed record ConsumerDetails(PeerId Peer, long QueuedCount, long Misse
 /// <param name="TotalWriteLatency">The total latency of those writes.</param>
 /// <param name="LogBytes">The size of the log in memory.</param>
 internal sealed record GroupDetails(
-    string Name, int Quorum, int PresentVoterCount, int LostStateVoterCount, TimeSpan TimeSinceLeaderChange, long TimedWriteCount, TimeSpan TotalWriteLatency, long LogBytes);
+    string Name, int Quorum, int PresentVoterCount, int LostStateVoterCount, TimeSpan TimeSinceLeaderChange,
+    long TimedWriteCount, TimeSpan TotalWriteLatency, long LogBytes);
 
 /// <summary>The result of a node's attempts to reach a peer.</summary>
 /// <param name="Peer">The peer.</param>

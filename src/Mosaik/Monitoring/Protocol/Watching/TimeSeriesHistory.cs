@@ -16,8 +16,11 @@ internal sealed class TimeSeriesHistory
     /// </summary>
     public void Add(NetworkOverview overview, TimeSpan now)
     {
-        if (now - _lastSampleAt < SampleInterval || (_lastSampleAt is null && !overview.IsSettled))
+        // The first sample waits until the initial discovery and polling are complete.
+        var isDue = _lastSampleAt is { } previous ? now - previous >= SampleInterval : overview.IsSettled;
+        if (!isDue)
             return;
+        // Advance by exactly one interval to avoid drift, unless a whole sample was missed.
         _lastSampleAt = _lastSampleAt is { } last && now - last < 2 * SampleInterval ? last + SampleInterval : now;
         var newSeries = new Dictionary<string, Queue<double?>>(StringComparer.Ordinal);
         foreach (var (key, value) in GetCurrentValues(overview))

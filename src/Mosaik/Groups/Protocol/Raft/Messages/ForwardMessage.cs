@@ -28,7 +28,7 @@ internal abstract record ForwardMessage
     public static ForwardMessage? Read(ReadOnlyMemory<byte> message, bool supportsExtensions)
     {
         var reader = new PostcardReader(message.Span);
-        if (!reader.TryReadByte(out _) || !reader.TryReadUInt32(out var variant))
+        if (!reader.TryReadByte(out _) || !reader.TryReadUInt32(out var variant)) // skips the Raft message kind
             return null;
         ForwardMessage? value = (Kind)variant switch
         {
