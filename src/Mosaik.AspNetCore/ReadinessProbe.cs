@@ -15,7 +15,8 @@ internal sealed class ReadinessProbe(RequestDelegate next)
 
     public async Task InvokeAsync(HttpContext context)
     {
-        var (isReady, sentences) = (true, new List<string>());
+        var isReady = true;
+        var sentences = new List<string>();
         foreach (var check in context.RequestServices.GetRequiredService<IOptions<HealthCheckServiceOptions>>().Value.Registrations)
         {
             if (!check.Tags.Contains("ready") || IsApplicationCheck(check))

@@ -36,7 +36,8 @@ public sealed partial class MosaikBuilder
             "group",
             name,
             starter => starter.Network.Groups.Join(
-                options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key), machineFactory: () => machine(starter.Services)),
+                options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key),
+                machineFactory: () => machine(starter.Services)),
             WithLeadership);
 
     /// <summary>
@@ -56,7 +57,8 @@ public sealed partial class MosaikBuilder
             "group",
             name,
             starter => starter.Network.Groups.Join(
-                options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key), machineFactory: () => machine(starter.Services)),
+                options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key),
+                machineFactory: () => machine(starter.Services)),
             WithLeadership);
 
     /// <summary>
@@ -70,8 +72,11 @@ public sealed partial class MosaikBuilder
     /// derived from the group's name.
     /// </param>
     /// <returns>This builder.</returns>
-    public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) =>
-        Add("group", name, starter => starter.Network.Groups.Join(options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key)), WithLeadership);
+    public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) => Add(
+        "group",
+        name,
+        starter => starter.Network.Groups.Join(options: ReadGroupOptions(starter, name, configure), key: ResolveGroupKey(starter, name, key)),
+        WithLeadership);
 
     /// <summary>Returns a copy of the component that exposes the group's leadership to leader-only services.</summary>
     private static NodeComponent WithLeadership<TCommand, TQuery, TResult>(
@@ -86,12 +91,16 @@ public sealed partial class MosaikBuilder
     /// input to the derivation, so the group's data survives key rotation. Call <c>ReadGroupOptions</c> first, so that a misspelled
     /// <c>Key</c> setting is reported as unknown.
     /// </summary>
-    private static GroupKey ResolveGroupKey(NodeStarter starter, string name, GroupKey? key) =>
-        GetGroupSection(starter, name).GetValue("Key", GroupKey.FromSecret, null) ?? key
-        ?? (starter.Options?.Key is null ? null : GroupKey.FromName(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name)))
-        ?? throw GetGroupSection(starter, name).CreateException(
+    private static GroupKey ResolveGroupKey(NodeStarter starter, string name, GroupKey? key)
+    {
+        if ((GetGroupSection(starter, name).GetValue("Key", GroupKey.FromSecret, null) ?? key) is { } explicitKey)
+            return explicitKey;
+        if (starter.Options?.Key is not null)
+            return GroupKey.FromName(UniqueId.Hash("mosaik.net/hosting/group/1"u8).Derive(name));
+        throw GetGroupSection(starter, name).CreateException(
             "Key", "is missing. Set the same group key on all members (GroupKey.Generate().ToSecretText() creates one), "
             + $"or set {RootSection}:Key for the whole network");
+    }
 
     private static GroupOptions ReadGroupOptions(NodeStarter starter, string name, Func<GroupOptions, GroupOptions>? configure)
     {
@@ -105,16 +114,21 @@ public sealed partial class MosaikBuilder
     /// Reads the <c>Format</c> setting of a collection or group. If the setting matches the node's default format, returns the node's
     /// format instance so that its serializer options are used.
     /// </summary>
-    private static DatumFormat? ReadFormat(NodeStarter starter, SettingsSection section) =>
-        section.GetValue("Format", FormatText.Parse, null) is var format && format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
+    private static DatumFormat? ReadFormat(NodeStarter starter, SettingsSection section)
+    {
+        var format = section.GetValue("Format", FormatText.Parse, null);
+        return format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
+    }
 
     private static T Bind<T>(NodeStarter starter, SettingsSection section, T defaults, string additionalAllowedSetting)
         where T : ReplicationOptions
     {
         var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, additionalAllowedSetting, "Format");
-        return options.IsStored == true && starter.Options is { DataDirectory: null } && !starter.Services.IsDesignTime
-            ? throw section.CreateException(section.GetString("Stored") is null ? "IsStored" : "Stored", $"is true, so {RootSection}:DataDirectory must be set")
-            : options;
+        var lacksDataDirectory = options.IsStored == true && starter.Options is { DataDirectory: null };
+        if (!lacksDataDirectory || starter.Services.IsDesignTime)
+            return options;
+        var settingName = section.GetString("Stored") is null ? "IsStored" : "Stored"; // report the spelling that the user chose
+        throw section.CreateException(settingName, $"is true, so {RootSection}:DataDirectory must be set");
     }
 
     private static SettingsSection GetGroupSection(NodeStarter starter, string name) => starter.Section.GetSection("Groups").GetSection(name);

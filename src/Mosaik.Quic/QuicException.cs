@@ -48,7 +48,10 @@ public class QuicException : IOException
     /// The application error code that either side supplied. It is null for transport errors, timeouts and stateless
     /// resets.
     /// </summary>
-    public ulong? ApplicationCode => CloseInfo is { } info
-        ? info.Kind == QuicCloseKind.Application ? info.Code : null
-        : Kind is QuicErrorKind.StreamReset or QuicErrorKind.StreamStopped ? ErrorCode : null;
+    public ulong? ApplicationCode => CloseInfo switch
+    {
+        { Kind: QuicCloseKind.Application } info => info.Code,
+        null when Kind is QuicErrorKind.StreamReset or QuicErrorKind.StreamStopped => ErrorCode,
+        _ => null,
+    };
 }

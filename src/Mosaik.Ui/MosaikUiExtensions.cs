@@ -76,9 +76,10 @@ public static class MosaikUiExtensions
         RequireNode(endpoints, pattern, key, nameof(MapMosaikData));
         ArgumentNullException.ThrowIfNull(collections);
         string[] names = [.. collections];
-        return names.Length > 0 && !Array.Exists(names, string.IsNullOrEmpty)
-            ? endpoints.MapGet(pattern, DashboardRequest.CreateDelegate(key, new DataEndpoint(names).HandleAsync)).WithMetadata(new DashboardSource("data", key))
-            : throw new ArgumentException("Name at least one collection, and use no empty name.", nameof(collections));
+        if (names.Length == 0 || Array.Exists(names, string.IsNullOrEmpty))
+            throw new ArgumentException("Name at least one collection, and use no empty name.", nameof(collections));
+        return endpoints.MapGet(pattern, DashboardRequest.CreateDelegate(key, new DataEndpoint(names).HandleAsync))
+            .WithMetadata(new DashboardSource("data", key));
     }
 
     /// <summary>Adds the jobs and schedules of the node's work queues to the dashboard, with actions such as requeue, cancel and pause.</summary>
@@ -98,7 +99,8 @@ public static class MosaikUiExtensions
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik/jobs", string? key = null)
     {
         RequireNode(endpoints, pattern, key, nameof(MapMosaikJobs));
-        return endpoints.MapMethods(pattern, ["GET", "POST"], DashboardRequest.CreateDelegate(key, JobsEndpoint.HandleAsync)).WithMetadata(new DashboardSource("jobs", key));
+        return endpoints.MapMethods(pattern, ["GET", "POST"], DashboardRequest.CreateDelegate(key, JobsEndpoint.HandleAsync))
+            .WithMetadata(new DashboardSource("jobs", key));
     }
 
     private static void RequireNode(IEndpointRouteBuilder endpoints, string pattern, string? key, string method)

@@ -16,10 +16,13 @@ internal sealed class CollectionPrinter(CommandContext context, string title, Te
     public void PrintItem(string key)
     {
         if (collection.Find(key) is not { } row)
-            throw new ToolException(key.Length > 0 ? $"the {title} does "
-                + $"not contain '{key}'" : $"the {title} has no value");
-        var value = (Array.Find(row.Fields, static column => column.Name is "value" or $"value{RawType.Base64Suffix}") ?? row.Fields[^1]).Text;
-        Console.WriteLine(context.IsJsonOutput ? FormatRow(row) : Console.IsOutputRedirected ? value : UntrustedText.Sanitize(value));
+            throw new ToolException(key.Length > 0 ? $"the {title} does not contain '{key}'" : $"the {title} has no value");
+        var valueField = Array.Find(row.Fields, static column => column.Name is "value" or $"value{RawType.Base64Suffix}");
+        var value = (valueField ?? row.Fields[^1]).Text;
+        if (context.IsJsonOutput)
+            Console.WriteLine(FormatRow(row));
+        else
+            Console.WriteLine(Console.IsOutputRedirected ? value : UntrustedText.Sanitize(value)); // a terminal would obey escape sequences
     }
 
     /// <summary>Prints all items and then every change, until the command is stopped.</summary>
@@ -37,6 +40,8 @@ internal sealed class CollectionPrinter(CommandContext context, string title, Te
         if (!context.IsJsonOutput)
             return string.Join('\t', row.Fields.Select(static column => UntrustedText.SanitizeLine(column.Text)));
         var fields = row.Fields.Select(static column => $"\"{column.Name}\":{(column.IsStructured ? column.Json : JsonText.Quote(column.Text))}");
-        return $"{{{string.Join(',', change is null ? fields : fields.Prepend($"\"change\":\"{change}\""))}}}";
+        if (change is not null)
+            fields = fields.Prepend($"\"change\":\"{change}\"");
+        return "{" + string.Join(',', fields) + "}";
     }
 }

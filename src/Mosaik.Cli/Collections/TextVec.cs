@@ -26,11 +26,12 @@ internal sealed class TextVec<T>(Vec<T> vec, TextType<T> elementType) : TextColl
         VecSnapshot<T>? previousSnapshot = null;
         await foreach (var update in vec.WatchAsync(cancellation).ConfigureAwait(false))
         {
-            var (firstChangedIndex, snapshot) = (update.FirstChangedIndex ?? update.Snapshot.Count, update.Snapshot);
-            for (var i = firstChangedIndex; i < Math.Max(snapshot.Count, previousSnapshot?.Count ?? 0); i++)
+            var snapshot = update.Snapshot;
+            var previousCount = previousSnapshot?.Count ?? 0;
+            for (var i = update.FirstChangedIndex ?? snapshot.Count; i < Math.Max(snapshot.Count, previousCount); i++)
             {
                 var element = i < snapshot.Count ? snapshot[i] : previousSnapshot![i]; // the previous snapshot is longer, so it is not null
-                yield return TextChange.Create(i >= (previousSnapshot?.Count ?? 0), i < snapshot.Count, CreateRow(i, element));
+                yield return TextChange.Create(isNew: i >= previousCount, exists: i < snapshot.Count, CreateRow(i, element));
             }
 
             previousSnapshot = snapshot;

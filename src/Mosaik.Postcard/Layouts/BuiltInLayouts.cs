@@ -14,7 +14,7 @@ internal static class BuiltInLayouts
 {
     /// <summary>
     /// For a scalar, <see cref="LayoutNode.Size"/> holds one of these variant codes, or 0, instead of a size. They distinguish types that
-    /// share a name but accept different values, so that the CLI can validate writes. No release compares them.
+    /// share a name but accept different values, so that the CLI can validate writes. Compatibility checks ignore the codes.
     /// </summary>
     public const int NullableString = 1, Utf16Char = 2, NonNullJson = 3, ObjectJson = 4, ArrayJson = 5;
 

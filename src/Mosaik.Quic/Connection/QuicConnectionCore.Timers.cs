@@ -39,7 +39,7 @@ internal sealed partial class QuicConnectionCore
         }
         else if (_idleTimer.GetExpiredTimeout(now) is { } kind)
         {
-            MarkClosed(new QuicCloseInfo(kind, IsRemote: false, 0, ""));
+            MarkClosed(new QuicCloseInfo(kind, IsRemote: false, Code: 0, Reason: ""));
             EnterDrained(now);
         }
         else

@@ -49,5 +49,5 @@ internal sealed class StreamState
     /// <summary>The node in the list of writers that wait for connection buffer space.</summary>
     public LinkedListNode<StreamState> BlockedWriterNode { get; }
 
-    public bool IsTerminal => Send is not { IsTerminal: false } && Receive is not { IsTerminal: false };
+    public bool IsTerminal => (Send is null || Send.IsTerminal) && (Receive is null || Receive.IsTerminal);
 }

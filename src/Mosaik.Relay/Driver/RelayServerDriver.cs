@@ -51,7 +51,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         _admission = new RelayAdmission(options.MaxConnections, options.MaxConnectionsPerAddress);
         _wakeSignal = new Signal(Scheduler, options.TimeProvider);
         _meter = new RelayServerMeter(this);
-        Http = new RelayHttpService(options.AccessToken, null, FormatHealthJson);
+        Http = new RelayHttpService(options.AccessToken, stunPort: null, FormatHealthJson);
     }
 
     public static TaskScheduler Scheduler => TaskScheduler.Default;
@@ -71,8 +71,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     public IReadOnlyList<IPEndPoint> EndPoints { get; private set; } = [];
 
     /// <summary>The URLs with which nodes can reach the relay.</summary>
-    public IReadOnlyList<Uri> Urls =>
-        [.. _listeners.Select(l => RelayUrl.Create((IPEndPoint)l.LocalEndPoint!, l.AddressFamily == AddressFamily.InterNetworkV6 && l.DualMode, Certificate)).Distinct()]; // the listeners are bound
+    public IReadOnlyList<Uri> Urls => [.. _listeners.Select(GetUrl).Distinct()];
 
     /// <summary>The UDP port of the STUN service, or null if it is disabled.</summary>
     public int? StunPort => _stunServices.Count > 0 ? _stunServices[0].Port : null;
@@ -180,12 +179,16 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         _meter.Dispose();
     }
 
+    private Uri GetUrl(Socket listener) => RelayUrl.Create(
+        (IPEndPoint)listener.LocalEndPoint!, // never null for a bound socket
+        isDualStack: listener.AddressFamily == AddressFamily.InterNetworkV6 && listener.DualMode,
+        Certificate);
+
     private void Bind()
     {
         foreach (var endPoint in _options.Listen)
         {
-            var listener = RelayServerValidator.Bind(
-                endPoint, "TCP", e => RelaySockets.Bind(e, _options.Listen));
+            var listener = RelayServerValidator.Bind(endPoint, "TCP", e => RelaySockets.Bind(e, _options.Listen));
             _listeners.Add(listener);
             listener.Listen();
         }

@@ -62,7 +62,7 @@ internal static class StunBinding
         for (var rest = request[HeaderLength..]; rest.Length >= AttributeHeaderLength;)
         {
             var type = BinaryPrimitives.ReadUInt16BigEndian(rest);
-            var length = AttributeHeaderLength + ((BinaryPrimitives.ReadUInt16BigEndian(rest[2..]) + 3) & ~3);
+            var length = AttributeHeaderLength + PadToMultipleOf4(BinaryPrimitives.ReadUInt16BigEndian(rest[2..]));
             if (length > rest.Length)
                 return 0;
             if (type < FirstOptionalAttribute && !IsCredentialAttribute(type) && count < MaxUnknownAttributes)
@@ -72,6 +72,8 @@ internal static class StunBinding
 
         return count == 0 ? WriteResponse(buffer, transactionId, source) : WriteError(buffer, transactionId, unknownTypes[..count]);
     }
+
+    private static int PadToMultipleOf4(int length) => (length + 3) & ~3;
 
     // USERNAME, MESSAGE-INTEGRITY, REALM, NONCE, MESSAGE-INTEGRITY-SHA256, PASSWORD-ALGORITHM and USERHASH.
     private static bool IsCredentialAttribute(ushort type) => type is 0x0006 or 0x0008 or 0x0014 or 0x0015 or 0x001c or 0x001d or 0x001e;
@@ -85,22 +87,20 @@ internal static class StunBinding
         BinaryPrimitives.WriteUInt16BigEndian(errorCode[2..], ErrorCodeValueLength);
         BinaryPrimitives.WriteUInt32BigEndian(errorCode[4..], (4 << 8) | 20); // error 420: class 4, number 20
         reason.CopyTo(errorCode[8..]);
+
+        var listLength = sizeof(ushort) * unknownTypes.Length;
         BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes, UnknownAttributes);
-        BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[2..], (ushort)(2 * unknownTypes.Length));
+        BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[2..], (ushort)listLength);
         for (var i = 0; i < unknownTypes.Length; i++)
-            BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[(AttributeHeaderLength + (2 * i))..], unknownTypes[i]);
-        var paddedLength = ((2 * unknownTypes.Length) + 3) & ~3;
-        unknownAttributes.Slice(AttributeHeaderLength + (2 * unknownTypes.Length), paddedLength - (2 * unknownTypes.Length)).Clear();
+            BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[(AttributeHeaderLength + (sizeof(ushort) * i))..], unknownTypes[i]);
+        var paddedLength = PadToMultipleOf4(listLength);
+        unknownAttributes.Slice(AttributeHeaderLength + listLength, paddedLength - listLength).Clear();
         var length = (2 * AttributeHeaderLength) + ErrorCodeValueLength + paddedLength;
         WriteHeader(buffer, BindingError, length, transactionId);
         return HeaderLength + length;
     }
 
-    /// <summary>Writes the response to a request.</summary>
-    /// <param name="buffer">The output buffer, of at least <see cref="MaxResponseLength"/> bytes.</param>
-    /// <param name="transactionId">The request's transaction id.</param>
-    /// <param name="source">The request's source endpoint.</param>
-    /// <returns>The length of the response.</returns>
+    /// <summary>Writes the success response for <see cref="HandleRequest"/>, and returns its length.</summary>
     public static int WriteResponse(Span<byte> buffer, ReadOnlySpan<byte> transactionId, IPEndPoint source)
     {
         var address = source.Address.IsIPv4MappedToIPv6 ? source.Address.MapToIPv4() : source.Address;
@@ -127,7 +127,7 @@ internal static class StunBinding
         for (var rest = datagram[HeaderLength..]; rest.Length >= AttributeHeaderLength;)
         {
             int type = BinaryPrimitives.ReadUInt16BigEndian(rest), length = BinaryPrimitives.ReadUInt16BigEndian(rest[2..]);
-            var paddedLength = AttributeHeaderLength + ((length + 3) & ~3);
+            var paddedLength = AttributeHeaderLength + PadToMultipleOf4(length);
             if (paddedLength > rest.Length)
                 return false;
             if (type == XorMappedAddress)

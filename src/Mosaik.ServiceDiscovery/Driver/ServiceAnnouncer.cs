@@ -55,7 +55,9 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
     private Uri[] GetListeningUrls(ServiceOffer offer)
     {
         var addresses = provider.GetService<IServer>()?.Features.Get<IServerAddressesFeature>()?.Addresses ?? [];
-        return addresses.Select(ServiceOffer.ParseUrl).OfType<Uri>().ToArray() is { Length: > 0 } urls ? urls : throw new MosaikConfigurationException(
-            $"The service \"{offer.Name}\"", "has no address, because no web server of this application listens on a port. Pass its URL to AddMosaikServiceAnnouncement");
+        var urls = addresses.Select(ServiceOffer.ParseUrl).OfType<Uri>().ToArray();
+        return urls.Length > 0 ? urls : throw new MosaikConfigurationException(
+            $"The service \"{offer.Name}\"",
+            "has no address, because no web server of this application listens on a port. Pass its URL to AddMosaikServiceAnnouncement");
     }
 }

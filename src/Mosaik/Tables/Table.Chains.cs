@@ -5,9 +5,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections;
 
-// Transactions that conflict on a hot (contended) key wait in a local queue. The head of the queue runs the waiting transactions, each on
-// the uncommitted result of the one before, and commits them in one round trip as a TransactionChain. Running a transaction yields a
-// proposal: its reads and writes. A waiter that the chain does not commit stays queued, and runs again later.
+// Commits several optimistic transactions on a hot (contended) key in one Raft round trip, instead of letting them conflict and retry.
+// The transactions wait in a local queue, one Waiter each. Running a transaction yields a proposal: its reads (Conditions) and writes.
+// The head of the queue runs the waiting transactions, each on the uncommitted result of the one before, and commits all proposals as one
+// "chain". For example, three increments of a counter at 5 become the chain 5→6, 6→7, 7→8.
+// A waiter that the chain does not commit stays queued, and runs again later.
 public sealed partial class Table<TKey, TValue>
 {
     /// <summary>
@@ -16,14 +18,14 @@ public sealed partial class Table<TKey, TValue>
     /// </summary>
     private Func<TableState, Proposal?> CreateChainedAttempt(Action<TableTransaction<TKey, TValue>> function, CancellationToken cancellationToken)
     {
-        var caller = ExecutionContext.Capture();
+        var callerContext = ExecutionContext.Capture();
         return state =>
         {
             Proposal? proposal = null;
             try
             {
-                if (caller is not null && !cancellationToken.IsCancellationRequested)
-                    ExecutionContext.Run(caller, _ => proposal = RunAttempt(function, conflictCount: 0, state).Proposal, null);
+                if (callerContext is not null && !cancellationToken.IsCancellationRequested)
+                    ExecutionContext.Run(callerContext, _ => proposal = RunAttempt(function, conflictCount: 0, state).Proposal, state: null);
             }
             catch (TableLimitException)
             {
@@ -36,7 +38,8 @@ public sealed partial class Table<TKey, TValue>
 
     /// <summary>
     /// Commits the first transaction in a queue, together with as many of the following transactions as possible. Returns its revision, or
-    /// null after a conflict. Each chained caller receives its own revision through <c>Waiter.Turn</c>.
+    /// null after a conflict. Each chained caller awaits its <c>Waiter.Turn</c>, which is completed with that caller's own revision.
+    /// <paramref name="historyDiscarded"/> is canceled if the table's log is replaced, which invalidates the reads.
     /// </summary>
     private ValueTask<ulong?> CommitQueuedAsync(
         ContentionManager.Waiter headWaiter, TableState state, Proposal proposal, TimeSpan timeout,
@@ -62,9 +65,14 @@ public sealed partial class Table<TKey, TValue>
         {
             try
             {
-                outcome.TrySetResult(await CommitAllOrFirstAsync().ConfigureAwait(false));
-                for (var i = 0; i < chainedWaiters.Count && chain.GetRevision(i + 1) is { } revision; i++)
+                var headRevision = await CommitAllOrFirstAsync().ConfigureAwait(false);
+                outcome.TrySetResult(headRevision);
+                for (var i = 0; i < chainedWaiters.Count; i++)
+                {
+                    if (chain.GetRevision(i + 1) is not { } revision) // position 0 is the head
+                        break;
                     chainedWaiters[i].Turn.TrySetResult(revision);
+                }
             }
             catch (Exception error)
             {
@@ -84,23 +92,26 @@ public sealed partial class Table<TKey, TValue>
         {
             try
             {
-                // The chain's proposals are what is sent. The combined proposal stands for them in checks such as size limits and quotas.
+                // CommitAsync sends the chain. It uses the combined proposal only for checks such as size limits and quotas.
                 var chainedProposals = chain.CreateProposals();
                 var combinedProposal = new Proposal(
                     [.. chainedProposals.SelectMany(static part => part.Conditions)], [.. chainedProposals.SelectMany(static part => part.Writes)]);
                 var revision = await CommitAsync(combinedProposal, chain, timeout, historyDiscarded, CancellationToken.None).ConfigureAwait(false);
                 if (revision is not null)
+                {
                     _driver.Outbox.OnCommitted(combinedProposal);
-
-                // If the chain was rejected although the first transaction's reads are current, commit that transaction alone below.
-                if (revision is not null || FindStaleKey(proposal) is not null)
                     return revision;
+                }
+
+                if (FindStaleKey(proposal) is not null)
+                    return null; // the first transaction has a conflict itself, so it would also fail alone
             }
             catch (QuotaExceededException)
             {
                 // The estimate for a chain counts the hot row once per transaction, so the first transaction alone may still fit.
             }
 
+            // The chain was rejected, so commit the first transaction alone.
             chainedWaiters.Clear();
             return await CommitAsync(proposal, chain: null, timeout, historyDiscarded, cancellationToken).ConfigureAwait(false);
         }

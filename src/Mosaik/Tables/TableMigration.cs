@@ -25,8 +25,10 @@ public static class TableMigration
     {
         ArgumentNullException.ThrowIfNull(convert);
         var definition = new CollectionDefinition<Table<TKey, TValue>, Table<TKey, TValue>>(
-            source, options: null, static (c, s, o) => c.Table<TKey, TValue>(s, o),
-            static (c, s, o) => c.Table<TKey, TValue>(s, (o ?? new()) with { Preference = Groups.LeadershipPreference.Observer }));
+            source, options: null,
+            openWriter: static (collections, store, options) => collections.Table<TKey, TValue>(store, options),
+            openReader: static (collections, store, options) =>
+                collections.Table<TKey, TValue>(store, (options ?? new()) with { Preference = Groups.LeadershipPreference.Observer }));
         return CollectionMigration.Create(
             definition, table => table.Where(static row => !row.IsEphemeral).SelectMany(convert, static (row, item) => (item, row.ExpiresAt)), configure);
     }

@@ -1,9 +1,9 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Sends large values in chunks, one value at a time, to the caches on other nodes (<see cref="RemoteWriter"/>). A small window limits the
-/// number of unacknowledged chunks, so other messages never have to wait for a whole value to be sent. The window waits only for
-/// <i>members</i> (caches connected in both directions) that support the protocol extensions, which include chunks.
+/// Sends large cache values in chunks, one value at a time. A small window limits the number of unacknowledged chunks, so other messages
+/// never have to wait for a whole value to be sent. A <see cref="RemoteWriter"/> is the instance of this cache on another node, and is a
+/// <i>member</i> while it is connected in both directions. Only members that support chunks (<c>SupportsExtensions</c>) must acknowledge.
 /// </summary>
 internal sealed class ChunkSender(CacheSettings settings, CacheTable table, RemoteWriterSet writers)
 {
@@ -12,8 +12,10 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     private readonly Queue<Transfer> _queue = [];
     private readonly HashSet<(RemoteWriter? To, CacheVersion Version)> _queuedVersions = [];
     private readonly Queue<long> _writeSequences = [];
-    private readonly Queue<(RemoteWriter? To, long Timestamp, long Tick)> _inFlightChunks = []; // acknowledgements echo Timestamp; Tick is for timeouts
-    private int _offset;
+
+    // A member acknowledges a chunk by echoing its message's Timestamp. Tick is the timer tick at which the chunk was sent.
+    private readonly Queue<(RemoteWriter? To, long Timestamp, long Tick)> _inFlightChunks = [];
+    private int _offset; // how many bytes of the first queued value have been sent
 
     public bool IsIdle => _queue.Count == 0;
 
@@ -28,7 +30,8 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     public bool HasChunkToSend => _inFlightChunks.Count < MaxChunksInFlight && _queue.TryPeek(out var transfer) && _offset < transfer.Length;
 
     /// <summary>Whether a value is already queued for a recipient, either individually or as a broadcast.</summary>
-    public bool Contains(RemoteWriter recipient, CacheVersion version) => _queuedVersions.Contains((null, version)) || _queuedVersions.Contains((recipient, version));
+    public bool Contains(RemoteWriter recipient, CacheVersion version) =>
+        _queuedVersions.Contains((null, version)) || _queuedVersions.Contains((recipient, version));
 
     /// <summary>
     /// Queues an entry's value for <paramref name="recipient"/>, or for all nodes if that is null. <paramref name="writeSequence"/> and
@@ -41,7 +44,8 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
             return false;
         if (!_queuedVersions.Add((recipient, entry.Version)))
             return true;
-        _queue.Enqueue(new Transfer(recipient, entry.Key, entry.Version, entry.Value!.Length, writeSequence, lookupId)); // callers pass only entries with a value
+        var length = entry.Value!.Length; // callers pass only entries with a value
+        _queue.Enqueue(new Transfer(recipient, entry.Key, entry.Version, length, writeSequence, lookupId));
         if (writeSequence != 0)
             _writeSequences.Enqueue(writeSequence);
         recipient?.QueuedTransferCount += 1;
@@ -55,7 +59,8 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     {
         var transfer = _queue.Peek();
         var isRecipientConnected = transfer.Recipient is null or { IsMember: true };
-        if (isRecipientConnected && table.Find(transfer.Key) is { } entry && entry.Version == transfer.Version && table.CanServe(entry, now))
+        var entry = isRecipientConnected ? table.Find(transfer.Key) : null;
+        if (entry is not null && entry.Version == transfer.Version && table.CanServe(entry, now))
         {
             var length = Math.Min(settings.ChunkBytes, transfer.Length - _offset);
             var record = CacheRecord.FromEntry(entry, now) with { Value = entry.Value![_offset..(_offset + length)] }; // CanServe implies a value
@@ -69,7 +74,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
 
         // Send a lookup response with the last chunk. Otherwise, a requester that rejects the value would repeat its request indefinitely.
         if (_offset == transfer.Length && transfer is { LookupId: not 0, Recipient: { } requester } && message.Chunk is not null)
-            message.LookupResponses.Add(new LookupResponse(requester.Id, transfer.LookupId, IsBusy: false, null));
+            message.LookupResponses.Add(new LookupResponse(requester.Id, transfer.LookupId, IsBusy: false, Record: null));
         message.IsAckRequested = true;
         _inFlightChunks.Enqueue((transfer.Recipient, message.Timestamp, tick));
     }
@@ -99,7 +104,9 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
     }
 
     private IEnumerable<RemoteWriter> GetMembersWithoutAck(RemoteWriter? recipient, long sentTimestamp) =>
-        writers.All.Where(w => w is { IsMember: true, SupportsExtensions: true } && (recipient is null || recipient == w) && w.AckedTimestamp < sentTimestamp);
+        writers.All.Where(writer => writer is { IsMember: true, SupportsExtensions: true }
+            && (recipient is null || recipient == writer)
+            && writer.AckedTimestamp < sentTimestamp);
 
     private sealed record Transfer(RemoteWriter? Recipient, byte[] Key, CacheVersion Version, int Length, long WriteSequence, long LookupId);
 }

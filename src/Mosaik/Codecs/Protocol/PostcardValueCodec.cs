@@ -6,6 +6,7 @@ namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
 /// The value codec for the postcard format. It treats trailing bytes as fields that a newer version of the application has added.
+/// Equal values of a complex type can have several encodings, so they are converted to one canonical encoding for comparisons.
 /// </summary>
 /// <param name="store">The collection, for error messages.</param>
 internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(DatumFormat.Postcard, store)
@@ -23,16 +24,25 @@ internal sealed class PostcardValueCodec<T>(StoreId store) : ValueCodec<T>(Datum
     public override bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value) =>
         _converter.TryDecode(bytes, out value, PostcardForm.Delimited).IsSuccess;
 
+    // The canonical codec validates a simple type without allocating a string or array.
     public override bool CanDecode(ReadOnlySpan<byte> bytes) => HasUniqueEncoding
-        ? CanonicalCodec<T>.Instance.IsKnownCanonical(bytes) || CanonicalCodec<T>.Instance.TryCanonicalize(bytes, out _) // validates without allocating a string or array
+        ? CanonicalCodec<T>.Instance.IsKnownCanonical(bytes) || CanonicalCodec<T>.Instance.TryCanonicalize(bytes, out _)
         : base.CanDecode(bytes);
 
-    public override byte[] PreserveUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement) =>
-        !HasUniqueEncoding
-        && _converter.TryDecode(stored, out var storedValue, PostcardForm.Delimited) is { IsSuccess: true, Offset: var knownLength } && knownLength < stored.Length
-        && TryDecode(replacement, out var value) && HaveSameType(value, storedValue!) // decoded above
-            ? [.. replacement, .. stored[knownLength..]]
-            : replacement;
+    /// <summary>Appends the stored value's trailing bytes, if it has any, to a replacement of the same run-time type.</summary>
+    public override byte[] PreserveUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement)
+    {
+        if (!HasUniqueEncoding
+            && _converter.TryDecode(stored, out var storedValue, PostcardForm.Delimited) is { IsSuccess: true, Offset: var knownLength }
+            && knownLength < stored.Length)
+        {
+            var unknownFields = stored[knownLength..];
+            if (TryDecode(replacement, out var value) && HaveSameType(value, storedValue!)) // decoded above
+                return [.. replacement, .. unknownFields];
+        }
+
+        return replacement;
+    }
 
     protected override byte[] Serialize(T value) => _converter.Encode(in value);
 

@@ -63,12 +63,19 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     /// <summary>
     /// The node's leadership preference, taken from the writer handle that is most willing to lead. Without such a handle, the node leads
-    /// only if no writer can. A group with a quorum (<c>Safety.Digest</c> is not null) needs every voter, so it always uses the normal
-    /// preference.
+    /// only if no writer can. A group with a quorum needs every voter, so it always uses the normal preference.
     /// </summary>
-    public LeadershipPreference Preference => options.Safety.Digest is not null ? LeadershipPreference.Normal
-        : Volatile.Read(ref _lowestFactor) is > 0 and var factor ? LeadershipPreference.Reluctant(factor)
-        : LeadershipPreference.LastResort;
+    public LeadershipPreference Preference
+    {
+        get
+        {
+            var requiresQuorum = options.Safety.Digest is not null;
+            if (requiresQuorum)
+                return LeadershipPreference.Normal;
+            var factor = Volatile.Read(ref _lowestFactor);
+            return factor > 0 ? LeadershipPreference.Reluctant(factor) : LeadershipPreference.LastResort;
+        }
+    }
 
     public CollectionMetrics Metrics { get; set; } = null!; // set before the instance is shared
 
@@ -91,6 +98,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public override ExportedState? Export() =>
         PublishedState is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
 
+    /// <summary>If the id (a group id that ignores the safety mode) is this collection's, waits for all acknowledged writes.</summary>
     public override ValueTask CatchUpAsync(GroupId idWithoutSafety, CancellationToken cancellationToken) =>
         Group.Definition.IdWithoutSafety == idWithoutSafety ? ReadBarrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken) : default;
 

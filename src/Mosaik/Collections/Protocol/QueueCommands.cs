@@ -53,8 +53,8 @@ internal static class QueueCommands<TPriority, TKey, TValue>
 
     private static void WriteBound(ref CommandWriter writer, Optional<TPriority> bound, bool isIncluded)
     {
-        writer.WriteVarint((uint)(!bound.HasValue ? QueueCore.BoundKind.Unbounded
-            : isIncluded ? QueueCore.BoundKind.Included : QueueCore.BoundKind.Excluded));
+        var kindIfBounded = isIncluded ? QueueCore.BoundKind.Included : QueueCore.BoundKind.Excluded;
+        writer.WriteVarint((uint)(bound.HasValue ? kindIfBounded : QueueCore.BoundKind.Unbounded));
         if (bound.HasValue)
             writer.WriteValue(bound.Value);
     }

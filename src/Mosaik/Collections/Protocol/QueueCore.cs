@@ -89,6 +89,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         _priorityIndex.Reset(state.ByPriority);
     }
 
+    /// <summary>Stores <paramref name="item"/>. If it is null, removes the entry that has the same key as <paramref name="key"/>.</summary>
     public override void Put(StoredItem key, StoredItem? item)
     {
         if (item is QueueItem entry)
@@ -97,6 +98,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
             Remove(itemToRemove);
     }
 
+    /// <summary>Encodes a command that turns one version of an entry into another. Null stands for an absent entry.</summary>
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement)
     {
         if (expected is not null && (replacement is null || expected.GetPart(PriorityPart).SequenceEqual(replacement.GetPart(PriorityPart))))
@@ -228,6 +230,8 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         var expected = command.ReadValue();
         var hasReplacement = command.ReadOptionTag();
         var replacement = hasReplacement ? command.ReadValue() : default;
+
+        // Part 2 is the value. The command ends with a marker byte if no trailing fields were dropped from the expected value.
         if (!command.ShouldApply || Find(key) is not { } item
             || !ValueComparison.Matches(item.GetPart(2), expected, valueNormalizer, command.IsAtCompleteValueMarker))
         {
@@ -256,6 +260,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         _priorityIndex.RemoveRange(start, end - start);
     }
 
+    /// <summary>Reads a priority bound, and returns its position in the priority index. The position of the end is exclusive.</summary>
     private int ReadBoundIndex(ref CommandReader command, bool isEnd)
     {
         var boundKind = command.ReadVarint();
@@ -267,7 +272,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         if (!command.IsValid)
             return 0;
         var tieBreaker = ordering.ComputeSortKey(priority, out var rank);
-        var isAfter = boundKind == (uint)(isEnd ? BoundKind.Included : BoundKind.Excluded);
-        return _priorityIndex.FindPosition(new PriorityBoundaryProbe(rank, tieBreaker, isAfter));
+        var isAfterEqualPriorities = boundKind == (uint)(isEnd ? BoundKind.Included : BoundKind.Excluded);
+        return _priorityIndex.FindPosition(new PriorityBoundaryProbe(rank, tieBreaker, isAfterEqualPriorities));
     }
 }

@@ -65,7 +65,8 @@ internal sealed partial class DnsPeerSearch(
         }
         catch (TransportException error)
         {
-            return (null, error.CloseInfo?.Kind == TransportCloseKind.TimedOut ? $"{endPoint} {NoAnswer}" : $"{endPoint}: {error.Message.TrimEnd('.')}");
+            var isTimeout = error.CloseInfo?.Kind == TransportCloseKind.TimedOut;
+            return (null, isTimeout ? $"{endPoint} {NoAnswer}" : $"{endPoint}: {error.Message.TrimEnd('.')}");
         }
     }
 
@@ -101,8 +102,8 @@ internal sealed partial class DnsPeerSearch(
                 }
 
                 // Keep polling even if this node has neighbors, because other replicas may have formed a separate cluster while the DNS
-                // record was incomplete. Isolated nodes and observers (read-only nodes) poll more often. An observer has no other way to
-                // find isolated nodes.
+                // record was incomplete. Sleep in short steps, and stop after a step if this node is isolated or an observer (a read-only
+                // node, which has no other way to find isolated nodes).
                 var nextLookupAt = _node.Now + delay;
                 do
                     await timer.WaitAsync(TimeMath.Min(delay, MaxDelayWhileIsolated), cancellationToken).ConfigureAwait(false);
@@ -136,7 +137,8 @@ internal sealed partial class DnsPeerSearch(
             return new ContactFault(ContactFaultKind.NameNotResolved, FormatTarget(name)) { Detail = "the name has no addresses" };
 
         List<IPEndPoint> endPoints = [.. result.Select(a => new IPEndPoint(a, name.Port)).Distinct()];
-        discovery.Seeds.OnResolved(name, endPoints.FindAll(endPoint => !IsLocalEndPoint(endPoint)), includesLocalNode: endPoints.Exists(IsLocalEndPoint));
+        var remoteEndPoints = endPoints.FindAll(endPoint => !IsLocalEndPoint(endPoint));
+        discovery.Seeds.OnResolved(name, remoteEndPoints, includesLocalNode: endPoints.Exists(IsLocalEndPoint));
         foreach (var staleEndPoint in dialedPeers.Keys.Except(endPoints).ToList())
             dialedPeers.Remove(staleEndPoint);
 

@@ -6,7 +6,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Protocol;
 
-// The processing before and after every input to the state machine. A missing peer is a lost peer that the node tries to reconnect to.
+// The processing before and after every input to the discovery state machine, which does no I/O but lists the required actions in Effects.
+// The catalog holds the signed entry of each known peer, and a sync exchanges catalogs with one peer. An entry is fresh until it expires.
+// Its peer is then "missing", and this node tries to reconnect. _announceCore decides when to gossip this node's own entry.
 internal sealed partial class DiscoveryCore
 {
     private DiscoveryTime _now; // the time of the current input
@@ -21,10 +23,7 @@ internal sealed partial class DiscoveryCore
         return new InputScope(this);
     }
 
-    /// <summary>
-    /// Completes an input. Passes changes between the core's components, publishes the catalog, and requests the catalog syncs and
-    /// round-trip time probes that are due.
-    /// </summary>
+    /// <summary>Passes an input's changes between the core's components, and publishes the catalog.</summary>
     private void CompleteInput(DiscoveryTime now)
     {
         if (_announceCore is not null)
@@ -36,13 +35,18 @@ internal sealed partial class DiscoveryCore
             if (change.Kind == PeerChangeKind.Removed)
                 OnRemoved(change.Id);
         }
+
         Effects.HasNewSnapshot |= _catalog.Publish();
         Effects.Changes.AddRange(_catalog.Changes);
         _catalog.Changes.Clear();
         Effects.RemovedSignedCount += (int)(_catalog.RemovedSignedCount - _reportedRemovalCount);
         _reportedRemovalCount = _catalog.RemovedSignedCount;
-        if (!_isOnline)
-            return;
+        if (_isOnline)
+            RequestDueSyncsAndProbes(now);
+    }
+
+    private void RequestDueSyncsAndProbes(DiscoveryTime now)
+    {
         var firstNewSync = Effects.CatalogSyncs.Count;
         _syncs.CollectDue(now.Monotonic, _isFresh, Effects.CatalogSyncs);
         // A missing peer's address may have expired, so put it back into the address book before the sync.

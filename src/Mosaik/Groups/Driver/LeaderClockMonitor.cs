@@ -24,13 +24,15 @@ internal sealed class LeaderClockMonitor(GroupsContext context, NetworkGroups gr
         HashSet<PeerId> skewedPeers = [peer];
         foreach (var member in ledGroups.SelectMany(static group => group.Bonds).Select(static bond => bond.PeerId).Except(skewedPeers).ToArray())
         {
-            if (await context.Discovery.Driver.ClockSkew.MeasureAsync(member, cancellationToken).ConfigureAwait(false) is not null)
+            var excessiveSkew = await context.Discovery.Driver.ClockSkew.MeasureAsync(member, cancellationToken).ConfigureAwait(false);
+            if (excessiveSkew is not null)
                 skewedPeers.Add(member);
         }
 
         if (skewedPeers.Count < 2)
             return;
-        await Task.WhenAll(ledGroups.Where(group => 2 * group.Bonds.Count(bond => skewedPeers.Contains(bond.PeerId)) > group.Bonds.Count).Select(group =>
+        var groupsWithSkewedMajority = ledGroups.Where(group => 2 * group.Bonds.Count(bond => skewedPeers.Contains(bond.PeerId)) > group.Bonds.Count);
+        await Task.WhenAll(groupsWithSkewedMajority.Select(group =>
         {
             GroupsLog.LeaderClockIsWrong(context.Logger, group.GroupId);
             return group.StepDownAsync();

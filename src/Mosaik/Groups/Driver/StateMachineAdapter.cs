@@ -27,7 +27,7 @@ namespace Mosaik.Groups.Driver;
 internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
-    private readonly List<(int Offset, UniqueId Id)> _newCallIds = [];
+    private readonly List<(int Offset, UniqueId Id)> _newCallIds = []; // the current batch's deduplication ids that were not seen before
 
     // The current batch's commands without their headers (timestamp, deduplication id). Only for in-place state machines with headers.
     private readonly List<ReadOnlyMemory<byte>> _payloads = [];
@@ -155,9 +155,30 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
             _batch = new TCommand[Math.Max(commands.Length, 2 * _batch.Length)];
         var firstIndex = context.Committed.Index.Value + 1;
         DateTimeOffset? startedAt = Tracing.IsEnabled ? Tracing.Now : null;
+        if (AppliesInPlace && !HasHeaders)
+            ApplyRun(commands, runStart: 0, commands.Length, context); // there is nothing to strip or decode
+        else
+            ParseAndApplyRuns(commands, firstIndex, context);
+
+        // Pass the results of the deduplicated calls to the local callers that await them.
+        foreach (var (offset, id) in _newCallIds)
+        {
+            if (Deduplication!.FindAwaitedCall(id) is { } call) // these commands had ids, so the table exists
+                call.Result = new AppliedCommand(new LogIndex(firstIndex + (ulong)offset), GetReply(offset));
+        }
+
+        _newCallIds.Clear();
+        _payloads.Clear();
+        if (startedAt is { } applyStartedAt)
+            Traces?.OnApplied(LogRange.FromBounds(firstIndex, firstIndex + (ulong)commands.Length - 1), context.Term, applyStartedAt, Tracing.Now);
+        OnBatchApplied(commands.Length, firstIndex, context.AwaitedRange);
+        Array.Clear(_batch, 0, commands.Length);
+    }
+
+    private void ParseAndApplyRuns(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong firstIndex, in RaftApplyContext context)
+    {
         var runStart = 0;
-        var countToParse = AppliesInPlace && !HasHeaders ? 0 : commands.Length; // without headers, an in-place batch is a single run
-        for (var i = 0; i < countToParse; i++)
+        for (var i = 0; i < commands.Length; i++)
         {
             var payload = commands[i].Span;
             var isValid = TryStripHeaders(ref payload, out var id)
@@ -175,11 +196,11 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
                 time.Advance(timestamp);
             }
 
-            if (id is not { } call)
+            if (id is not { } callId)
                 continue;
-            if (Deduplication!.TryAdd(call)) // commands have ids only if deduplication is enabled
+            if (Deduplication!.TryAdd(callId)) // commands have ids only if deduplication is enabled
             {
-                _newCallIds.Add((i, call));
+                _newCallIds.Add((i, callId));
                 continue;
             }
 
@@ -189,20 +210,6 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         }
 
         ApplyRun(commands, runStart, commands.Length, context);
-
-        // Pass the results of the deduplicated calls to the local callers that await them.
-        foreach (var (offset, id) in _newCallIds)
-        {
-            if (Deduplication!.FindAwaitedCall(id) is { } call) // these commands had ids, so the table exists
-                call.Result = new AppliedCommand(new LogIndex(firstIndex + (ulong)offset), GetReply(offset));
-        }
-
-        _newCallIds.Clear();
-        _payloads.Clear();
-        if (startedAt is { } applyStartedAt)
-            Traces?.OnApplied(LogRange.FromBounds(firstIndex, firstIndex + (ulong)commands.Length - 1), context.Term, applyStartedAt, Tracing.Now);
-        OnBatchApplied(commands.Length, firstIndex, context.AwaitedRange);
-        Array.Clear(_batch, 0, commands.Length);
     }
 
     /// <summary>Decodes a log entry into a command and an optional deduplication id.</summary>
@@ -329,7 +336,7 @@ internal class StateMachineAdapter<TCommand, TQuery, TResult> : IRaftMachine
         var applyContext = new ApplyContext(GroupId, networkId, context.Committed, context.Term, context.LastLogEntry) { FeatureLevel = context.Level };
         if (Time is not null)
             applyContext = applyContext with { Time = Time.Current };
-        if (_payloads.Count > 0)
+        if (_payloads.Count > 0) // an in-place state machine must not see the headers
             entries = CollectionsMarshal.AsSpan(_payloads);
         Apply(_batch.AsSpan(runStart, end - runStart), entries[runStart..end], runStart, applyContext.Advance(runStart));
         _context?.ApplyWatchdog.End();

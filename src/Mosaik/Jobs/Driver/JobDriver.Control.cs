@@ -5,9 +5,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// Inspects and manages the jobs of a work queue without knowing their payload type. Reads use the local replica. Changes go through Raft,
-// either as a QueueOperation (feature level 1, the original command format) or as a JobControl (level 2, activated on first use).
-// A parameter named group is a consumer group, and null selects all of them. The job number 0 selects all jobs.
+// Inspects and manages the jobs of a work queue without knowing their payload type. Reads use the local replica, and changes go through Raft.
+// A feature level is a version of the queue's command set. Dead letters are managed with a QueueOperation (level 1). All other changes are
+// a JobControl, which needs level 2; the queue activates that level on first use.
+// A parameter named group is a consumer group, and null selects all of them. A job has a number (0 selects all jobs) and may have a string id.
 internal sealed partial class JobDriver
 {
     // All callers that wait for one id share an entry, so the number of ids in the queue bounds this dictionary.
@@ -42,6 +43,7 @@ internal sealed partial class JobDriver
         }
     }
 
+    /// <summary>Waits until the job has reached a final state. Returns null if the queue does not know the id.</summary>
     public async ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken)
     {
         ValidateId(id);
@@ -73,7 +75,8 @@ internal sealed partial class JobDriver
         JobState.DeadLetter => OperateOnDeadLettersAsync(Verb.Remove, group, jobNumber, cancellationToken),
         JobState.Delayed or JobState.Waiting or JobState.Running =>
             ExecuteControlAsync(new(ControlVerb.Remove) { State = state, Group = ValidateGroup(group), Number = jobNumber }, cancellationToken),
-        _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Jobs in this state have already left the queue. Their ids expire after DeduplicationWindow."),
+        _ => throw new ArgumentOutOfRangeException(
+            nameof(state), state, "Jobs in this state have already left the queue. Their ids expire after DeduplicationWindow."),
     };
 
     public async ValueTask SetPausedAsync(bool isPaused, string? group, CancellationToken cancellationToken)
@@ -94,10 +97,13 @@ internal sealed partial class JobDriver
     /// </summary>
     public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool outboxUsesNodeQuota, CancellationToken cancellationToken)
     {
-        // The quota is charged once per consumer group. An outbox that has filled the node's quota can free space only by forwarding, so
-        // nothing is charged while no job is waiting.
+        // The jobs count against the node's storage quota once per consumer group. They are exempt if the outbox shares that quota and the
+        // queue has no waiting jobs, because forwarding is then the only way to free space.
         var chargedCopies = Read(replica =>
-            outboxUsesNodeQuota && replica.Groups.All(static group => group.WaitingCount == 0) ? 0 : Math.Max(1L, replica.Groups.Count));
+        {
+            var isExempt = outboxUsesNodeQuota && replica.Groups.All(static group => group.WaitingCount == 0);
+            return isExempt ? 0 : Math.Max(1L, replica.Groups.Count);
+        });
         var bytes = chargedCopies * batch.Jobs.Sum(static job => JobLimits.OverheadBytes + job.Job.Length);
         var request = new JobControl(ControlVerb.Forward) { Batch = batch };
         await Group.Quota.AdmitAsync(bytes, request, control => ExecuteControlAsync(control, cancellationToken)).ConfigureAwait(false);

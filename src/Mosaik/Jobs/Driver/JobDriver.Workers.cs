@@ -7,6 +7,7 @@ namespace Mosaik.Jobs.Driver;
 // Starts and stops the local workers of a work queue, and receives their results. A worker runs the application's handler for the jobs of
 // one consumer group (Offer.Group, whereas the property Group is the Raft group). An attempt is one run of a job, and to settle an attempt
 // is to report its result. A stopping worker drains: it takes no new jobs, and its running handlers get a limited time to finish.
+// _session tracks this process's workers and attempts. The process may run jobs only while it holds a lease from the queue.
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2);
@@ -19,7 +20,8 @@ internal sealed partial class JobDriver
     /// Describes a collection or group of this node that is not ready, or returns null. The queue itself is excluded, because its lease
     /// already decides whether a job may start.
     /// </summary>
-    public string? DescribeUnusableComponent() => Context.Discovery.Driver.Readiness.DescribeUnusableComponent(Context.Now, excludedComponent: Group.Readiness);
+    public string? DescribeUnusableComponent() =>
+        Context.Discovery.Driver.Readiness.DescribeUnusableComponent(Context.Now, excludedComponent: Group.Readiness);
 
     /// <summary>Runs a worker until the token is canceled or the queue is closed, and then waits for the running handlers to return.</summary>
     public async Task ProcessAsync(JobWorker worker, CancellationToken cancellationToken)
@@ -55,9 +57,10 @@ internal sealed partial class JobDriver
         lock (SyncRoot)
         {
             if (execution.Attempt.Worker is JobWorker worker && worker.AbandonedAttempts.Contains(execution.Attempt))
-                return new(false);
+                return new(false); // the handler has ignored its timeout, and Abandon has already reported a failure
             if (!_session.Settle(execution.Attempt, outcome, delay, error))
-                throw new InvalidOperationException("The job already has a result. Call only one of CompleteAsync, PostponeAsync and FailAsync, before the handler returns.");
+                throw new InvalidOperationException(
+                    "The job already has a result. Call only one of CompleteAsync, PostponeAsync and FailAsync, before the handler returns.");
             execution.SettlementCompletion = completion;
             if (execution.Attempt.IsLeaseLost)
                 completion.TrySetResult(false);

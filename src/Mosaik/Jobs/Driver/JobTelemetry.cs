@@ -21,9 +21,12 @@ internal sealed class JobTelemetry(GroupsContext context, string queue)
     private readonly GuardedHistogram _processDuration = context.Meter.CreateHistogram(
         "messaging.process.duration", "s", "Time that a handler has run.", tags: null, GuardedHistogram.SecondsBuckets);
     private readonly GuardedGauge _backlogGauge = context.Meter.CreateGauge<long>("mosaik.jobs.backlog", null, "Jobs of a consumer group, by state.");
-    private readonly GuardedGauge _ageGauge = context.Meter.CreateGauge<long>("mosaik.jobs.oldest.age", "s", "How long the oldest waiting job of a consumer group has been due.");
-    private readonly GuardedGauge _workersGauge = context.Meter.CreateGauge<long>("mosaik.jobs.workers", null, "Processes that have a worker in a consumer group.");
-    private readonly GuardedGauge _sizeGauge = context.Meter.CreateGauge<long>("mosaik.jobs.size", "By", "Bytes of a work queue that count against MaxBytes.");
+    private readonly GuardedGauge _ageGauge = context.Meter.CreateGauge<long>(
+        "mosaik.jobs.oldest.age", "s", "How long the oldest waiting job of a consumer group has been due.");
+    private readonly GuardedGauge _workersGauge = context.Meter.CreateGauge<long>(
+        "mosaik.jobs.workers", null, "Processes that have a worker in a consumer group.");
+    private readonly GuardedGauge _sizeGauge = context.Meter.CreateGauge<long>(
+        "mosaik.jobs.size", "By", "Bytes of a work queue that count against MaxBytes.");
     private IReadOnlyList<ConsumerGroupStatistics> _lastRecordedGroups = [];
 
     public bool HasGaugeListener => _backlogGauge.Enabled || _ageGauge.Enabled || _workersGauge.Enabled || _sizeGauge.Enabled;
@@ -48,8 +51,9 @@ internal sealed class JobTelemetry(GroupsContext context, string queue)
         if (!Tracing.IsEnabled)
             return null;
         var body = new JobBody(attempt.Job.Body);
-        var header = JobBody.ToStringOrNull(body.TraceState);
-        var hasParent = ActivityContext.TryParse(JobBody.ToStringOrNull(body.TraceParent), JobBaggage.GetTraceState(header), isRemote: true, out var parent);
+        var header = JobBody.ToStringOrNull(body.TraceState); // holds both the trace state and the baggage
+        var traceParent = JobBody.ToStringOrNull(body.TraceParent);
+        var hasParent = ActivityContext.TryParse(traceParent, JobBaggage.GetTraceState(header), isRemote: true, out var parent);
         tags.Add("messaging.message.id", attempt.Job.Number.ToString(CultureInfo.InvariantCulture));
         var span = Tracing.StartSpan($"process {queue}", ActivityKind.Consumer, hasParent ? parent : default, tags, hasParent ? [new(parent)] : null);
         JobBaggage.Restore(header, span);
@@ -74,7 +78,8 @@ internal sealed class JobTelemetry(GroupsContext context, string queue)
             var tags = CreateTags(operation: null, group.Name);
             _ageGauge.Record((long)group.OldestAge.TotalSeconds, tags);
             _workersGauge.Record(group.Workers, tags);
-            foreach (var (state, count) in new[] { ("waiting", group.Waiting), ("delayed", group.Delayed), ("running", group.Running), ("dead", group.DeadLetters) })
+            var counts = new[] { ("waiting", group.Waiting), ("delayed", group.Delayed), ("running", group.Running), ("dead", group.DeadLetters) };
+            foreach (var (state, count) in counts)
                 _backlogGauge.Record(count, [.. tags, new("state", state)]);
         }
 

@@ -16,11 +16,14 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
     // may free enough space.
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
+    private const long MinBufferBytes = 64 * RequestQueue.MaxBatchBytes; // this much may wait here even if maxBytes is smaller
+
     private long _pendingBytes;
     private TimeSpan? _retryAt; // set while the requests wait for space
 
     public JobOrigin Origin => origin;
 
+    /// <summary>The waiting requests and the single batch that is in flight.</summary>
     public SessionCore<JobRequest> Requests => field ??= new(FailRequest);
 
     public void Add(JobRequest request)
@@ -28,7 +31,7 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
         if (_pendingBytes == 0)
             _retryAt = null; // no earlier request is still waiting for space
         _pendingBytes += request.Bytes;
-        if (request.Bytes > maxBytes || _pendingBytes > Math.Max(maxBytes, 64 * RequestQueue.MaxBatchBytes))
+        if (request.Bytes > maxBytes || _pendingBytes > Math.Max(maxBytes, MinBufferBytes))
             CompleteRequest(request, JobReply.Full);
         else
             Requests.Add(request);
@@ -69,10 +72,11 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
         _retryAt = null;
         Requests.CompleteBatch((request, i) =>
         {
-            if (getReplyByBatchIndex(i) is not JobReply.Full and var result)
-                CompleteRequest(request, result);
+            var reply = getReplyByBatchIndex(i);
+            if (reply == JobReply.Full)
+                _retryAt = now + RetryInterval; // the request stays incomplete, so it returns to the front of the waiting requests
             else
-                _retryAt = now + RetryInterval;
+                CompleteRequest(request, reply);
         });
     }
 

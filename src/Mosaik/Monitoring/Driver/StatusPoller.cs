@@ -14,7 +14,8 @@ namespace Mosaik.Monitoring.Driver;
 /// <param name="timing">The intervals and the timeout.</param>
 /// <param name="createRequest">Creates the next request.</param>
 /// <param name="onReport">Receives each report, and returns whether to keep the connection open.</param>
-internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> createRequest, Func<NodeFigures, bool> onReport) : IDisposable
+internal sealed class StatusPoller(
+    LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> createRequest, Func<NodeFigures, bool> onReport) : IDisposable
 {
     // QUIC error codes. The last two are TLS alerts.
     private const ulong ConnectionRefused = 0x02, BadCertificate = 0x12a, NoApplicationProtocol = 0x178;
@@ -95,7 +96,8 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
             while (true)
             {
                 var delay = await PollAsync(token).ConfigureAwait(false);
-                if (GetReachability().PendingSince is null)
+                var hasResponded = GetReachability().PendingSince is null; // PendingSince is the time of the oldest unanswered request
+                if (hasResponded)
                     await _client.DelayAsync(delay, token).ConfigureAwait(false);
                 else
                     await _retrySignal.WaitAsync(delay, token).ConfigureAwait(false);
@@ -121,14 +123,17 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
                     var report = await _client.RequestAsync(link, createRequest(), token).ConfigureAwait(false);
                     var keepOpen = onReport(report);
                     OnResponse(hasNoStatus: false, link.Connection.RemoteAddress, link.Rtt);
-                    if (!keepOpen || timing.Interval >= StatusClient.MaxIdleTime)
-                        return keepOpen ? timing.Interval : timing.ReconnectInterval;
+                    if (!keepOpen)
+                        return timing.ReconnectInterval;
+                    if (timing.Interval >= StatusClient.MaxIdleTime)
+                        return timing.Interval; // the connection may not stay idle that long
                     await _client.DelayAsync(timing.Interval, token).ConfigureAwait(false);
                     Update(reachability => reachability.WithRequest(node.Now));
                 }
             }
         }
-        catch (MosaikException error) when (FindProtocolError(error)?.Code.Value == NoApplicationProtocol || error is LinkException { Kind: LinkErrorKind.Decode })
+        catch (MosaikException error) when (
+            FindProtocolError(error)?.Code.Value == NoApplicationProtocol || error is LinkException { Kind: LinkErrorKind.Decode })
         {
             // The peer is reachable, but does not offer the status protocol or sent a report that cannot be decoded.
             OnResponse(hasNoStatus: true, node.PathTo(peer), node.TryGetRtt(peer));
@@ -151,7 +156,10 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
                 node.RecordEvent(new NodeEvent(NodeEventKind.Back, peer));
             if (path is not null && path != _path)
                 node.RecordPath(peer, path);
-            (_reachability, _path, _rtt, _isOutageRecorded) = (_reachability.WithResponse(node.Now, hasNoStatus), path, rtt, false);
+            _reachability = _reachability.WithResponse(node.Now, hasNoStatus);
+            _path = path;
+            _rtt = rtt;
+            _isOutageRecorded = false;
         }
     }
 

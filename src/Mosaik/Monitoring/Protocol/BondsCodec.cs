@@ -16,14 +16,14 @@ internal static class BondsCodec
     /// <summary>Writes the section, unless there are too many peers or bonds to fit in one response.</summary>
     public static void Write(ref PostcardWriter writer, NodeFigures report)
     {
-        var lists = report.Groups.Take(StatusCodec.MaxListLength).Select(g => report.Bonds.GetValueOrDefault(g.Id, [])).ToList();
-        var peers = lists.SelectMany(static list => list).Distinct().Order().ToList();
-        if (report.Bonds.Count == 0 || peers.Count > MaxPeers || lists.Sum(static list => list.Count) > MaxBonds)
+        var bondsPerGroup = report.Groups.Take(StatusCodec.MaxListLength).Select(g => report.Bonds.GetValueOrDefault(g.Id, [])).ToList();
+        var peers = bondsPerGroup.SelectMany(static list => list).Distinct().Order().ToList();
+        if (report.Bonds.Count == 0 || peers.Count > MaxPeers || bondsPerGroup.Sum(static list => list.Count) > MaxBonds)
             return;
         writer.WriteByte(SectionTag);
-        foreach (var peer in DetailFields.BeginList(ref writer, peers, MaxPeers))
+        foreach (var peer in DetailFields.BeginList(ref writer, peers, MaxPeers)) // BeginList writes the count and returns the items
             writer.WriteRaw(peer.AsSpan());
-        foreach (var list in lists)
+        foreach (var list in bondsPerGroup)
         {
             foreach (var peer in DetailFields.BeginList(ref writer, list, MaxBonds))
                 writer.WriteCount(peers.BinarySearch(peer));
@@ -39,6 +39,7 @@ internal static class BondsCodec
         var remainingBonds = MaxBonds;
         foreach (var group in groups)
         {
+            // TryReadVariant reads an index and checks that it is below the given count.
             bonds[group.Id] = reader.ReadList(remainingBonds, (ref r) => r.TryReadVariant((uint)peers.Length, out var index) ? peers[index] : default);
             remainingBonds -= bonds[group.Id].Count;
         }

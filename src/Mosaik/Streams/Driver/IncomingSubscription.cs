@@ -14,9 +14,11 @@ namespace Mosaik.Streams.Driver;
 /// connection closes. The close reason and the connection's health determine the delay before the next attempt
 /// (<see cref="ReconnectCore"/>). The loop runs until the consumer stops the subscription, and never throws. The application sees the
 /// subscription as a "channel" (<see cref="ChannelInfo"/>), which survives transient failures and is terminated by persistent ones.
+/// A link is the connection of one attempt, and a peer entry is the record in which the producer publishes its address.
 /// </remarks>
 internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 {
+    // A connection was healthy if it delivered a message or lasted at least this long.
     private static readonly TimeSpan MinHealthyDuration = TimeSpan.FromSeconds(5);
 
     private readonly ConsumerDriver<T> _consumer;
@@ -38,7 +40,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private bool _needsRttCheck;
     private bool _readsAhead; // the producer applies no backpressure (Rust), so the consumer must keep reading
     private bool _producerAcceptsProgressReports;
-    private bool _livenessCheckFailed;
+    private bool _livenessCheckFailed; // the connection failed while this node was checking that the producer is alive
     private bool _hasReportedTooSlow; // reset after each attempt
     private StreamId _requestedStreamId;
     private volatile Signal? _disconnectSignal; // non-null while connected; signaled on disconnect
@@ -202,13 +204,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
                 return (SubscriptionEndReason.Unsuitable, Code: null, Healthy: false);
             }
 
-            // The handshake carries the consumer's filter (criteria). A broadcast, which alone has receive hooks, announces instead that the
-            // producer may omit messages that are addressed to other nodes.
-            _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _producerEntry));
-            var announcesAddressing = _consumer.Options.ReceiveHooks is not null && !_context.Options.EmulatesRust;
-            var handshake = new StreamHandshake(_context.NetworkId, _requestedStreamId).Encode(
-                announcesAddressing ? StreamHandshake.AddressingMarker : _consumer.Options.Criteria.Encoded.Span);
-            await link.SendRawAsync(handshake, _stop.Token).ConfigureAwait(false);
+            await link.SendRawAsync(PrepareHandshake(), _stop.Token).ConfigureAwait(false);
             if (await ReadStartAsync(link).ConfigureAwait(false) is { } errorCode)
             {
                 await link.CloseAsync(errorCode).ConfigureAwait(false);
@@ -255,6 +251,18 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private ValueTask<Link> OpenLinkAsync(CancellationToken cancellationToken) => ProducerId == _context.LocalId
         ? _context.InProcessLinks.OpenAsync(cancellationToken)
         : _context.OpenLinkAsync(_producerEntry.Address, cancellationToken);
+
+    /// <summary>Selects the stream id to request, and encodes the handshake, which normally carries the consumer's filter (criteria).</summary>
+    private byte[] PrepareHandshake()
+    {
+        _requestedStreamId = _consumer.GetRequestedStreamId(Volatile.Read(ref _producerEntry));
+
+        // Only the consumer of a broadcast has receive hooks. It sends AddressingMarker instead of a filter, which allows the producer to
+        // omit messages that are addressed to other nodes.
+        var announcesAddressing = _consumer.Options.ReceiveHooks is not null && !_context.Options.EmulatesRust;
+        return new StreamHandshake(_context.NetworkId, _requestedStreamId).Encode(
+            announcesAddressing ? StreamHandshake.AddressingMarker : _consumer.Options.Criteria.Encoded.Span);
+    }
 
     /// <summary>Evaluates the producer with this connection's round-trip time, before the handshake is sent.</summary>
     private bool CheckEligibility(TimeSpan? rtt)
@@ -304,8 +312,9 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     private bool CheckLayoutCompatibility(ReadOnlySpan<byte> layoutBlock)
     {
         _codec = _defaultCodec;
-        if (_defaultCodec is not ILayoutSource { Layout: { } localLayout } || StreamLayout.Decode(layoutBlock) is not { } producerLayout
-            || localLayout.FindConflict(producerLayout) is not { } conflict)
+        if (_defaultCodec is not ILayoutSource { Layout: { } localLayout } || StreamLayout.Decode(layoutBlock) is not { } producerLayout)
+            return true;
+        if (localLayout.FindConflict(producerLayout) is not { } conflict)
             return true;
         if ((_defaultCodec as ILayoutFallback<T>)?.GetFallbackCodec(conflict) is { } fallback)
         {

@@ -25,7 +25,7 @@ internal sealed class LogTimeline
     {
         if (_samples.Count > 0 && _samples[^1].End == end)
             return;
-        if (_samples is [.., var newest] && newest.At.Ticks / SampleInterval.Ticks == now.Ticks / SampleInterval.Ticks && newest.Leader == leader)
+        if (_samples is [.., var newest] && AreInSameInterval(newest.At, now) && newest.Leader == leader)
             _samples.RemoveAt(_samples.Count - 1);
         else if (_samples.Count == MaxSamples)
             _samples.RemoveAt(0);
@@ -33,14 +33,19 @@ internal sealed class LogTimeline
     }
 
     /// <summary>
-    /// Estimates the last entry that a member had when its last message arrived; a leader has all entries that it sent. If that time
-    /// precedes all samples, returns the oldest sample if the list is full, and otherwise null.
+    /// Estimates the last entry that a member had when its last message arrived, or returns null if no sample qualifies. The member has
+    /// the entries that were appended a round trip before that message, and the entries that it sent as the leader.
     /// </summary>
     public LogCursor? EstimateLastReplicatedEntry(PeerId member, TimeSpan lastReceivedAt)
     {
         var sampleIndex = _samples.FindLastIndex(e => e.At <= lastReceivedAt - RoundTripTime || e.Leader == member);
-        return sampleIndex >= 0 ? _samples[sampleIndex].End : _samples.Count == MaxSamples ? _samples[0].End : null;
+        if (sampleIndex >= 0)
+            return _samples[sampleIndex].End;
+        var mayHaveEvictedSamples = _samples.Count == MaxSamples; // the oldest remaining sample is then the closest estimate
+        return mayHaveEvictedSamples ? _samples[0].End : null;
     }
 
     public void Clear() => _samples.Clear();
+
+    private static bool AreInSameInterval(TimeSpan a, TimeSpan b) => a.Ticks / SampleInterval.Ticks == b.Ticks / SampleInterval.Ticks;
 }

@@ -7,7 +7,8 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 // Two nodes become neighbors in a handshake, whose request and reply are both Neighbor messages. A peer is in _pendingPeers from when this
 // node sends it a Neighbor message until the peer sends one back. If this node's message was a reply, the peer is also in _repliedTo.
 //
-// MarkForCleanup has a peer's state, such as its addresses (peer data), discarded after the current input if it is no longer needed.
+// After each input, the core checks the peers passed to MarkForCleanup, and discards their state if it is no longer needed.
+// Peer data is the encoded addresses of a peer.
 // Simulations set emulatesIrohGossip to behave exactly like the Rust library iroh-gossip.
 internal sealed partial class HyParViewCore
 {
@@ -115,7 +116,8 @@ internal sealed partial class HyParViewCore
         else
             effects.DisconnectPeer(peer);
 
-        // Keep the peer as a replacement if it is known to be alive. An item in _livePassivePeers excuses one closed connection.
+        // Keep the peer as a replacement if it is known to be alive. A closed connection normally means that the peer has failed, but
+        // one close is expected after a deliberate disconnect. _livePassivePeers lists the peers for which that close is still to come.
         if (reason is RemovalReason.Evicted or RemovalReason.Disconnected)
         {
             AddPassive(peer, _peerData.GetValueOrDefault(peer));

@@ -173,7 +173,7 @@ internal sealed class RecentPayloads
             capacity += capacity / 2;
         _ring = new Entry[capacity];
         _buckets = new int[capacity];
-        (_oldestPosition, _oldestCachedPosition, _nextPosition) = (0, 0, 0);
+        _oldestPosition = _oldestCachedPosition = _nextPosition = 0;
         for (var position = first; position < end; position++)
         {
             ref var entry = ref existing[(int)(position % existing.Length)];

@@ -16,10 +16,13 @@ internal static class BackupFindings
         IReadOnlyList<GroupBackupStatus> groups, IEnumerable<(string, string?)> blockedGroups, IEnumerable<(string, string?)> deviatingGroups)
     {
         var laggingGroups = groups.Where(static group => group.Lag > MaxHealthyLag && !group.IsConflict).ToList();
-        if (FormatReasons(laggingGroups.Select(static group => (group.Name, (string?)(group.Error ?? "the store accepts the uploads too slowly")))) is { } lagReasons)
+        var lagErrors = laggingGroups.Select(static group => (group.Name, (string?)(group.Error ?? "the store accepts the uploads too slowly")));
+        if (FormatReasons(lagErrors) is { } lagReasons)
         {
+            var maxLag = laggingGroups.Max(static group => group.Lag);
             yield return new Finding(
-                "backup-lag", FindingLevel.Degraded, "The backup is behind.", FormattableString.Invariant($"It lacks the last {laggingGroups.Max(static group => group.Lag)?.TotalSeconds:0} s. {lagReasons}"),
+                "backup-lag", FindingLevel.Degraded, "The backup is behind.",
+                FormattableString.Invariant($"It lacks the last {maxLag?.TotalSeconds:0} s. {lagReasons}"),
                 "Writes continue, but a restore would lose them.",
                 "Check the store and log event 9200. All replicas need the same Mosaik:Backup, and a directory must be on a volume that they share.");
         }
@@ -31,15 +34,17 @@ internal static class BackupFindings
                 "A restore may not return the data of this cluster.", "Give each cluster its own Mosaik:Backup.");
         }
 
-        if (FormatReasons(groups.Except(laggingGroups).Select(static group => (group.Name, group.IsConflict ? null : group.CheckError))) is { } checkErrors)
+        var groupsWithoutLag = groups.Except(laggingGroups);
+        if (FormatReasons(groupsWithoutLag.Select(static group => (group.Name, group.IsConflict ? null : group.CheckError))) is { } checkErrors)
         {
             yield return new Finding(
                 "backup-check", FindingLevel.Degraded, "The check of the backup destination fails.", checkErrors,
                 "Uploads or a restore may fail, and expired objects are not deleted.",
-                "Check Mosaik:Backup and log event 9200, and allow the replicas to read, list and delete. If an object is damaged, set Mosaik:Backup to an empty destination.");
+                "Check Mosaik:Backup and log event 9200, and allow the replicas to read, list and delete. "
+                + "If an object is damaged, set Mosaik:Backup to an empty destination.");
         }
 
-        if (FormatReasons(groups.Except(laggingGroups).Select(static group => (group.Name, group.SnapshotError))) is { } snapshotErrors)
+        if (FormatReasons(groupsWithoutLag.Select(static group => (group.Name, group.SnapshotError))) is { } snapshotErrors)
         {
             yield return new Finding(
                 "backup-snapshot", FindingLevel.Degraded, "The snapshots of the backup fail.", snapshotErrors,
@@ -73,7 +78,10 @@ internal static class BackupFindings
     {
         var sentences = groups.Where(static group => group.Reason is not null).OrderBy(static group => group.Name, StringComparer.Ordinal)
             .GroupBy(static group => group.Reason, static group => $"\"{group.Name}\"", StringComparer.Ordinal).Take(MaxReasons)
-            .Select(static names => $"{string.Join(", ", names.Take(MaxNames))}{(names.Skip(MaxNames).Any() ? " and others" : "")}: {names.Key}.").ToList();
+            .Select(static names => $"{FormatNames(names)}: {names.Key}.").ToList();
         return sentences.Count == 0 ? null : string.Join(' ', sentences);
     }
+
+    private static string FormatNames(IEnumerable<string> names) =>
+        string.Join(", ", names.Take(MaxNames)) + (names.Skip(MaxNames).Any() ? " and others" : "");
 }

@@ -4,8 +4,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Determines whether the discovery catalog already lists all members of a new group, so that the group can bootstrap early
-/// (docs/protocol/groups.md#a-new-group). Used only on the group's event loop.
+/// Determines whether the discovery catalog (this node's list of peers) already has all members of a new group, so that the group can
+/// bootstrap early (docs/protocol/groups.md#a-new-group). That is assumed once discovery's initial waiting period has ended and this node
+/// has then exchanged catalogs with one peer, if it has any. A group that may have Rust members never bootstraps early.
+/// Used only on the group's event loop.
 /// </summary>
 internal sealed class MemberDiscoveryCheck(GroupContext context)
 {
@@ -20,7 +22,7 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
     /// <summary>Returns whether the catalog lists all members. If not, the loop is woken when the result may have changed.</summary>
     public bool IsComplete(CatalogState catalog)
     {
-        var remaining = context.Discovery.Driver.InitialSync.GetRemainingTime();
+        var remaining = context.Discovery.Driver.InitialSync.GetRemainingTime(); // zero: ended; null: still waiting, without a deadline
         NextDeadline = remaining > TimeSpan.Zero ? context.Now + remaining : null;
         if (remaining != TimeSpan.Zero || MayHaveRustMembers(catalog))
             return false;
@@ -30,6 +32,7 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
         {
             _isExchangeStarted = true;
             var discovery = context.Discovery.Driver;
+            // Pick the gossip neighbor with the lowest id, or any known peer if there is no neighbor.
             var peer = discovery.Neighbors.DefaultIfEmpty(catalog.SignedEntries.Keys.First()).Min();
             discovery.StartBackgroundTask(() => ExchangeCatalogsAsync(peer));
         }

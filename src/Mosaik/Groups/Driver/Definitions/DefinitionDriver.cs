@@ -12,17 +12,19 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// </summary>
 /// <remarks>
 /// <para>A group's id is derived from its configuration. Changing the voter count of "orders" from 3 to 5 would therefore silently create a
-/// second, empty group. Such groups with the same name are <i>siblings</i>, and form a <i>family</i>.</para>
-/// <para>This class (1) passes the siblings on disk and on peers to the <see cref="DefinitionResolver"/>, which picks the group to join or
-/// reports a conflict that suspends this node, (2) decides whether this node may bootstrap that group, and (3) announces the group's state
-/// in the local peer entry. A <i>seed</i> is a stored <c>Safety.Available</c> sibling whose data initializes a Majority group.</para>
+/// second, empty group. Groups with the same name are called <i>siblings</i>, and all siblings form a <i>family</i>.</para>
+/// <para>1. Resolve: passes the siblings on disk and on peers to the <see cref="DefinitionResolver"/>. The resolver picks the group to
+/// join, or reports a conflict. A conflict <i>suspends</i> this node, which then takes no part in the group.</para>
+/// <para>2. Advance: decides whether this node may bootstrap (create) that group. A new group with a quorum may take its initial data from
+/// a <i>seed</i>, which is a sibling on disk that needed no quorum (<c>Safety.Available</c>).</para>
+/// <para>3. Announce: publishes the group's state in this node's peer entry, which discovery gossips to all nodes.</para>
 /// </remarks>
 internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistration registration)
 {
     private readonly DefinitionResolver _resolver = new(registration.Definition, registration);
     private readonly StoredGroupTracker _storedGroups = new(registration.Definition);
     private List<DiscoveredGroup> _peerGroups = [];
-    private (long Peers, int Siblings, LocalProgress Progress)? _lastInputs;
+    private (long PeersVersion, int SiblingOpenCount, LocalProgress Progress)? _lastInputs; // Resolve skips unchanged inputs
     private (bool IsListed, GroupStateFlags Flags, ResolvedGroup Group)? _lastAnnouncement;
     private GroupSuspension? _clusterMismatch;
     private BootstrapGuard? _bootstrapGuard;
@@ -49,6 +51,7 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         new DiscoveredGroup(definition.Id, definition.Safety, GroupStateFlags.None) { Description = definition.Description },
         FlagIf(isStored, GroupStateFlags.Opening) | FlagIf(options.Role != GroupRole.Learner, GroupStateFlags.Voter));
 
+    /// <summary>Returns how far the local member has come. A group without a quorum is bootstrapped once it has a Raft term.</summary>
     public static LocalProgress GetProgress(RaftCore core, GroupContext context)
     {
         if (!core.LogPosition.Index.IsZero)
@@ -97,13 +100,12 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
     }
 
     /// <summary>
-    /// Updates the local peer entry after a loop iteration, if the member's state has changed. Also reports whether the group can be the
-    /// anchor: the group whose quorum this node must reach before it bootstraps another group.
+    /// Updates the local peer entry after a loop iteration, if the member's state has changed.
     /// </summary>
     public void Announce(RaftCore core, bool isStored)
     {
-        // Only a voter confirms the cluster id. A non-voter may be reading another service's group, which does not prove that this service
-        // still has its own data.
+        // Tell the node that it has found its cluster. Only a voter may do so: a non-voter may be reading another service's group, which
+        // does not prove that this service still has its own data.
         if (context.RequiresQuorum && !context.IsSuspended && core is { IsVoter: true, IsOnline: true, Voters.Count: > 0, Leader: { } leader })
             context.NodeContext.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;
@@ -116,6 +118,8 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
         if (announcement == _lastAnnouncement)
             return;
         _lastAnnouncement = announcement;
+
+        // The node picks one group as its anchor, and must reach that group's quorum before it bootstraps another group.
         var canBeAnchor = context.UsesReplicasSetting && isBootstrapped && Conflict is null;
         context.NodeContext.Definitions.Announce(registration, isListed, CreateAnnouncement(flags), canBeAnchor);
     }
@@ -163,12 +167,16 @@ internal sealed class DefinitionDriver(GroupContext context, OpenGroupRegistrati
 
         // Some peers list only group ids, without definitions. Their siblings are inferred by computing the ids that a sibling could have.
         _peerGroups = peers.Find(registration.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
-        if (progress == LocalProgress.None && context.Options.Safety is Safety.MajorityProfile)
-            _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups); // adds the groups on the disks of stopped peers
+        if (progress == LocalProgress.None) // this member is still empty, so look further for existing data
+        {
+            if (context.Options.Safety is Safety.MajorityProfile)
+                _peerGroups = _storedGroups.MergeRememberedGroups(_peerGroups); // adds the groups on the disks of stopped peers
 
-        // A new replica that has a collection secret must not start empty while other replicas still store the collection without a secret.
-        if (progress == LocalProgress.None && context.NodeContext.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
-            _peerGroups = [.. _peerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
+            // Giving a collection a secret changes its family, but other replicas may still store the data without the secret.
+            if (context.NodeContext.Policy.IsStrict && registration.Definition.FamilyWithoutSecret is { } family)
+                _peerGroups = [.. _peerGroups, .. peers.Find(registration.Definition with { Family = family }, includeInferred: false)];
+        }
+
         var previous = Resolution;
         var current = _resolver.Resolve(Scan?.ConflictingGroups ?? [], _peerGroups, progress);
         if (current.Conflict == previous.Conflict)

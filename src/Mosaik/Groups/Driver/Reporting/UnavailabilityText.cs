@@ -14,7 +14,7 @@ internal static class UnavailabilityText
         var (voterCount, quorumSize, reachableCount, withoutStateCount, allowBootstrap) = status.QuorumStatus;
         if (quorumSize == 0 || status.Leader is not null || status.State != RaftState.Running)
             return null;
-        if (voterCount == 0 && !allowBootstrap && !status.AwaitsBackup)
+        if (voterCount == 0 && !allowBootstrap && !status.AwaitsBackup) // a group has no voters until it is bootstrapped
             return "this member has no data and is not allowed to bootstrap the group, so it waits for a leader that "
                 + "has the data";
         if (status.BootstrapBlocker is { } blocker)
@@ -23,6 +23,8 @@ internal static class UnavailabilityText
             return null;
         if (voterCount == 0)
             return $"{reachableCount} of the {quorumSize} voters needed to bootstrap the group are reachable";
+
+        // AwaitsStandbys: the voter set is smaller than a majority of its target size, and waits for more members to become voters.
         if (status.QuorumStatus.AwaitsStandbys && status.History is { IsUnconfirmedRestore: true })
             return $"{reachableCount} of {voterCount} voters have its data; it comes online when {quorumSize} replicas have copied the data";
         if (status.QuorumStatus.AwaitsStandbys)

@@ -4,7 +4,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Writes a batch into a segment, padded to whole blocks and without an fsync. All methods fill in the header's body length.</summary>
+/// <summary>
+/// Writes a batch of write-ahead log records to a file, without an fsync. The format is a header, the body, and zeros up to the next block
+/// boundary. All methods fill in the header's body length.
+/// </summary>
 internal static class BatchWriter
 {
     /// <summary>Writes with one system call, and returns the size of the batch.</summary>
@@ -41,7 +44,8 @@ internal static class BatchWriter
     /// </remarks>
     public static long WriteInChunks(IDiskFile file, long position, JournalBatch batch, BatchHeader header, int chunkBytes)
     {
-        var (bodyOffset, bodyLength) = (position + BatchHeader.Length, 0);
+        var bodyOffset = position + BatchHeader.Length;
+        var bodyLength = 0;
         batch.WriteChunks(chunkBytes, chunk =>
         {
             file.Write(bodyOffset + bodyLength, chunk);

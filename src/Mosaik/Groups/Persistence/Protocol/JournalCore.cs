@@ -18,7 +18,8 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// time, and the next batch contains all changes that arrived meanwhile (group commit). A failed batch leaves the file's content unknown,
 /// so the owner must reopen the journal and call <see cref="Resume"/>. Other failed jobs are retried.</para>
 /// <para>A checkpoint is a batch that also publishes a saved snapshot and starts a new segment with the suffix (the entries after the
-/// snapshot). If a peer's snapshot has replaced the log, that snapshot is required: no entry can be written until it is saved.</para>
+/// snapshot). A <i>required snapshot</i> is a peer's snapshot that has replaced the log: no entry can be written until it is saved.
+/// Another part of this class plans the snapshots.</para>
 /// </remarks>
 internal sealed partial class JournalCore
 {
@@ -86,6 +87,8 @@ internal sealed partial class JournalCore
     /// <summary>Whether the next batch might not fit into the current segment, and so must wait for a running preallocation.</summary>
     private bool NeedsNewSegment => !_usage.HasSpaceFor(_pendingLog.Batch.MaxBodyBytes + JournalBatch.GetMaxMetadataBytes(_latestHardState));
 
+    private bool HasHardStateToWrite => !_pendingLog.DependsOnUnsavedSnapshot && _latestHardState != _startedHardState;
+
     private TimeSpan BatchDueAt
     {
         get
@@ -94,8 +97,8 @@ internal sealed partial class JournalCore
             if (!_pendingLog.Batch.IsEmpty || !_latestHardState.HasSameTermAndVote(_startedHardState))
                 return _isSynchronous || _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.BackgroundFlushInterval;
 
-            // The closing empty batch and other hard state, such as the commit index, can wait. Nothing is due once both are written.
-            if (_isLastBatchEmpty && (_pendingLog.DependsOnUnsavedSnapshot || _latestHardState == _startedHardState))
+            // The empty batch that proves the last batch complete can wait, and so can other hard state, such as the commit index.
+            if (_isLastBatchEmpty && !HasHardStateToWrite)
                 return TimeSpan.MaxValue;
             return _isClosing ? TimeSpan.Zero : _lastBatchAt + _limits.IdleBatchDelay;
         }

@@ -64,12 +64,12 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const uint StartIdTlv = 3;
     private const uint DesiredVotersTlv = 4;
     private const uint ZoneTlv = 5;
-    private const uint NameTlv = 9;
     private const uint LayoutsTlv = 6;
     private const uint HistoryTlv = 7;
     private const uint FeatureLevelsTlv = 8;
+    private const uint NameTlv = 9;
     private const int MaxZoneBytes = 256;
-    private const int InitialTlvBytes = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
+    private const int InitialTlvBytes = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes; // two ids, a zone and some slack
 
     /// <summary>
     /// A random id that changes at every startup. Only members with a data directory send it, because their incarnation survives restarts.
@@ -185,12 +185,13 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         return extension;
     }
 
+    /// <summary>Returns a copy that includes one TLV field, or null if the field makes the whole block invalid.</summary>
     private BondExtension? WithField(ulong type, ReadOnlySpan<byte> value) => type switch
     {
         RoleTlv when value.Length == 1 && value[0] <= (byte)GroupRole.Voter => this with { Role = (GroupRole)value[0] },
         IncarnationTlv when value.Length == Groups.Incarnation.Length => this with { Incarnation = Groups.Incarnation.FromRaw(value) },
         StartIdTlv when value.Length == Groups.Incarnation.Length => this with { StartId = Groups.Incarnation.FromRaw(value) },
-        DesiredVotersTlv when value.Length == sizeof(int) && BinaryPrimitives.ReadInt32LittleEndian(value) is > 0 and < int.MaxValue and var voters =>
+        DesiredVotersTlv when ReadVoterCount(value) is { } voters =>
             this with { Profile = Profile with { DesiredVoters = voters } },
         NameTlv when Encoding.UTF8.GetString(value) is var name && RecentNames.IsValidName(name) =>
             this with { Profile = Profile with { Name = name } },
@@ -205,6 +206,14 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
         RoleTlv or IncarnationTlv or DesiredVotersTlv or ZoneTlv or HistoryTlv or FeatureLevelsTlv => null,
         _ => this,
     };
+
+    private static int? ReadVoterCount(ReadOnlySpan<byte> value)
+    {
+        if (value.Length != sizeof(int))
+            return null;
+        var count = BinaryPrimitives.ReadInt32LittleEndian(value);
+        return count is > 0 and < int.MaxValue ? count : null;
+    }
 
     private BondTraits MapCapability(ulong capability, BondTraits trait) => (Capabilities & capability) != 0 ? trait : BondTraits.None;
 }

@@ -8,6 +8,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 // unusable response, they drop the request, so that its range is requested again. There are two kinds of request:
 // - While _probeIndex is above 0, a probe fetches that one entry, to find the prefix that the local log shares with the leader's log.
 // - Afterwards, ranges are fetched. A request normally starts one entry early, and this overlap must match the local log.
+// The sender (a BondView) is the leader or another connected member. A response's Range.End is inclusive; a request's End is exclusive.
 internal sealed partial class LogReplayCatchUp
 {
     private bool OnFetchResponse(BondView sender, ReplayMessage.FetchResponse response)
@@ -45,6 +46,8 @@ internal sealed partial class LogReplayCatchUp
                 (int)(range.End - range.Start), response.Entries.Count, response.Entries.Size, Host.Now - range.RequestedAt, Host.Now);
         }
 
+        // Two sides of a partition can each bootstrap the group, and both then write different entries in term 1. The lineage, an id of
+        // the bootstrap, tells these logs apart.
         if (response.Entries.MinTerm == Term.One && !SharesBootstrap(sender, response.Lineage))
         {
             _ranges.Drop(range);
@@ -78,7 +81,7 @@ internal sealed partial class LogReplayCatchUp
             return;
         }
 
-        foreach (var entry in entries)
+        foreach (var entry in entries) // there is exactly one
         {
             if (MatchesLocal(range.Start - 1, entry))
                 _startWithVerifiedOverlap = range.Start;
@@ -98,8 +101,8 @@ internal sealed partial class LogReplayCatchUp
     // An entry with a higher term than the catch-up target comes from a newer leader, which this node does not know yet.
     private bool HasNewerTerm(EntryBlock entries) => entries.MaxTerm > MessageBuffer.Target.Term;
 
-    // Whether the sender's log has the same lineage (bootstrap id) as the leader's log; every bootstrap uses term 1, so the term cannot
-    // tell. Even the leader is checked, because it may have stepped down and adopted another log since its last AppendEntries.
+    // Whether the sender's log has the leader's lineage. Majority mode allows only one bootstrap, and Rust peers send no lineage.
+    // Even the leader is checked, because it may have stepped down and adopted another log since its last AppendEntries.
     private bool SharesBootstrap(BondView sender, UniqueId? lineage)
     {
         if (Host.Settings.IsMajorityMode)

@@ -20,18 +20,21 @@ internal sealed partial class HealthAnalyzer
         var (fullestNode, (usage, fix)) = fullNodes.MaxBy(static node => node.Quota.Usage.Percent);
         var groups = _overview.Groups.Where(group => IsMember(group, fullestNode)).ToList();
 
-        // A node without quotas runs an older release only if it reports a working set. A node that does not measure its process omits
-        // both.
-        var olderReleaseNodes = _overview.Nodes.Where(node => node is { Quotas: null, WorkingSetBytes: not null } && IsUp(node.Id) && groups.Exists(group => IsMember(group, node.Id))).ToList();
+        // Older releases report their working set but no quotas. A current release omits the quotas only together with the working set.
+        var olderReleaseNodes = _overview.Nodes
+            .Where(static node => node is { Quotas: null, WorkingSetBytes: not null })
+            .Select(static node => node.Id)
+            .Where(id => IsUp(id) && groups.Exists(group => IsMember(group, id))).ToList();
+        var olderReleasesText = olderReleaseNodes.Count > 0 ? $"Writes from older releases ignore quotas: {FormatNames(olderReleaseNodes)}." : "";
+        var largestGroup = groups.MaxBy(static group => group.StateBytes);
+        var largestGroupText = largestGroup is { StateBytes: > 0 and var bytes }
+            ? $"Its largest group is {largestGroup.Name}, with {Usage.FormatBytes(bytes)}."
+            : "";
         _problems.Add(new Problem(
             Level.Degraded,
             $"The {resource} quota of {FormatNames(fullNodes.Select(static node => node.Id))} is full or nearly full.",
-            Phrases.JoinSentences(
-                $"{_overview.GetNodeName(fullestNode)} uses {usage.Percent}% ({usage}).",
-                groups.MaxBy(static group => group.StateBytes) is { StateBytes: > 0 and var bytes } largestGroup ? $"Its largest group is {largestGroup.Name}, with {Usage.FormatBytes(bytes)}." : ""),
-            Phrases.JoinSentences(
-                "At the quota, writes that add data are refused. Reads and removals continue.",
-                olderReleaseNodes.Count > 0 ? $"Writes from older releases ignore quotas: {FormatNames(olderReleaseNodes.Select(static node => node.Id))}." : ""),
+            Phrases.JoinSentences($"{_overview.GetNodeName(fullestNode)} uses {usage.Percent}% ({usage}).", largestGroupText),
+            Phrases.JoinSentences("At the quota, writes that add data are refused. Reads and removals continue.", olderReleasesText),
             fix)
         { Code = $"{resource}-quota", Nodes = [.. fullNodes.Select(static node => node.Id)] });
     }

@@ -7,11 +7,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
-/// Merges the nodes' status reports into one monitoring view per Raft group. A sample is one received report, and <c>CurrentSample</c> is
-/// a node's newest sample while the node is up. A "reporting member" is a node whose current sample contains the group. Other members are
-/// known from the peer entry that they publish through discovery. Members can disagree, so the voter set comes from the member with the
-/// highest commit index, and statistics come from a "representative": the leader if it reports, otherwise that same member.
+/// Merges the nodes' status reports into one monitoring view per Raft group. Members can disagree, so the voter set comes from the member
+/// with the highest commit index. Statistics come from a "representative": the leader if it reports, otherwise that same member.
 /// </summary>
+/// <remarks>
+/// A sample is one received report, and <c>CurrentSample</c> is a node's newest sample while the node is up. For each group, a sample has a
+/// basic status (<see cref="GroupFigures"/>) and optional details and configuration. A "reporting member" is a node whose current sample
+/// contains the group. Other members are known only from the peer entry that they publish through discovery.
+/// </remarks>
 internal sealed class GroupViewBuilder
 {
     // A commit index that grows faster than this per second was raised by a restore or recovery, which skips indexes.
@@ -35,9 +38,9 @@ internal sealed class GroupViewBuilder
 
     public List<GroupView> Build(List<ObservedNode> nodes, IReadOnlyList<PathView> paths, NodeViewBuilder builder)
     {
-        var context = new BuildContext(
-            nodes.Where(static node => node.View.State != NodeState.Unresponsive).Select(static node => node.Id).ToHashSet(),
-            new BrokenPaths([.. nodes.Select(static node => node.View)], paths), builder, _laggingMembers);
+        var runningNodes = nodes.Where(static node => node.View.State != NodeState.Unresponsive).Select(static node => node.Id).ToHashSet();
+        var brokenPaths = new BrokenPaths([.. nodes.Select(static node => node.View)], paths);
+        var context = new BuildContext(runningNodes, brokenPaths, builder, PreviousLaggingMembers: _laggingMembers);
         _laggingMembers = [];
         var nodesByGroup =
             from node in nodes
@@ -66,9 +69,11 @@ internal sealed class GroupViewBuilder
     /// Lists the absent voters and whether each voter had a disk. The other members' records take precedence over the voter's own report,
     /// because the voter may have restarted without its disk.
     /// </summary>
-    private static List<(PeerId, bool?)> GetAbsentVoters(GroupId id, IReadOnlyList<PeerId> voters, List<Member> reportingMembers, List<ObservedNode> nodes)
+    private static List<(PeerId, bool?)> GetAbsentVoters(
+        GroupId id, IReadOnlyList<PeerId> voters, List<Member> reportingMembers, List<ObservedNode> nodes)
     {
-        var hasDiskByVoter = reportingMembers.SelectMany(static m => m.NodeDetails?.AbsentVoters ?? []).Where(absentVoter => absentVoter.Group == id)
+        var hasDiskByVoter = reportingMembers.SelectMany(static m => m.NodeDetails?.AbsentVoters ?? [])
+            .Where(absentVoter => absentVoter.Group == id)
             .ToLookup(static absentVoter => absentVoter.Voter.Member.PeerId, static absentVoter => absentVoter.Voter.HasDisk);
         return
         [
@@ -94,7 +99,7 @@ internal sealed class GroupViewBuilder
         var isEmpty = member.Status is { Leader: null, LogEnd.Value: 0, Persistence: null or { Voters.Count: 0 } };
         var lacksVoters = member.Details is { } details && details.PresentVoterCount < details.Quorum;
 
-        // Older Mosaik versions do not report AllowBootstrap. If it is set there, their MissingVoters text starts with a digit.
+        // Older versions do not report AllowBootstrap. If they may bootstrap, their explanation starts with a count, as in "1 of the 3 ...".
         var mayBootstrap = member.Configuration?.AllowBootstrap ?? (member.Status.MissingVoters is [>= '0' and <= '9', ..]);
         return isEmpty && lacksVoters && mayBootstrap;
     }
@@ -115,6 +120,18 @@ internal sealed class GroupViewBuilder
         // Before the bootstrap there is no voter set, and Quorum is the number of voters that the bootstrap needs.
         return voterCount > 0 ? voterCount : (representative?.Details?.Quorum ?? 0);
     }
+
+    /// <summary>Returns when the last member lost its leader, or null if a member has a leader or the time is unknown.</summary>
+    private static DateTimeOffset? GetLeaderlessSince(List<Member> reportingMembers, BuildContext context)
+    {
+        if (reportingMembers.Count == 0 || !reportingMembers.TrueForAll(static m => m is { Status.Leader: null, Details: not null }))
+            return null;
+        return context.NodeBuilder.ToWallClock(reportingMembers.Max(static m => m.ReceivedAt - (m.Details?.TimeSinceLeaderChange ?? default)));
+    }
+
+    // Prefers the member with the longest log, because a member that restarted without its state does not know the voters.
+    private static string? GetMissingVotersText(List<Member> reportingMembers) =>
+        reportingMembers.Where(static m => m.MissingVotersText is not null).MaxBy(static m => m.Status.LogEnd)?.MissingVotersText;
 
     private GroupView BuildView(GroupId id, List<ObservedNode> nodes, BuildContext context)
     {
@@ -144,7 +161,8 @@ internal sealed class GroupViewBuilder
         var membersWithVoterSet = reportingMembers.Where(static m => m.Status.Persistence is { Voters.Count: > 0 });
         var presentCount = voters.Count == 0 ? 0 : membersWithVoterSet.Max(m => CountReachableVoters(m, voters, context));
         var quorum = mostUpToDateMember?.Details is { Quorum: > 0 } details ? details.Quorum : (voters.Count / 2) + 1;
-        return new GroupView(id, name.Length > 0 ? name : type.Split('<')[0])
+        var displayName = name.Length > 0 ? name : type.Split('<')[0]; // the type name without its generic arguments
+        return new GroupView(id, displayName)
         {
             OriginalName = name,
             Type = type,
@@ -152,19 +170,14 @@ internal sealed class GroupViewBuilder
             Queue = representative?.NodeDetails?.Queues.FirstOrDefault(queue => queue.Id == id).Statistics,
             Members = [.. nodes.Select(node => BuildMemberView(id, node, leader?.Node, context))],
             Leader = leaderId.HasValue && context.RunningNodes.Contains(leaderId.Value) ? leaderId : null,
-            LeaderlessSince = reportingMembers.Count > 0 && reportingMembers.TrueForAll(static m => m is { Status.Leader: null, Details: not null })
-                ? context.NodeBuilder.ToWallClock(reportingMembers.Max(static m => m.ReceivedAt - (m.Details?.TimeSinceLeaderChange ?? default)))
-                : null,
+            LeaderlessSince = GetLeaderlessSince(reportingMembers, context),
             Voters = voters,
             TargetVoterCount = GetTargetVoterCount(representative, voters.Count, presentCount),
             BootstrapProgress = GetBootstrapProgress(reportingMembers, nodes.Count),
             PresentVoterCount = presentCount,
             Quorum = voters.Count == 0 ? 0 : quorum,
             LostStateVoterCount = mostUpToDateMember?.Details?.LostStateVoterCount ?? 0,
-
-            // Prefer the longest log: a member that restarted without its state does not know the voters.
-            MissingVotersText = leader is not null ? null
-                : reportingMembers.Where(static m => m.MissingVotersText is not null).MaxBy(static m => m.Status.LogEnd)?.MissingVotersText,
+            MissingVotersText = leader is null ? GetMissingVotersText(reportingMembers) : null,
             AbsentVoters = GetAbsentVoters(id, voters, reportingMembers, nodes),
             IsStored = voterStatuses.Count > 0 && voterStatuses.TrueForAll(static status => status.Persistence?.Disk is not null),
             CommitIndex = mostUpToDateMember?.Status.Committed.Value,

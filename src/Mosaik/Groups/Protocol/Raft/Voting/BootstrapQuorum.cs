@@ -7,6 +7,8 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </summary>
 internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
 {
+    // Set once a voter from an earlier release connects. Under the legacy rule, exactly the configured number of voters must be present,
+    // and there is no separate bootstrap quorum.
     private bool _usesLegacyRule;
 
     /// <summary>F, the size of the bootstrap quorum.</summary>
@@ -19,7 +21,15 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     public bool NeedsEveryVote => Permit == BootstrapPermit.Unanimous && !_usesLegacyRule;
 
     /// <summary>The maximum number of voters that may run during the bootstrap.</summary>
-    public int MaxBootstrapVoters => _usesLegacyRule ? settings.InitialVoterCount : NeedsEveryVote ? int.MaxValue : (2 * BootstrapQuorumSize) - 1;
+    public int MaxBootstrapVoters
+    {
+        get
+        {
+            if (_usesLegacyRule)
+                return settings.InitialVoterCount;
+            return NeedsEveryVote ? int.MaxValue : (2 * BootstrapQuorumSize) - 1;
+        }
+    }
 
     /// <summary>The maximum number of voters that may run after the bootstrap.</summary>
     public int MaxVotersAfterBootstrap => _usesLegacyRule ? settings.InitialVoterCount + (settings.InitialVoterCount / 2) : int.MaxValue;
@@ -30,9 +40,6 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     /// <summary>Computes F from the voter count and the configured maximum number of members, which is 0 if it is not set.</summary>
     public static int ComputeSize(int voterCount, int maxMembers) => Math.Max(voterCount, (maxMembers / 2) + 1);
 
-    /// <summary>
-    /// Falls back to the legacy rule when a voter from an earlier release connects. Under that rule, exactly the configured number of
-    /// voters must be present, and there is no separate bootstrap quorum.
-    /// </summary>
+    /// <summary>Called when a bond (a connection to another member) is established.</summary>
     public void OnBondUp(BondView bond) => _usesLegacyRule |= bond is { IsVoterOrStandby: true, SupportsBootstrapQuorum: false };
 }
