@@ -68,7 +68,10 @@ internal static class CollectionCommands
 
     private static readonly Verb Dump = new("dump", "Prints the contents of the collection.", []);
     private static readonly Verb Watch = new("watch", "Prints the contents of the collection, then each change.", []);
-    private static readonly Verb Export = new("export", "Writes the contents of the collection as JSON Lines.", []) { FileArgument = ItemExport.DestinationArgument };
+    private static readonly Verb Export = new("export", "Writes the contents of the collection as JSON Lines.", [])
+    {
+        FileArgument = ItemExport.DestinationArgument,
+    };
 
     private static readonly Verb Import = new("import", "Adds the items of a JSON Lines file, after checking all of its lines.", [])
     {
@@ -110,11 +113,11 @@ internal static class CollectionCommands
     {
         var command = new Command(kind, description);
         foreach (var verb in (Verb[])[.. verbs, Export, Import])
-            command.Subcommands.Add(Create(kind, kindOptions, verb));
+            command.Subcommands.Add(CreateVerbCommand(kind, kindOptions, verb));
         return command;
     }
 
-    private static Command Create(string kind, Option[] kindOptions, Verb verb)
+    private static Command CreateVerbCommand(string kind, Option[] kindOptions, Verb verb)
     {
         Argument<string>[] arguments = [.. verb.Arguments.Select(static name => new Argument<string>(name))];
         var command = new Command(verb.Name, verb.Description) { Name };
@@ -130,19 +133,7 @@ internal static class CollectionCommands
             command.Options.Add(StaleExport.From);
         Secret.AddTo(command);
         NodeOptions.AddTo(command);
-        command.Validators.Add(result =>
-        {
-            if (result.GetResult(StaleExport.From) is not null && (result.GetResult(Prefix) is not null || result.GetResult(Member) is { Implicit: false }))
-                result.AddError("--from cannot be used with --prefix or --member");
-            if (kind == "set" && GetArgumentType(result, "ELEMENT")?.Name == FloatType)
-                result.AddError(
-                    $"--value {FloatType} is not supported for the elements of a set; use an integer type or string");
-            foreach (var argument in arguments)
-            {
-                if (result.GetResult(argument)?.Tokens is [var token] && GetArgumentType(result, argument.Name)?.Validate(token.Value) is { } problem)
-                    result.AddError(problem);
-            }
-        });
+        command.Validators.Add(result => Validate(result, kind, arguments));
         command.SetAction((parseResult, cancellation) =>
         {
             var isStaleExport = parseResult.GetValue(StaleExport.From) is not null;
@@ -162,11 +153,29 @@ internal static class CollectionCommands
         return command;
     }
 
+    private static void Validate(CommandResult result, string kind, Argument<string>[] arguments)
+    {
+        var isStaleExport = result.GetResult(StaleExport.From) is not null;
+        if (isStaleExport && (result.GetResult(Prefix) is not null || result.GetResult(Member) is { Implicit: false }))
+            result.AddError("--from cannot be used with --prefix or --member");
+        if (kind == "set" && GetArgumentType(result, "ELEMENT")?.Name == FloatType)
+            result.AddError($"--value {FloatType} is not supported for the elements of a set; use an integer type or string");
+        foreach (var argument in arguments)
+        {
+            if (result.GetResult(argument)?.Tokens is not [var token])
+                continue;
+            if (GetArgumentType(result, argument.Name)?.Validate(token.Value) is { } problem)
+                result.AddError(problem);
+        }
+    }
+
     private static async Task<int> RunAsync(CommandContext context, string kind, Verb verb, Argument<string>[] arguments, CancellationToken cancellation)
     {
         var parseResult = context.ParseResult;
         var stderr = parseResult.InvocationConfiguration.Error;
-        using var file = verb == Import ? await ImportFile.OpenAsync(parseResult.GetRequiredValue(verb.FileArgument!), cancellation).ConfigureAwait(false) : null;
+        using var file = verb == Import
+            ? await ImportFile.OpenAsync(parseResult.GetRequiredValue(verb.FileArgument!), cancellation).ConfigureAwait(false)
+            : null;
         var import = file is null ? null : new ItemImport(file, stderr);
         var title = $"{kind} '{parseResult.GetRequiredValue(Name)}'";
         var maxWait = parseResult.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
@@ -175,6 +184,7 @@ internal static class CollectionCommands
         if (parseResult.GetValue(StaleExport.From) is not null && await TryStaleExportAsync().ConfigureAwait(false))
             return ExitCode.Success;
 
+        // Find the members, open a local replica, and wait for its data.
         using var timeoutCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeoutCancellation.CancelAfter(maxWait);
         var (shape, safety) = await ResolveShapeAsync(context, kind, title, secret, maxWait, timeoutCancellation.Token, cancellation).ConfigureAwait(false);
@@ -202,13 +212,16 @@ internal static class CollectionCommands
         var layout = await collection.Reader.GetPeerLayoutAsync().ConfigureAwait(false);
         shape.ApplyLayout(layout);
         collection.ApplyLayout(layout);
+
+        // Run the verb.
         var printer = new CollectionPrinter(context, title, collection);
         var values = Array.ConvertAll(arguments, a => parseResult.GetRequiredValue(a));
         if (import is not null)
         {
             await collection.ImportAsync(import, cancellation).ConfigureAwait(false);
             var skippedText = import.ExpiredCount == 0 ? "" : $", and skipped {import.ExpiredCount} that had expired";
-            await stderr.WriteLineAsync($"imported {import.ImportedCount} {(import.ImportedCount == 1 ? "item" : "items")}{skippedText}").ConfigureAwait(false);
+            var noun = import.ImportedCount == 1 ? "item" : "items";
+            await stderr.WriteLineAsync($"imported {import.ImportedCount} {noun}{skippedText}").ConfigureAwait(false);
         }
         else if (verb.IsWrite)
             await collection.WriteAsync(verb.Name, values, cancellation).ConfigureAwait(false);
@@ -231,21 +244,24 @@ internal static class CollectionCommands
     /// node held the collection, a write would be lost when the command exits.
     /// </summary>
     private static async Task<(CollectionShape Shape, Safety Safety)> ResolveShapeAsync(
-        CommandContext context, string kind, string title, UniqueId? secret, TimeSpan maxWait, CancellationToken timeoutCancellation, CancellationToken cancellation)
+        CommandContext context, string kind, string title, UniqueId? secret, TimeSpan maxWait,
+        CancellationToken timeoutCancellation, CancellationToken cancellation)
     {
         var parseResult = context.ParseResult;
-        var dataType = CollectionShape.GetKind(kind);
-        var arguments = Array.ConvertAll(dataType.Roles, static role => role.ToUpperInvariant()); // such as KEY and VALUE
+        var collectionKind = CollectionShape.GetKind(kind);
+        var arguments = Array.ConvertAll(collectionKind.Roles, static role => role.ToUpperInvariant()); // for a map, KEY and VALUE
         var types = Array.ConvertAll(arguments, a => GetArgumentType(parseResult.CommandResult, a)!); // the parser has rejected unknown types
-        var assumedShape = new CollectionShape(dataType, types);
+        var assumedShape = new CollectionShape(collectionKind, types);
         // Without --value, assume that a table's values are JSON.
         if (kind == "table" && parseResult.GetResult(ValueTypeOption) is not { Implicit: false })
             assumedShape.Types[^1] = new RawType(DatumFormat.Json().WireName!); // WireName is null only for the postcard format
-        var usesQuorum = parseResult.GetValue(SafetyOption)?.Digest is not null;
+        var usesQuorum = parseResult.GetValue(SafetyOption)?.Digest is not null; // only the modes with a quorum have a digest
         if (kind == "table" && parseResult.GetValue(Member) && !usesQuorum)
             throw new UsageException("a table needs a quorum; with --member, pass --safety majority:N, where N is the number of replicas");
         if (parseResult.GetValue(Member))
             return (assumedShape, parseResult.GetValue(SafetyOption) ?? Safety.Available);
+
+        // Types that the user has specified must match. The search takes the other types from the members.
         var isExplicit = Array.ConvertAll(arguments, a => parseResult.GetResult(GetTypeOption(a).Option) is { Implicit: false });
         var search = new CollectionSearch(context, parseResult.GetRequiredValue(Name), assumedShape, isExplicit)
         {

@@ -65,13 +65,15 @@ internal static class EventsCommand
         return ExitCode.Success;
     }
 
-    private static long GetLastEventNumber(NetworkOverview overview) => overview.Events.Concat(overview.TransientEvents).Select(static item => item.Number).DefaultIfEmpty().Max();
+    private static long GetLastEventNumber(NetworkOverview overview) =>
+        overview.Events.Concat(overview.TransientEvents).Select(static item => item.Number).DefaultIfEmpty().Max();
 
     private static async Task PrintAsync(CommandContext context, NetworkOverview overview, long afterNumber, long lastNumber)
     {
         var events = overview.Events.Concat(overview.TransientEvents).Where(item => item.Number > afterNumber && item.Number <= lastNumber);
+        var output = context.ParseResult.InvocationConfiguration.Output;
         foreach (var item in events.OrderBy(static item => (item.At, item.Number)))
-            await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(context.IsJsonOutput ? FormatJson(item) : HealthText.FormatEvent(item, overview.At));
+            await output.WriteLineAsync(context.IsJsonOutput ? FormatJson(item) : HealthText.FormatEvent(item, overview.At));
     }
 
     /// <summary>

@@ -25,10 +25,11 @@ internal static class IdCommand
         command.SetAction(static parseResult =>
         {
             var (id, newSecret) = parseResult.GetValue(Name) is { } name ? (UniqueId.From(name).ToString(), null) : GetOrCreateIdentity(parseResult);
-            parseResult.InvocationConfiguration.Output.WriteLine(
-                parseResult.GetValue(NodeOptions.Json) ? JsonLine.Format(("id", id), ("secret", newSecret))
-                : newSecret is null ? id
-                : $"id:     {id}\nsecret: {newSecret}");
+            var output = parseResult.InvocationConfiguration.Output;
+            if (parseResult.GetValue(NodeOptions.Json))
+                output.WriteLine(JsonLine.Format(("id", id), ("secret", newSecret)));
+            else
+                output.WriteLine(newSecret is null ? id : $"id:     {id}\nsecret: {newSecret}");
             return ExitCode.Success;
         });
         return command;

@@ -75,7 +75,7 @@ internal static partial class VarintRuns
         if (!TryLoad(ref source, out var lanes))
             return 0;
         if (IsSigned<T>())
-            lanes = (lanes << 1) ^ (lanes.AsInt16() >> 15).AsUInt16();
+            lanes = (lanes << 1) ^ (lanes.AsInt16() >> 15).AsUInt16(); // zigzag encoding
         var needsTwoBytes = Vector256.GreaterThan(lanes.AsInt16(), Vector256.Create((short)0x7F)).AsUInt16();
         var twoByteMask = needsTwoBytes.ExtractMostSignificantBits();
         if (twoByteMask == 0)

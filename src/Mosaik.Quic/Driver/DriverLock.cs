@@ -8,10 +8,10 @@ namespace Mosaik.Quic.Driver;
 /// </summary>
 /// <remarks>
 /// <para>Call <see cref="TryEnter"/>. On success, access the state and call <see cref="Leave"/>; otherwise call <see cref="Post"/>. Leave
-/// checks the queue again after releasing the lock, so posted work is never lost.</para> <para>A thread can also request a <em>turn</em>:
-/// one run of the endpoint's event loop, which sends packets and arms timers. An <see cref="EventLoopBudget"/> limits how much work the
-/// lock holder does. The remaining work is scheduled on another thread.</para> <para>No user code runs under the lock: continuations are
-/// posted to the scheduler.</para>
+/// checks the queue again after releasing the lock, so posted work is never lost.</para>
+/// <para>A thread can also request a <em>turn</em>: one run of the endpoint's event loop, which sends packets and arms timers. An
+/// <see cref="EventLoopBudget"/> limits how much work the lock holder does. The remaining work is scheduled on another thread.</para>
+/// <para>No user code runs under the lock: continuations are posted to the scheduler.</para>
 /// </remarks>
 /// <param name="runPostedWork">Runs posted work within a budget.</param>
 /// <param name="scheduleRemainingWork">Schedules another thread to run the remaining work.</param>

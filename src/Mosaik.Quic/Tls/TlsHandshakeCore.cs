@@ -9,12 +9,13 @@ namespace Mosaik.Quic.Tls;
 /// ClientHello. The server responds with ServerHello at the Initial level, then EncryptedExtensions, CertificateRequest, Certificate,
 /// CertificateVerify and Finished at the Handshake level. The client responds with Certificate, CertificateVerify and Finished. One
 /// HelloRetryRequest is allowed. Keys are emitted as events as early as possible, except that a server emits its 1-RTT read keys only after
-/// authenticating the client.</para> <para>Call <see cref="Start"/>, then pass CRYPTO data to <see cref="Receive"/> in order, in chunks of
-/// any size. Drain <see cref="TryPollEvent"/> after each call. If Receive returns false, the failure is permanent and the connection closes
-/// with <see cref="ErrorCode"/>. Disposing zeroes the secrets. The caller owns the emitted keys.</para> <para>Resumption, session tickets,
-/// 0-RTT, the record layer and TLS key updates are not implemented. QUIC key updates are in <see cref="PacketKeys"/>. A client checks that
-/// the server has the expected key; all other authorization is left to the caller. Address discovery connections are a special case: the
-/// server presents X.509 certificates and the client is anonymous.</para>
+/// authenticating the client.</para>
+/// <para>Call <see cref="Start"/>, then pass CRYPTO data to <see cref="Receive"/> in order, in chunks of any size. Drain
+/// <see cref="TryPollEvent"/> after each call. If Receive returns false, the failure is permanent and the connection closes with
+/// <see cref="ErrorCode"/>. Disposing zeroes the secrets. The caller owns the emitted keys.</para>
+/// <para>Resumption, session tickets, 0-RTT, the record layer and TLS key updates are not implemented. QUIC key updates are in
+/// <see cref="PacketKeys"/>. A client checks that the server has the expected key; all other authorization is left to the caller. Address
+/// discovery connections are a special case: the server presents X.509 certificates and the client is anonymous.</para>
 /// </remarks>
 internal abstract partial class TlsHandshakeCore : IDisposable
 {

@@ -86,7 +86,8 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
         var buffer = ArrayPool<byte>.Shared.Rent(RelayHttpRequest.MaxLength);
         try
         {
-            var (length, requestTimeout) = (0, SetupStepTimeout);
+            var length = 0;
+            var requestTimeout = SetupStepTimeout;
             while (true)
             {
                 using var deadline = new LinkedTimeout(requestTimeout, server.TimeProvider, shutdown);

@@ -26,7 +26,9 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
     private int _malformedCount;
 
     /// <summary>The time at which <see cref="HandleTimeout"/> must be called next.</summary>
-    public TimeSpan NextTimeout => _writeDeadline < (_pongDeadline ?? _pingAt) ? _writeDeadline.Value : _pongDeadline ?? _pingAt;
+    public TimeSpan NextTimeout => _writeDeadline is { } writeDeadline && writeDeadline < NextPingTimeout ? writeDeadline : NextPingTimeout;
+
+    private TimeSpan NextPingTimeout => _pongDeadline ?? _pingAt;
 
     /// <summary>Sends a ping when it is due.</summary>
     /// <returns>The reason if the connection has timed out, otherwise null.</returns>

@@ -105,7 +105,8 @@ public sealed partial class Map<TKey, TValue>
         foreach (var batch in entries.Chunk(MaxConcurrentRemovals))
         {
             cancellationToken.ThrowIfCancellationRequested();
-            removedCount += (await Task.WhenAll(batch.Select(RemoveIfEqualAsync)).ConfigureAwait(false)).Count(static isRemoved => isRemoved);
+            var results = await Task.WhenAll(batch.Select(RemoveIfEqualAsync)).ConfigureAwait(false);
+            removedCount += results.Count(static isRemoved => isRemoved);
         }
 
         return removedCount;

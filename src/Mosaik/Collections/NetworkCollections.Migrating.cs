@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <content>Opens the additional collections that a migration needs.</content>
+/// <content>Opens the additional collections that a migration needs. A migration copies an old collection (source) to a new one (target).</content>
 public sealed partial class NetworkCollections
 {
     /// <summary>
@@ -22,8 +22,9 @@ public sealed partial class NetworkCollections
     private MigrationHandles OpenMigration(
         CollectionMigration migration, StoreId store, GroupId baseId, CollectionOptions options, MigrationPlan plan, bool isWriter)
     {
+        var usesQuorum = options.Safety.Digest is not null;
         OptionCheck.Require(
-            options.Safety.Digest is not null, nameof(options.Migration),
+            usesQuorum, nameof(options.Migration),
             "needs a quorum, or both sides of a network partition would copy. Set Replicas first, to 1 for a single process");
         OptionCheck.Require(
             migration.ItemType == plan.ItemType, nameof(options.Migration),
@@ -34,8 +35,13 @@ public sealed partial class NetworkCollections
             var sourceId = source.SharedInstance.Group.Definition.IdWithoutSafety;
             OptionCheck.Require(
                 sourceId != baseId, nameof(options.Migration),
-                $"has the collection {store:N} itself as its source, because the names, wire names and formats are equal. Give the new collection a new name");
-            var registerName = StoreId.From($"{store.Name ?? $"{store:S}"}.migration-{Convert.ToHexStringLower(((UniqueId)baseId).Derive((UniqueId)sourceId).AsSpan()[..4])}");
+                $"has the collection {store:N} itself as its source, because the names, wire names and formats are equal. "
+                + "Give the new collection a new name");
+
+            // Each pair of target and source has its own register, with a name such as "orders.migration-1a2b3c4d".
+            var targetName = store.Name ?? $"{store:S}";
+            var pairHash = ((UniqueId)baseId).Derive((UniqueId)sourceId);
+            var registerName = StoreId.From($"{targetName}.migration-{Convert.ToHexStringLower(pairHash.AsSpan()[..4])}");
 
             // A backup of the target does not include the progress register, so a restore has to bootstrap the register.
             var registerOptions = new CollectionOptions(options)
@@ -46,7 +52,8 @@ public sealed partial class NetworkCollections
                 AllowBootstrap = true,
                 AllowsEarlyReads = true,
             };
-            return new MigrationHandles(source, isWriter ? Register<string>(registerName, registerOptions) : RegisterReader<string>(registerName, registerOptions));
+            var register = isWriter ? Register<string>(registerName, registerOptions) : RegisterReader<string>(registerName, registerOptions);
+            return new MigrationHandles(source, register);
         }
         catch
         {

@@ -154,7 +154,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         var call = new CommandCall([encoded], encoded.Length, SubmitMode.WaitForCommit, Scheduler);
         if (options.Timeout != TimeSpan.Zero)
             call.EnableRetries(RetrySettings.FromOptions(options), _groups.Context.Now, deduplicatedCall: null, CancellationToken.None);
-        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands: []); // without commands, only disposal blocks a retry
+        call.Retry?.GetRetryBlocker = CreateRetryBlockerCheck(commands: []); // runs before each retry; here it checks only for disposal
         Submit(call);
         return WithTracing(call, AwaitIndexAsync(command, call, CancellationToken.None));
     }

@@ -3,17 +3,19 @@ using Mosaik.Groups;
 
 namespace Mosaik.Jobs;
 
-// The methods that inspect and manage jobs. The states up to JobState.DeadLetter are those of jobs that are still in the queue. In calls
-// to the driver, the job number 0 selects all jobs.
+// The methods that inspect and manage jobs. Each consumer group processes a job independently, so a job has one state per group.
 public sealed partial class WorkQueue<T>
 {
+    private const int AllJobs = 0; // passed instead of a job's number
+
     /// <summary>Reads the current status of a job. The read is linearizable, and costs one consensus round trip.</summary>
     /// <remarks>If consumer groups differ, the first of these states is reported: running, waiting, delayed, dead letter, discarded, canceled.</remarks>
     /// <param name="id">The job's <see cref="JobOptions.Id"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>Null if the id is unknown. A finished job is known for <see cref="WorkQueueOptions.DeduplicationWindow"/>.</returns>
     /// <exception cref="GroupOfflineException">The queue had no quorum, or a member must be upgraded before the queue can use this feature.</exception>
-    public ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken = default) => DriverOrThrow.GetStatusAsync(id, cancellationToken);
+    public ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken = default) =>
+        DriverOrThrow.GetStatusAsync(id, cancellationToken);
 
     /// <summary>Waits until a job has left the queue or is a dead letter, in every consumer group. The wait follows a replacement of the job.</summary>
     /// <returns>The final status, which is not necessarily <see cref="JobState.Completed"/>, or null if the id is unknown.</returns>
@@ -43,7 +45,7 @@ public sealed partial class WorkQueue<T>
     /// <returns>A new object.</returns>
     /// <exception cref="InvalidOperationException">The job had already left the queue.</exception>
     /// <exception cref="CollectionDecodingException">This release cannot deserialize the payload.</exception>
-    public T GetValue(JobStatus job) => ValidateSameQueue(job).State <= JobState.DeadLetter
+    public T GetValue(JobStatus job) => IsStillQueued(ValidateSameQueue(job))
         ? _payloadCodec.Decode(job.Payload, job.Number)
         : throw new InvalidOperationException($"The job is in the state {job.State}, so the queue no longer has its payload.");
 
@@ -53,7 +55,8 @@ public sealed partial class WorkQueue<T>
     /// <returns>False if the job has changed its state since it was read, or if the call does not apply to that state.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/exception"/>
     public async ValueTask<bool> CancelAsync(JobStatus job, CancellationToken cancellationToken = default) =>
-        ValidateSameQueue(job).State <= JobState.DeadLetter && await DriverOrThrow.RemoveAsync(job.State, job.ConsumerGroup, job.Number, cancellationToken).ConfigureAwait(false) > 0;
+        IsStillQueued(ValidateSameQueue(job))
+        && await DriverOrThrow.RemoveAsync(job.State, job.ConsumerGroup, job.Number, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <summary>Makes a delayed job due immediately, or runs a dead letter again with a new attempt count.</summary>
     /// <inheritdoc cref="CancelAsync(JobStatus, CancellationToken)" path="/param|/returns|/exception"/>
@@ -68,12 +71,12 @@ public sealed partial class WorkQueue<T>
     /// <returns>The number of jobs, counted once for each consumer group.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/exception"/>
     public ValueTask<int> PurgeAsync(JobState state, string? consumerGroup = null, CancellationToken cancellationToken = default) =>
-        DriverOrThrow.RemoveAsync(state, consumerGroup, 0, cancellationToken);
+        DriverOrThrow.RemoveAsync(state, consumerGroup, AllJobs, cancellationToken);
 
     /// <summary>Makes all delayed jobs due immediately, or runs all dead letters again.</summary>
     /// <inheritdoc cref="PurgeAsync" path="/param|/returns|/exception"/>
     public ValueTask<int> RequeueAllAsync(JobState state, string? consumerGroup = null, CancellationToken cancellationToken = default) =>
-        DriverOrThrow.RequeueAsync(state, consumerGroup, 0, cancellationToken);
+        DriverOrThrow.RequeueAsync(state, consumerGroup, AllJobs, cancellationToken);
 
     /// <summary>Stops assigning jobs on all nodes. Running jobs and enqueuing continue, and the pause survives restarts.</summary>
     /// <param name="consumerGroup">The consumer group, or null for all current and future groups.</param>
@@ -94,7 +97,10 @@ public sealed partial class WorkQueue<T>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>A task that completes when a quorum has stored the limit.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/exception"/>
-    public ValueTask SetConcurrencyLimitAsync(int? limit, CancellationToken cancellationToken = default) => DriverOrThrow.SetConcurrencyLimitAsync(limit, cancellationToken);
+    public ValueTask SetConcurrencyLimitAsync(int? limit, CancellationToken cancellationToken = default) =>
+        DriverOrThrow.SetConcurrencyLimitAsync(limit, cancellationToken);
+
+    private static bool IsStillQueued(JobStatus job) => job.State <= JobState.DeadLetter; // delayed, waiting, running or a dead letter
 
     private JobStatus ValidateSameQueue(JobStatus job)
     {

@@ -19,7 +19,8 @@ public sealed partial class WorkQueue<T>
     public Task ProcessAsync(Func<Job<T>, CancellationToken, Task> handler, WorkerOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(handler);
-        (options ??= new WorkerOptions()).Validate();
+        options ??= new WorkerOptions();
+        options.Validate();
         var route = new JobRoute<T>(options, handler);
         return RunWorkerAsync(_ => route, options, cancellationToken);
     }
@@ -27,12 +28,14 @@ public sealed partial class WorkQueue<T>
     /// <summary>Runs a worker that selects a handler for each payload. <paramref name="findRoute"/> returns null if there is no handler.</summary>
     internal async Task RunWorkerAsync(Func<T, JobRoute<T>?> findRoute, WorkerOptions options, CancellationToken cancellationToken)
     {
-        // On a development node, a crash usually means that the developer has stopped debugging.
+        // On a single development node, a crash usually means that the developer has stopped debugging, so lift the default crash limit.
         if (Driver.Context.Policy.IsSoleNode && options.MaxCrashes == new WorkerOptions().MaxCrashes)
             options = options with { MaxCrashes = int.MaxValue };
         ConcurrentDictionary<string, bool> skippedTypes = new(StringComparer.Ordinal);
         using var stopSource = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposeSource.Token);
-        await DriverOrThrow.ProcessAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler) { Owner = this, Services = _services }, stopSource.Token).ConfigureAwait(false);
+        var driver = DriverOrThrow;
+        var worker = new JobWorker(options, Prepare, driver.Context.Scheduler) { Owner = this, Services = _services };
+        await driver.ProcessAsync(worker, stopSource.Token).ConfigureAwait(false);
 
         PreparedHandler Prepare(JobExecution execution)
         {
@@ -40,12 +43,13 @@ public sealed partial class WorkQueue<T>
             if (findRoute(job.Value) is { } route)
                 return new(route.Policy, token => route.RunAsync(job, token));
 
-            // Skip jobs that the consumer group received before it subscribed to specific payload types. A job must not be skipped if any
-            // release has subscribed to its type, including a release that was rolled back.
+            // There is no handler. If any release of the application has subscribed to this payload type, fail the job so that it is not
+            // lost. Otherwise skip the job: the consumer group received it before the group subscribed to specific types.
             var type = JobTypeNames<T>.GetName(job.Value?.GetType() ?? typeof(T));
             var wasEverSubscribed = Driver.Read(replica => replica.FindGroup(options.ConsumerGroup)?.Policy.IsOrWasSubscribedTo(type));
             if (wasEverSubscribed is true or null) // null: the consumer group is unknown
-                throw new InvalidOperationException($"The consumer group \"{options.ConsumerGroup}\" has no handler for the type {type} in this release. Add it with AddHandler.");
+                throw new InvalidOperationException(
+                    $"The consumer group \"{options.ConsumerGroup}\" has no handler for the type {type} in this release. Add it with AddHandler.");
             if (skippedTypes.TryAdd(type, true))
                 JobsLog.TypeSkipped(Driver.Logger, Name, options.ConsumerGroup, type);
             return new(options, static _ => Task.CompletedTask);

@@ -12,17 +12,22 @@ namespace Mosaik.Collections;
 public readonly record struct TableCheckpoint
 {
     // A checkpoint is three 64-bit numbers: the id of the epoch (leader term) in which it was issued, the table's revision at that time, and
-    // the revision up to which changes were delivered. The plain format has nothing else. A reader can also have partial progress:
-    // - remaining (14 bits): it is in the middle of a transaction, of which this many changes remain;
-    // - scan lag (24 bits): it is still receiving all rows (a scan) after a reset that happened this many revisions ago.
-    // Two more formats pack these into the high bits. Versions of Mosaik that do not know a format can thus parse it, and reset the feed.
+    // the revision up to which changes were delivered. The plain format has nothing else.
     //
-    // The extended format, from high to low bits (docs/protocol/tables.md#change-feed):
+    // A reader can also have partial progress, which consists of two more values:
+    // - Remaining (14 bits): the reader is in the middle of a transaction, of which this many changes remain.
+    // - Scan lag (24 bits): the reader is still receiving all rows (a scan) after a reset. If the reset was at revision 90 and the table is
+    //   at revision 100, the lag is 10. Without a scan, all 24 bits are set (NoScanLag).
+    // Older versions of Mosaik parse exactly three numbers, so the extended and wide formats pack the progress into unused high bits. A
+    // version that does not know the format then resets the feed instead of failing (docs/protocol/tables.md#change-feed).
+    private const int RemainingBits = 14, ScanLagBits = 24;
+    private const ulong MaxRemaining = (1 << RemainingBits) - 1, NoScanLag = (1 << ScanLagBits) - 1;
+
+    // The extended format, from high to low bits:
     //   table revision:      1 | low part of scan lag (19) | revision (44)
     //   delivered revision:  0 | high part of scan lag (5) | remaining (14) | revision (44)
-    private const int RevisionBits = 44, RemainingBits = 14, LowLagBits = 19;
-    private const ulong ExtendedFlag = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;
-    private const ulong LowLagMask = (1 << LowLagBits) - 1, NoScanLag = (1 << 24) - 1;
+    private const int RevisionBits = 44, LowLagBits = 19;
+    private const ulong ExtendedFlag = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, LowLagMask = (1 << LowLagBits) - 1;
 
     // The wide format is for a table restored from a backup, whose revisions need 53 bits. "Progress" is the scan lag followed by remaining:
     //   epoch:               high part of progress (20) | timestamp part of the epoch id (44)
@@ -36,7 +41,9 @@ public readonly record struct TableCheckpoint
 
     internal TableCheckpoint(ulong epoch, ulong tableRevision, ulong deliveredRevision, ulong scanStart = 0, int remainingCount = 0)
     {
-        (_packedEpoch, _packedTableRevision, _packedDeliveredRevision) = (epoch, tableRevision, deliveredRevision);
+        _packedEpoch = epoch;
+        _packedTableRevision = tableRevision;
+        _packedDeliveredRevision = deliveredRevision;
         var isScanning = scanStart > deliveredRevision;
         var scanLag = isScanning ? tableRevision - scanStart : NoScanLag;
         var hasProgress = isScanning || remainingCount > 0;
@@ -45,15 +52,20 @@ public readonly record struct TableCheckpoint
             return; // keep the plain format
         if (tableRevision <= MaxRevision)
         {
-            _packedTableRevision |= ExtendedFlag | ((scanLag & LowLagMask) << RevisionBits);
-            _packedDeliveredRevision |= (((scanLag >> LowLagBits) << RemainingBits) | (uint)remainingCount) << RevisionBits;
+            var lowLag = scanLag & LowLagMask;
+            var highLag = scanLag >> LowLagBits;
+            _packedTableRevision |= ExtendedFlag | (lowLag << RevisionBits);
+            _packedDeliveredRevision |= ((highLag << RemainingBits) | (uint)remainingCount) << RevisionBits;
         }
         else if (tableRevision <= MaxWideRevision)
         {
             var progress = (scanLag << RemainingBits) | (uint)remainingCount;
-            _packedEpoch = (epoch & EpochTimeMask) | ((progress >> (2 * SpareBits)) << EpochTimeBits);
-            _packedTableRevision |= WideFlag | (((progress >> SpareBits) & SpareMask) << WideRevisionBits);
-            _packedDeliveredRevision |= (progress & SpareMask) << WideRevisionBits;
+            var highPart = progress >> (2 * SpareBits);
+            var middlePart = (progress >> SpareBits) & SpareMask;
+            var lowPart = progress & SpareMask;
+            _packedEpoch = (highPart << EpochTimeBits) | (epoch & EpochTimeMask);
+            _packedTableRevision |= WideFlag | (middlePart << WideRevisionBits);
+            _packedDeliveredRevision |= lowPart << WideRevisionBits;
         }
     }
 
@@ -79,11 +91,13 @@ public readonly record struct TableCheckpoint
     internal ulong ScanStart => HasPackedProgress && ScanLag < Math.Min(NoScanLag, TableRevision) ? TableRevision - ScanLag : 0;
 
     /// <summary>How many changes of the next revision have yet to be delivered. Zero means that the whole revision must be delivered.</summary>
-    internal int RemainingCount => HasPackedProgress ? (int)((IsWide ? WideProgress : _packedDeliveredRevision >> RevisionBits) & MaxRemaining) : 0;
+    internal int RemainingCount => HasPackedProgress ? (int)PackedRemaining : 0;
+
+    private ulong PackedRemaining => (IsWide ? WideProgress : _packedDeliveredRevision >> RevisionBits) & MaxRemaining;
 
     private bool HasPackedProgress => (_packedTableRevision & (ExtendedFlag | WideFlag)) != 0;
 
-    private bool IsWide => _packedTableRevision is >= WideFlag and < ExtendedFlag;
+    private bool IsWide => (_packedTableRevision & (ExtendedFlag | WideFlag)) == WideFlag;
 
     private ulong RevisionMask => IsWide ? MaxWideRevision : MaxRevision;
 

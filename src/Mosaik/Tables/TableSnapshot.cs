@@ -17,8 +17,14 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     private readonly bool _bypassesDecodeCache; // rows decode their own copies instead of sharing the node's cached values
 
     internal TableSnapshot(
-        Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool bypassesDecodeCache) =>
-        (_rows, (_start, Count), _codec, Checkpoint, _bypassesDecodeCache) = (rows, range, codec, checkpoint, bypassesDecodeCache);
+        Tree<StoredItem> rows, (int Start, int Count) range, RowCodec<TKey, TValue> codec, TableCheckpoint checkpoint, bool bypassesDecodeCache)
+    {
+        _rows = rows;
+        (_start, Count) = range;
+        _codec = codec;
+        Checkpoint = checkpoint;
+        _bypassesDecodeCache = bypassesDecodeCache;
+    }
 
     /// <summary>Gets the number of rows, without enumerating them.</summary>
     public int Count { get; }
@@ -35,7 +41,8 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     public TableRow<TKey, TValue>? Find(TKey key)
     {
         var bound = _codec.EncodeBound(key);
-        // The position is in stored order and the index in key order. They differ only if keys contain enums with negative values.
+        // The tree is sorted by the keys' encoded bytes (SortKey). A row's position in that stored order equals its index in key order,
+        // unless keys contain enums with negative values.
         var position = _rows.FindPosition(RowProbe.FromSortKey(bound.SortKey), out var isFound);
         var index = bound.SignedEnumOffsets.Length == 0 ? position : _rows.IndexOf(bound);
         return isFound && index >= _start && index < _start + Count ? CreateRow(_rows[position]) : null;

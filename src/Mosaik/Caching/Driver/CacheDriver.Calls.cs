@@ -223,7 +223,8 @@ internal sealed partial class CacheDriver
     {
         while (_pendingWrites.TryPeek(out var write) && write.Sequence <= _core.AckedWriteCount)
         {
-            if (_pendingWrites.Dequeue().IsLarge)
+            _pendingWrites.Dequeue();
+            if (write.IsLarge)
                 _pendingLargeWrites.Enqueue(write);
             else
                 CompleteWrite(write.Sequence, write.Completion);

@@ -32,7 +32,8 @@ internal static class ScalarText
     {
         if (json.ValueKind != JsonValueKind.String)
             return null;
-        var iso = JsonElement.Parse(JsonText.Quote(NormalizeOffset(JsonText.GetString(json)).Replace(' ', 'T').Replace('/', '-').ToUpperInvariant()));
+        var isoText = NormalizeOffset(JsonText.GetString(json)).Replace(' ', 'T').Replace('/', '-').ToUpperInvariant();
+        var iso = JsonElement.Parse(JsonText.Quote(isoText));
         return iso.TryGetDateTime(out var time) && (!needsZone || time.Kind != DateTimeKind.Unspecified) ? iso : null;
     }
 }

@@ -32,9 +32,13 @@ internal sealed class CompareExchangeState<T>
     /// <returns>True if <see cref="ExpectedBytes"/> has changed, so that another attempt may succeed.</returns>
     public bool TryExpectStoredBytes(byte[]? storedBytes)
     {
-        if (storedBytes is null || _originalExpectedBytes is null || storedBytes.AsSpan().SequenceEqual(ExpectedBytes) || !_codec.IsEquivalent(storedBytes, _originalExpectedBytes))
+        if (storedBytes is null || _originalExpectedBytes is null
+            || storedBytes.AsSpan().SequenceEqual(ExpectedBytes)
+            || !_codec.IsEquivalent(storedBytes, _originalExpectedBytes))
             return false;
         ExpectedBytes = storedBytes;
+
+        // The stored value may have fields that only another application version knows. Carry them over to the replacement.
         ReplacementBytes = _originalReplacementBytes is null ? null : _codec.PreserveUnknownMembers(storedBytes, _originalReplacementBytes);
         return true;
     }

@@ -6,7 +6,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Distributes catalog changes to event subscriptions, catalog watchers and stream consumers, without waiting for any of them.
+/// Distributes changes of the catalog (the known peers and the entries that they publish) without waiting for any subscriber. An event
+/// subscription gets each change, a watch gets the latest catalog, and stream and peer subscriptions get changes of selected peers.
 /// </summary>
 /// <remarks>
 /// Posting and subscribing use the same lock, so a subscriber sees exactly the changes made after it subscribed. Event subscriptions are
@@ -64,8 +65,8 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             if (!contentChanged)
                 return;
             PostToPeerSubscriptions(new SubscribedPeerUpdate(entry.Id, entry, RttChanged: false));
-            foreach (var peers in _streamSubscriptions.Values.SelectMany(static p => p).Distinct())
-                peers.PostOwnEntryChanged();
+            foreach (var subscription in _streamSubscriptions.Values.SelectMany(static list => list).Distinct())
+                subscription.PostOwnEntryChanged();
         }
     }
 
@@ -108,25 +109,25 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     public StreamPeerSubscription SubscribeToProducers(
         StreamId[] streams, PeerId localId, Func<StreamId[], IEnumerable<PeerEntry>> getCurrent, Signal? signal = null)
     {
-        var peers = new StreamPeerSubscription(streams, localId, signal ?? new Signal(scheduler), UnsubscribeFromProducers);
+        var subscription = new StreamPeerSubscription(streams, localId, signal ?? new Signal(scheduler), UnsubscribeFromProducers);
         lock (_lock)
         {
             foreach (var entry in getCurrent(streams))
-                peers.PostInitial(entry);
+                subscription.PostInitial(entry);
             if (_isCompleted)
             {
-                peers.Complete();
-                return peers;
+                subscription.Complete();
+                return subscription;
             }
 
             foreach (var stream in streams)
             {
                 if (!_streamSubscriptions.TryGetValue(stream, out var subscriptions))
                     _streamSubscriptions[stream] = subscriptions = [];
-                subscriptions.Add(peers);
+                subscriptions.Add(subscription);
             }
         }
-        return peers;
+        return subscription;
     }
 
     public void SubscribeToPeer(PeerId peer, PeerUpdateSubscription subscription)
@@ -143,10 +144,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     public void UnsubscribeFromPeer(PeerId peer, PeerUpdateSubscription subscription)
     {
         lock (_lock)
-        {
-            if (_peerSubscriptions.TryGetValue(peer, out var subscriptions) && subscriptions.Remove(subscription) && subscriptions.Count == 0)
-                _peerSubscriptions.Remove(peer);
-        }
+            RemoveSubscription(_peerSubscriptions, peer, subscription);
     }
 
     public void UnsubscribeFromAllPeers(PeerUpdateSubscription subscription)
@@ -173,8 +171,8 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             }
             foreach (var watch in _watches)
                 watch.Complete(failure);
-            foreach (var peers in _streamSubscriptions.Values.SelectMany(static p => p))
-                peers.Complete();
+            foreach (var subscription in _streamSubscriptions.Values.SelectMany(static list => list))
+                subscription.Complete();
             _eventSubscriptions.Clear();
             _awaitedSubscriptions.Clear();
             _watches.Clear();
@@ -221,8 +219,8 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         if (change.ContentChanged && change.NewEntry is not null)
             affectedStreams = affectedStreams.Union(change.NewEntry.Streams);
         // Distinct ensures that a subscription with two stream ids is notified only once.
-        foreach (var peers in affectedStreams.Where(_streamSubscriptions.ContainsKey).SelectMany(id => _streamSubscriptions[id]).Distinct())
-            peers.Post(change);
+        foreach (var subscription in affectedStreams.Where(_streamSubscriptions.ContainsKey).SelectMany(id => _streamSubscriptions[id]).Distinct())
+            subscription.Post(change);
     }
 
     private void PostToPeerSubscriptions(in SubscribedPeerUpdate update)
@@ -233,15 +231,22 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             subscription.Post(update);
     }
 
-    private void UnsubscribeFromProducers(StreamPeerSubscription peers)
+    private void UnsubscribeFromProducers(StreamPeerSubscription subscription)
     {
         lock (_lock)
         {
-            foreach (var stream in peers.Streams)
-            {
-                if (_streamSubscriptions.TryGetValue(stream, out var subscriptions) && subscriptions.Remove(peers) && subscriptions.Count == 0)
-                    _streamSubscriptions.Remove(stream);
-            }
+            foreach (var stream in subscription.Streams)
+                RemoveSubscription(_streamSubscriptions, stream, subscription);
         }
+    }
+
+    private static void RemoveSubscription<TKey, T>(Dictionary<TKey, List<T>> subscriptionsByKey, TKey key, T subscription)
+        where TKey : notnull
+    {
+        if (!subscriptionsByKey.TryGetValue(key, out var subscriptions))
+            return;
+        subscriptions.Remove(subscription);
+        if (subscriptions.Count == 0)
+            subscriptionsByKey.Remove(key);
     }
 }

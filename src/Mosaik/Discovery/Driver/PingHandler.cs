@@ -41,8 +41,9 @@ internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
         var now = driver.Now.Monotonic;
         driver.Local.Sign(driver.WallMs); // sign pending changes first
         // The response must carry the newest version that this node has signed (HighWaterMark), so an older response is not reused.
-        if (Volatile.Read(ref _cachedResponse) is { } cachedResponse && now - cachedResponse.CreatedAt < CacheDuration && cachedResponse.Entry.Version == driver.Local.HighWaterMark)
-            return cachedResponse.Entry.Bytes;
+        var cached = Volatile.Read(ref _cachedResponse);
+        if (cached is not null && now - cached.CreatedAt < CacheDuration && cached.Entry.Version == driver.Local.HighWaterMark)
+            return cached.Entry.Bytes;
         var entry = driver.Local.SignForPingResponse(driver.WallMs);
         Volatile.Write(ref _cachedResponse, new CachedResponse(entry, now));
         return entry.Bytes;

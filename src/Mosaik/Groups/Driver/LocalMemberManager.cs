@@ -24,7 +24,8 @@ namespace Mosaik.Groups.Driver;
 /// <item>Data stored under <c>Safety.Available</c> (a <i>seed</i>) is converted to <c>Safety.Majority</c>.</item>
 /// <item>The local <i>history</i> (the log since the last bootstrap, restore or recovery) is discarded in favor of another history.</item>
 /// </list>
-/// <para>Used only on the group's event loop.</para>
+/// <para>The group's event loop is the only caller. It calls <see cref="StartAsync"/>, and then, in each iteration, <see cref="Advance"/>,
+/// <see cref="HandleHistoryChanges"/> and <see cref="AnnounceAndGetStatus"/>. On <see cref="MustRestart"/>, it closes and starts again.</para>
 /// </remarks>
 internal sealed class LocalMemberManager(
     GroupContext context, OpenGroupRegistration registration, NodeDataDirectory? dataDirectory, Func<bool> isLeaving)
@@ -44,7 +45,9 @@ internal sealed class LocalMemberManager(
         LacksState = true,
     };
 
-    private readonly DefinitionDriver _definitionDriver = new(context, registration); // resolves the group id and decides on bootstrapping
+    // Compares the group's definition (its name and settings) with those on disk and on peers. From these it resolves the group id, and
+    // decides whether this node may bootstrap the group. Its Pacer staggers the first elections when a node creates many groups.
+    private readonly DefinitionDriver _definitionDriver = new(context, registration);
     private readonly RejoinTimer _rejoinTimer = new(context);
     private DiskJobTracker? _diskJobs;
 
@@ -63,12 +66,16 @@ internal sealed class LocalMemberManager(
     /// <summary>The group's continuous backup and restore, or null if the node has neither or the group is excluded.</summary>
     public GroupBackup? Backup { get; init; }
 
-    public SealHolders SealHolders { get; } = new(); // counts the migrations that need the group to stay read-only
+    /// <summary>Counts the migrations that need the group to stay sealed (read-only).</summary>
+    public SealHolders SealHolders { get; } = new();
 
     /// <summary>The journal of the current member, or null if it has no open directory.</summary>
     public JournalDriver? Journal { get; private set; }
 
-    /// <summary>Isolates this member from members with a different history. Null with <c>Safety.Available</c>.</summary>
+    /// <summary>
+    /// Isolates this member from members with a different history. Its <c>Claim</c> describes the local history to peers. Null with
+    /// <c>Safety.Available</c>.
+    /// </summary>
     public HistoryGate? Gate { get; set; }
 
     /// <summary>Why the node is suspended from the group, or null if it participates.</summary>
@@ -76,7 +83,7 @@ internal sealed class LocalMemberManager(
 
     public bool MustRestart { get; private set; }
 
-    /// <summary>Whether the voter may start an early election with an empty log.</summary>
+    /// <summary>Whether this voter may start the group's first election without waiting for the election timeout.</summary>
     public bool MayBootstrapEarly =>
         _definitionDriver.Bootstrap is not { Permit: BootstrapPermit.Wait or BootstrapPermit.Refuse } && !_definitionDriver.Pacer.IsElectionDue;
 
@@ -86,6 +93,7 @@ internal sealed class LocalMemberManager(
 
     private GroupSuspension? RestoreSuspension => Backup?.Restore.Suspension;
 
+    // A conflict of the definition, or of the layouts (the schemas of the serialized types), with those of the existing group.
     private GroupSuspension? ConfigurationConflict => _definitionDriver.Conflict ?? context.Layouts?.Conflict;
 
     /// <summary>Resolves the group's id, and opens its directory unless the node is suspended.</summary>
@@ -148,19 +156,12 @@ internal sealed class LocalMemberManager(
     /// </summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
-        // A rollback to a backup first restarts the member without its data. The download then starts, provided that the log is still empty.
-        if (Backup?.Rollback is { IsActive: true } rollback && RestoreSuspension is null && Gate is { PendingDiscard: null })
-        {
-            var rejoinedReason = core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again";
-            rollback.StartDownload(blocker: (ConfigurationConflict ?? _fault)?.Reason ?? rejoinedReason);
-            UpdateSuspension(bonds);
-        }
-
+        AdvanceRollback(core, bonds);
         if (RestoreSuspension is not null)
             return;
         context.Layouts?.Advance(core, bonds);
         _definitionDriver.Advance(core, bonds, Backup?.Restore);
-        core.SetBootstrapPermit(_definitionDriver.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
+        core.SetBootstrapPermit(_definitionDriver.Bootstrap?.Permit ?? BootstrapPermit.Bounded); // Bounded: the ordinary quorum rule applies
         core.IsAwaitingBootstrapTurn = _definitionDriver.Pacer.IsWaiting;
         MustRestart |= !isLeaving() && HasReasonToRestart();
         var mayRestore = _definitionDriver.Bootstrap is { ShouldRestore: true } && !MustRestart && ConfigurationConflict is null;
@@ -202,7 +203,9 @@ internal sealed class LocalMemberManager(
         if (context.IsSuspended)
         {
             // Prefer the reason for which the member is disconnected, but still report that the data is missing.
-            var suspension = status.Suspension is null ? Suspension : (Suspension ?? status.Suspension) with { LacksState = true };
+            var suspension = Suspension;
+            if (status.Suspension is { } missingDataSuspension)
+                suspension = (suspension ?? missingDataSuspension) with { LacksState = true };
             return status with { Leader = null, IsOnline = false, IsSettled = false, IsVoterSetComplete = false, Suspension = suspension };
         }
 
@@ -216,12 +219,7 @@ internal sealed class LocalMemberManager(
     {
         if (Gate is not { } gate)
             return;
-        if (gate.Conflict is { IsFenced: true } && _reportedHistoryConflict is not { IsFenced: true })
-            HistoriesLog.Fenced(context.Logger, context.GroupId, FencedSuspension.Reason);
-        if (gate.Conflict is { Peer: { } peer, OtherHistoryId: var otherHistoryId }
-            && (_reportedHistoryConflict?.Peer is null || _reportedHistoryConflict.OtherHistoryId != otherHistoryId))
-            HistoriesLog.Conflict(context.Logger, context.GroupId, gate.Claim.Id, otherHistoryId, peer);
-        _reportedHistoryConflict = gate.Conflict;
+        LogNewHistoryConflict(gate);
         if (gate.PendingDiscard is not { } discard || ReferenceEquals(discard, _discard))
             return;
         MustRestart = true;
@@ -248,6 +246,31 @@ internal sealed class LocalMemberManager(
         if (Journal is { } journal)
             await journal.CloseAsync(cause).ConfigureAwait(false);
         Journal = null;
+    }
+
+    // A rollback to a backup first restarts the member without its data. The download then starts, provided that the log is still empty.
+    private void AdvanceRollback(RaftCore core, BondManager bonds)
+    {
+        if (Backup?.Rollback is { IsActive: true } rollback && RestoreSuspension is null && Gate is { PendingDiscard: null })
+        {
+            var rejoinedReason = core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again";
+            rollback.StartDownload(blocker: (ConfigurationConflict ?? _fault)?.Reason ?? rejoinedReason);
+            UpdateSuspension(bonds);
+        }
+    }
+
+    private void LogNewHistoryConflict(HistoryGate gate)
+    {
+        if (gate.Conflict is { IsFenced: true } && _reportedHistoryConflict is not { IsFenced: true })
+            HistoriesLog.Fenced(context.Logger, context.GroupId, FencedSuspension.Reason);
+        if (gate.Conflict is { Peer: { } peer, OtherHistoryId: var otherHistoryId })
+        {
+            var wasReported = _reportedHistoryConflict is { Peer: not null } reported && reported.OtherHistoryId == otherHistoryId;
+            if (!wasReported)
+                HistoriesLog.Conflict(context.Logger, context.GroupId, gate.Claim.Id, otherHistoryId, peer);
+        }
+
+        _reportedHistoryConflict = gate.Conflict;
     }
 
     private bool HasReasonToRestart()

@@ -1,12 +1,16 @@
 namespace Mosaik.Jobs.Protocol;
 
-// Runs the jobs that the queue assigns to this process. Each worker offers the queue a number of slots (concurrent jobs) in one consumer
-// group. An attempt is one run of a job:
-// 1. The local replica shows the assignment. It is read from the state rather than from events, so snapshots need no special handling.
+// Runs the jobs that a replicated work queue assigns to this process. Each worker offers the queue a number of slots (concurrent jobs) in
+// one consumer group. This class does no I/O: it lists the handlers to start or cancel in Effects, and its caller carries them out.
+//
+// An attempt is one run of a job, and is identified by its fencing token:
+// 1. The assignment appears in Replica, the local copy of the queue's state.
 // 2. The handler starts once a slot is free and this process's lease is fresh (enough of it remains). attempt.Worker is set while it runs.
 // 3. The attempt is settled: its result is sent to the queue, which removes the assignment.
-// A handler that keeps running without an assignment is lingering, and its slot is not offered. A stopping worker cancels its handlers at
-// DrainDeadline, and then waits until LeaveDeadline for the queue to confirm the return of its jobs. The caller carries out the Effects.
+// A handler that keeps running after its assignment was removed is lingering, and its slot is not offered.
+//
+// A stopping worker lets its handlers run until DrainDeadline, and then cancels them. It then waits until LeaveDeadline for the queue to
+// confirm the return of its jobs.
 internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
@@ -54,14 +58,18 @@ internal sealed partial class JobSessionCore
         attempt.Worker = null;
     }
 
+    // A running handler needs the lease until the queue accepts its result. IsSettlementAccepted is null until the queue has replied.
     private static bool DependsOnLease(LocalAttempt attempt) => attempt is { Worker: not null, IsLeaseLost: false, IsSettlementAccepted: not true };
 
     private IEnumerable<WorkerOffer> GetOffers() =>
         _workers.Where(static worker => !worker.IsStopping).Select(worker => worker.Offer with { Slots = CountOfferedSlots(worker) });
 
-    // _isIdle is true after a whole lease period without work.
-    private int CountOfferedSlots(LocalWorker worker) =>
-        _isIdle || IsSuspended ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering);
+    private int CountOfferedSlots(LocalWorker worker)
+    {
+        if (_isIdle || IsSuspended) // the process is idle after a whole lease period without work
+            return 0;
+        return worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.IsLingering);
+    }
 
     private void AdvanceWorkers(TimeSpan now)
     {
@@ -71,7 +79,11 @@ internal sealed partial class JobSessionCore
             ReadAssignments();
         MarkLingeringHandlers(now);
         foreach (var worker in _workers)
-            worker.DrainDeadline = now < worker.DrainDeadline ? worker.DrainDeadline : null; // cleared once it has passed
+        {
+            if (worker.DrainDeadline is { } drainDeadline && now >= drainDeadline)
+                worker.DrainDeadline = null; // for a stopping worker, null means that the deadline has passed
+        }
+
         var (isLeaseValid, isLeaseFresh) = (now < _leases.ValidUntil, now < _leases.FreshUntil);
         foreach (var attempt in _attempts)
         {
@@ -81,8 +93,11 @@ internal sealed partial class JobSessionCore
                 StartOrReturnJob(attempt, isLeaseFresh);
         }
 
-        // Forget the finished attempts together with their tokens.
-        _attempts.RemoveAll(attempt => attempt is { IsAssigned: false, Worker: null } && _attemptFencingTokens.Remove(attempt.Assignment.FencingToken));
+        _attempts.RemoveAll(attempt =>
+        {
+            var isFinished = attempt is { IsAssigned: false, Worker: null };
+            return isFinished && _attemptFencingTokens.Remove(attempt.Assignment.FencingToken);
+        });
         RemoveStoppedWorkers(now);
     }
 
@@ -115,7 +130,10 @@ internal sealed partial class JobSessionCore
         if (localProcess is not { WithdrawnJobs.Count: > 0 })
             return;
         foreach (var attempt in _attempts)
-            attempt.IsJobCanceled |= localProcess.WithdrawnJobs.GetValueOrDefault(attempt.Assignment.FencingToken) == WithdrawalReason.Canceled;
+        {
+            attempt.IsJobCanceled |=
+                localProcess.WithdrawnJobs.GetValueOrDefault(attempt.Assignment.FencingToken) == WithdrawalReason.Canceled;
+        }
     }
 
     private void MarkLingeringHandlers(TimeSpan now)
@@ -125,6 +143,8 @@ internal sealed partial class JobSessionCore
         {
             if (attempt is not { Worker: not null, IsAssigned: false, IsLingering: false })
                 continue;
+
+            // Only a handler that has reported its result is expected to return soon, and gets a grace period.
             var unassignedAt = attempt.UnassignedAt ??= now;
             attempt.IsLingering = attempt.IsLeaseLost || attempt.Settlement is null || now - unassignedAt >= HandlerReturnTimeout;
             if (!attempt.IsLingering && unassignedAt < _nextHandlerReturnDeadline - HandlerReturnTimeout)
@@ -134,6 +154,7 @@ internal sealed partial class JobSessionCore
 
     private void CancelIfNeeded(LocalAttempt attempt, LocalWorker worker, bool isLeaseValid)
     {
+        // The queue has revoked the job if it removed the assignment before there was a result, or if it rejected the result.
         var isRevoked = attempt is { IsAssigned: false, Settlement: null } or { IsSettlementAccepted: false };
         var isLost = DependsOnLease(attempt) && (isRevoked || !isLeaseValid);
         var isDrainTimeOver = worker is { IsStopping: true, DrainDeadline: null };
@@ -165,8 +186,12 @@ internal sealed partial class JobSessionCore
     private bool IsOverbooked(LocalWorker worker) => worker.RunningHandlerCount >= worker.Offer.Slots
         && !_attempts.Exists(attempt => attempt.Worker == worker && attempt is { IsAssigned: false, IsLingering: false });
 
-    private bool HasOfferOrRunningJobs(string group) => _inFlightCommand?.WorkerHeartbeat.Offers.Any(offer => offer.Group == group) == true
-        || (Replica.FindProcess(_sessionId) is { } localProcess && (localProcess.FindOffer(group) is not null || localProcess.CountRunning(group) > 0));
+    private bool HasOfferOrRunningJobs(string group)
+    {
+        if (_inFlightCommand is { } command && command.WorkerHeartbeat.Offers.Any(offer => offer.Group == group))
+            return true; // the offer is still on its way to the queue
+        return Replica.FindProcess(_sessionId) is { } process && (process.FindOffer(group) is not null || process.CountRunning(group) > 0);
+    }
 
     private void OnSettled(ReadOnlySpan<int> results)
     {

@@ -52,7 +52,8 @@ internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings,
 
                 // Without an evaluation, the metrics must not keep reporting the last result.
                 LogFailed(logger, error);
-                RecordMetrics(new HealthAssessment([new Problem(Level.Degraded, "", "", "", "") { Code = "check-failed" }]));
+                var failure = new Problem(Level.Degraded, Summary: "", Cause: "", Impact: "", Fix: "") { Code = "check-failed" };
+                RecordMetrics(new HealthAssessment([failure]));
             }
         }
     }
@@ -64,7 +65,10 @@ internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings,
         foreach (var problem in resolvedProblems)
             LogResolved(logger, problem.Code, problem.Summary);
         foreach (var problem in confirmedProblems)
-            LogFinding(logger, problem.Level == Level.Healthy ? LogLevel.Information : LogLevel.Warning, problem.Code, problem.Summary, problem.Cause, problem.Impact, problem.Fix);
+        {
+            var logLevel = problem.Level == Level.Healthy ? LogLevel.Information : LogLevel.Warning;
+            LogFinding(logger, logLevel, problem.Code, problem.Summary, problem.Cause, problem.Impact, problem.Fix);
+        }
     }
 
     private void RecordMetrics(HealthAssessment health)

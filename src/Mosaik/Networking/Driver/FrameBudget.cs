@@ -74,7 +74,8 @@ internal sealed class FrameBudget(long capacity, TaskScheduler scheduler, long p
         lock (_lock)
         {
             _availableBytes += request.Bytes;
-            if ((_grantedBytesByPeer[request.Peer] -= request.Bytes) == 0)
+            _grantedBytesByPeer[request.Peer] -= request.Bytes;
+            if (_grantedBytesByPeer[request.Peer] == 0)
                 _grantedBytesByPeer.Remove(request.Peer);
             GrantPendingRequests();
         }

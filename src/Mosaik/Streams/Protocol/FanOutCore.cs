@@ -58,8 +58,9 @@ internal sealed class FanOutCore
 
             // A subscription whose filter rarely matches never falls behind, so it must not disable backpressure. Publishing therefore
             // continues only if the subscriptions with free space together match at least half as many messages as the busiest full
-            // subscription. Match rates range from 0 to 1, so a sum of 0.5 is always enough.
-            var (availableRate, maxFullRate) = (0f, 0f);
+            // subscription. MatchRate is the fraction of messages that match, from 0 to 1, so a sum of 0.5 is always enough.
+            var availableRate = 0f;
+            var maxFullRate = 0f;
             foreach (var backlog in _activeBacklogs)
             {
                 if (!IsBelowLimit(backlog))

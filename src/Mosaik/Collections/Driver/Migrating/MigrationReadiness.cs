@@ -7,9 +7,12 @@ namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
 /// Reports the readiness of a migration, which copies a source collection to a target and records its progress in a replicated register.
-/// The gate blocks calls to the target meanwhile. The source and the register (the dependencies) are checked only until the migration is
-/// complete and both are ready, because they lose their quorum during the rollout of a release that no longer declares the migration.
+/// The gate blocks calls to the target meanwhile. The state <c>AwaitingReplicas</c> keeps the node ready, so that a rollout can continue.
 /// </summary>
+/// <remarks>
+/// The source and the register are the dependencies. They are ignored once the migration is complete and both have been ready, because they
+/// lose their quorum during the rollout of a later release that no longer declares the migration.
+/// </remarks>
 internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessComponent
 {
     private volatile MigrationStep _step = MigrationStep.VerifySourceName;
@@ -44,18 +47,21 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
         var sourceReadiness = CheckDependency(handles.Source.SharedInstance, $"its source {handles.Source.StoreId:N}", readinessContext);
         var registerReadiness = CheckDependency(handles.ProgressRegister.SharedInstance, "the register with its progress", readinessContext);
         var worstDependency = sourceReadiness.State >= registerReadiness.State ? sourceReadiness : registerReadiness; // ordered by severity
+        if (step == MigrationStep.Open) // the migration is complete
+        {
+            _ignoresDependencies = worstDependency.State == ComponentState.Ready;
+            return worstDependency;
+        }
+
         var stepReadiness = step switch
         {
             MigrationStep.AwaitSource => sourceReadiness,
             MigrationStep.AwaitRegister => registerReadiness,
             MigrationStep.AwaitTarget => CheckDependency(target, "the new collection", readinessContext),
             MigrationStep.VerifySourceName => ComponentReadiness.NotReady($"is not complete: {gate.ClosedReason}"),
-            MigrationStep.Open => worstDependency, // the migration is complete
             _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.ClosedReason}"),
         };
-        if (step == MigrationStep.Open)
-            _ignoresDependencies = worstDependency.State == ComponentState.Ready;
-        else if (stepReadiness.State == ComponentState.Ready)
+        if (stepReadiness.State == ComponentState.Ready) // the awaited collection is ready, but the migration has not advanced yet
             stepReadiness = ComponentReadiness.NotReady($"is not complete: {gate.ClosedReason}");
         return worstDependency.State > stepReadiness.State ? worstDependency : stepReadiness;
     }
@@ -67,22 +73,28 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
         if (gate.IsOpen && warning is null)
             return [];
         var name = target.Options.Secret is null ? Name : $"{target.Group.Id:S}";
-        var (code, level, state) = warning is not null ? ("migration-late-writes", FindingLevel.Degraded, "has missed writes")
-            : Step == MigrationStep.RejectCalls ? ("migration-stopped", FindingLevel.Unhealthy, "has stopped")
-            : ("migration-pending", FindingLevel.Degraded, "is not complete");
+        var (code, level, state) = Step switch
+        {
+            _ when warning is not null => ("migration-late-writes", FindingLevel.Degraded, "has missed writes"),
+            MigrationStep.RejectCalls => ("migration-stopped", FindingLevel.Unhealthy, "has stopped"),
+            _ => ("migration-pending", FindingLevel.Degraded, "is not complete"),
+        };
 
         // A reason has the form "cause; fix". It can contain the source's name, which other nodes must not learn if the source has a
         // collection secret.
         var isSourcePrivate = handles.Source.SharedInstance.Options.Secret is not null;
         var reason = warning ?? (isSourcePrivate ? "the reason is private; see the readiness check of the reporting nodes" : gate.ClosedReason);
         var parts = reason.Split("; ", 2);
-        var fix = parts is [_, var advice] ? $"{char.ToUpperInvariant(advice[0])}{advice[1..]}." : "Let the rollout continue on all replicas, or roll it back.";
+        var fix = parts is [_, var advice]
+            ? $"{char.ToUpperInvariant(advice[0])}{advice[1..]}."
+            : "Let the rollout continue on all replicas, or roll it back.";
         var impact = warning is null ? $"Calls to {name} wait or fail on the reporting nodes." : $"{name} serves outdated data.";
         return [new Finding(code, level, $"The migration to {name} {state}.", $"{name}: {parts[0]}.", impact, fix) { Group = target.Group.Id }];
     }
 
-    private static ComponentReadiness CheckDependency(CollectionInstance collection, string role, ReadinessContext context) =>
-        collection.Group.Readiness.CheckReadiness(context) is var readiness && readiness.State == ComponentState.Ready
-            ? readiness
-            : readiness with { Reason = $"needs {role}, which {readiness.Reason}" };
+    private static ComponentReadiness CheckDependency(CollectionInstance collection, string role, ReadinessContext context)
+    {
+        var readiness = collection.Group.Readiness.CheckReadiness(context);
+        return readiness.State == ComponentState.Ready ? readiness : readiness with { Reason = $"needs {role}, which {readiness.Reason}" };
+    }
 }

@@ -5,8 +5,8 @@ using Mosaik.Groups;
 namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>
-/// A snapshot that this node keeps while other members fetch it. .NET members receive the items in tree order. The Rust implementation
-/// orders keys differently, so a re-sorted copy is created when a Rust member needs the snapshot.
+/// A snapshot of a collection that this node keeps while other members fetch it in chunks. .NET members receive the items in tree order.
+/// The Rust implementation orders keys by their position in a hash trie, so a re-sorted copy is created when a Rust member needs the snapshot.
 /// </summary>
 internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> items)
 {
@@ -27,8 +27,8 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
 
     /// <summary>
     /// Sorts the items in the key order of the Rust implementation. Returns whether a requester can safely mix this node's chunks with
-    /// chunks from Rust members. Mixing is unsafe if keys with equal hashes straddle a batch boundary, because Rust may order such keys
-    /// differently.
+    /// chunks from Rust members. Rust may order keys with equal hashes (a tie) differently, so mixing is unsafe if a tie straddles the
+    /// boundary between two chunks of <paramref name="batchSize"/> items.
     /// </summary>
     public bool SortForRustAndCheckTies(RustKeyOrder order, int batchSize)
     {
@@ -47,5 +47,7 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
     /// until the next call.
     /// </summary>
     public ItemRange GetChunk(int start, int count, long maxBytes, bool isForRust) =>
-        isForRust && _itemsInRustOrder is not null ? _chunk.Fill(_itemsInRustOrder.AsSpan(start, count), maxBytes) : _chunk.Fill(items, start, count, maxBytes);
+        isForRust && _itemsInRustOrder is not null
+            ? _chunk.Fill(_itemsInRustOrder.AsSpan(start, count), maxBytes)
+            : _chunk.Fill(items, start, count, maxBytes);
 }

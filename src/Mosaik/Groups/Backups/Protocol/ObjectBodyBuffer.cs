@@ -44,7 +44,10 @@ internal sealed class ObjectBodyBuffer
         while (reader.IsValid() && !reader.IsAtEnd && reader.TryReadBytes(out var entry))
         {
             if (entry.IsEmpty)
-                (term, unixTimeMs) = (new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1)), (long)reader.ReadUInt64(BackupNames.MaxTime));
+            {
+                term = new Term(reader.ReadUInt64(RaftWire.TermAndIndexLimit - 1));
+                unixTimeMs = (long)reader.ReadUInt64(BackupNames.MaxTime);
+            }
             else
                 entries.Add((new LogEntry(term, entry.ToArray()), unixTimeMs));
         }
@@ -88,7 +91,9 @@ internal sealed class ObjectBodyBuffer
     public void Clear()
     {
         ArrayPool<byte>.Shared.Return(_bytes);
-        (_bytes, _lastMarker, Length) = ([], null, 0);
+        _bytes = [];
+        _lastMarker = null;
+        Length = 0;
     }
 
     private PostcardWriter Reserve(int bytes)

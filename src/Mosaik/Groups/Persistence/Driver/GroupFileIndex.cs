@@ -21,7 +21,8 @@ internal sealed class GroupFileIndex(IDisk groupsDirectory)
     /// <summary>Returns the groups whose metadata matches a filter, ordered by id.</summary>
     /// <param name="isMatch">The filter. It may see outdated cached metadata, so it must test only properties that never change.</param>
     /// <param name="earlierListings">
-    /// The <see cref="ListingCount"/> when the search was requested. Any later listing is reused, so that queued searches share one listing.
+    /// The <see cref="ListingCount"/> when the search was requested. A listing that started later is recent enough and is reused, so that
+    /// queued searches share one listing. By default, the directory is always listed again.
     /// </param>
     public List<(GroupId Id, GroupFile File)> Find(Func<GroupFile, bool> isMatch, long earlierListings = long.MaxValue)
     {
@@ -34,7 +35,10 @@ internal sealed class GroupFileIndex(IDisk groupsDirectory)
             {
                 if (_cache.TryGetValue(name, out var cachedFile) && !isMatch(cachedFile))
                     continue;
-                if (Read(name) is { } currentFile && isMatch(_cache[name] = currentFile))
+                if (Read(name) is not { } currentFile) // a cached match is read again, so that the result is current
+                    continue;
+                _cache[name] = currentFile;
+                if (isMatch(currentFile))
                     matches.Add((GroupId.From(name), currentFile));
             }
         }

@@ -4,7 +4,8 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
 /// Builds the message for a group that already exists with different settings: what differs, and how to fix it. The message contains no
-/// file paths, because health checks expose it.
+/// file paths, because health checks expose it. A group's <c>Safety</c> is its quorum rule: none (Available), a majority of n replicas, or a
+/// fixed list of voters (Strict). Its <c>Description</c> names its types and serialization format, and is empty if unknown.
 /// </summary>
 internal static class ConflictText
 {
@@ -18,7 +19,12 @@ internal static class ConflictText
     {
         var location = existing.Peer is { } peer ? $"on {peer:N}" : "in the data directory";
         if (local.MatchesIgnoringSafety(existing) && local.Safety.VoterCount == 0)
-            return CreateConflict($"with a quorum ({existing.Safety?.SettingValue}), but Replicas is not set on this node", $"set {ReplicasSetting} as on the other replicas");
+        {
+            return CreateConflict(
+                $"with a quorum ({existing.Safety?.SettingValue}), but Replicas is not set on this node",
+                $"set {ReplicasSetting} as on the other replicas");
+        }
+
         if (existing.Id == local.IdWithoutSafety && local.Safety is Safety.MajorityProfile)
         {
             return CreateConflict(
@@ -29,15 +35,18 @@ internal static class ConflictText
         var hint = HasOtherTypes(local, existing) ? " (if a type was renamed, give it a [WireName] with its earlier name)" : "";
         if (HasOtherTypes(local, existing) && UsesJson(local.Description) && !UsesJson(existing.Description))
             hint = " (if the data was written with the default format of AddMosaik, set Mosaik:Format to Postcard)";
-        return CreateConflict(DescribeDifference(local, existing), fix ?? $"restore the earlier definition{hint}, use another name, or set AllowEmptyStart to start it empty");
+        fix ??= $"restore the earlier definition{hint}, use another name, or set AllowEmptyStart to start it empty";
+        return CreateConflict(DescribeDifference(local, existing), fix);
 
-        GroupSuspension CreateConflict(string difference, string remedy) => new(SuspensionKind.DefinitionConflict, $"it exists {location} {difference}", remedy);
+        GroupSuspension CreateConflict(string difference, string remedy) =>
+            new(SuspensionKind.DefinitionConflict, $"it exists {location} {difference}", remedy);
     }
 
     private static bool UsesJson(string description) =>
         description.EndsWith("format::json", StringComparison.Ordinal) || description.EndsWith("(json)", StringComparison.Ordinal);
 
-    private static bool HasOtherTypes(GroupDefinition local, DiscoveredGroup existing) => existing.Description.Length > 0 && existing.Description != local.Description;
+    private static bool HasOtherTypes(GroupDefinition local, DiscoveredGroup existing) =>
+        existing.Description.Length > 0 && existing.Description != local.Description;
 
     private static string DescribeDifference(GroupDefinition local, DiscoveredGroup existing)
     {

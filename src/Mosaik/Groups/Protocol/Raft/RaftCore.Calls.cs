@@ -4,10 +4,15 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Handles calls: the commands and queries that the local application submits, or that a follower forwards over its bond (connection) to the
-// leader (docs/protocol/groups.md#calls). Calls pause during a leadership transfer, and commands fail while a migration has sealed the
-// group (made it read-only). A feature level is a version of the state machine; a command that needs a higher level is rejected.
-// EndQuiescence resumes the heartbeats of an idle group. The message handlers return false on a protocol violation.
+// Handles calls: the application's commands and queries (docs/protocol/groups.md#calls). The leader (_leadership is set) handles a call
+// itself. A follower forwards the call over its bond (connection) to the leader, and keeps it in _pendingCalls until the outcome is known.
+// The core does no I/O: between BeginInput and EndInput, _step collects outgoing messages and call completions as effects for the caller.
+//
+// Two replicated settings restrict commands, and this file also handles the requests to change them:
+// - The feature level is the version of the state machine that the group runs. A command that needs a higher level is rejected.
+// - A sealed group is read-only, because a migration copies its data.
+//
+// The On... methods handle messages from other members, and return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>When this follower last received a message from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>
@@ -18,7 +23,7 @@ internal sealed partial class RaftCore
 
     /// <summary>
     /// Returns a searchable view of the entries up to <paramref name="term"/> that survived a leader change. Returns null until the new
-    /// leader's log is known. In Available mode, the other side of a partition may hold additional entries.
+    /// leader's log is known. In Available mode, which has no fixed quorum, the other side of a partition may hold additional entries.
     /// </summary>
     public EntrySearch? FindSurvivingEntries(Term term)
     {
@@ -54,30 +59,32 @@ internal sealed partial class RaftCore
         if (commands.IsEmpty)
             throw new ArgumentException("At least one command is required.", nameof(commands));
         BeginInput(now, effects);
-        EndQuiescence();
+        EndQuiescence(); // resumes the heartbeats, which an idle group pauses
         if (!_isAuthorized)
-            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.Unauthorized);
-        else if (ShouldPauseCalls)
-            effects.CommandCompletions.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
+            Reject(OfflineReason.Unauthorized);
+        else if (ShouldPauseCalls) // leadership is being transferred; the caller resubmits a redirected call afterwards
+            effects.CommandCompletions.Add(new CommandCompletion(token, CommandFailure.Redirected, AssignedRange: null));
         else if (_election is not null)
-            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
+            Reject(OfflineReason.Candidate);
         else if (!_log.AreSupportedByFeatureLevel(commands, _log.ActiveLevel))
-            _step.FailCall(token, OfflineOutcome.NotSubmitted, IsOnline ? OfflineReason.UpgradePending : OfflineReason.NoLeader);
+            Reject(IsOnline ? OfflineReason.UpgradePending : OfflineReason.NoLeader);
         else if (IsSealed)
-            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.MigrationPending);
-        else if (HasTooFewVotersForWrites || !_syncProvider.TryPrepareCall(commands[0]))
-            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
+            Reject(OfflineReason.MigrationPending);
+        else if (HasTooFewVotersForWrites || !_syncProvider.TryPrepareCall(commands[0])) // the catch-up mechanism may veto a call
+            Reject(OfflineReason.NoLeader);
         else if (_leadership is { } leadership)
             leadership.Submit(token, from: null, requestId: null, commands, mode);
         else if (State != RaftState.Running)
-            _step.FailCall(token, OfflineOutcome.NotSubmitted, State == RaftState.Diverged ? OfflineReason.Diverged : OfflineReason.NoLeader);
+            Reject(State == RaftState.Diverged ? OfflineReason.Diverged : OfflineReason.NoLeader);
         else if (_acceptedLeader is not { } leader || _bonds.Find(leader.Member) is not { } bond)
-            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
+            Reject(OfflineReason.NoLeader);
         else if (RaftFrames.GetEncodedSize(commands) > _settings.MaxForwardBytes)
-            _step.FailCall(token, OfflineOutcome.NotSubmitted, OfflineReason.TooLarge);
+            Reject(OfflineReason.TooLarge);
         else
             ForwardCommandsToLeader(bond, token, commands, mode, now + _settings.ForwardTimeout);
         EndInput();
+
+        void Reject(OfflineReason reason) => _step.FailCall(token, OfflineOutcome.NotSubmitted, reason);
     }
 
     /// <summary>
@@ -91,21 +98,23 @@ internal sealed partial class RaftCore
             EndQuiescence();
         var deadline = now + _settings.QueryTimeout;
         if (State == RaftState.Diverged)
-            effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Diverged, default, Committed.Index, null));
+            Reject(QueryOutcome.Diverged, Committed.Index);
         else if (!isStrong)
             _log.ExecuteQuery(token, query);
         else if (ShouldPauseCalls)
             effects.QueryCompletions.Add(QueryCompletion.Redirected(token));
         else if (HasTooFewVotersForWrites)
-            effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
+            Reject(QueryOutcome.Offline);
         else if (_leadership is { } leadership)
             leadership.Submit(new QueuedRead(token, Sender: null, RequestId: 0, query, deadline));
         else if (_acceptedLeader is { } leader && _bonds.Find(leader.Member) is { } bond && State == RaftState.Running)
-            _step.Send(bond, RaftFrames.EncodeForwardQuery(
-                query.Span, requestId: _pendingCalls.AddForwardedQuery(token, bond, deadline), term: _settings.IsMajorityMode ? _term : null));
+            ForwardQueryToLeader(bond, token, query.Span, deadline);
         else
-            effects.QueryCompletions.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
+            Reject(QueryOutcome.Offline);
         EndInput();
+
+        void Reject(QueryOutcome outcome, LogIndex position = default) =>
+            effects.QueryCompletions.Add(new QueryCompletion(token, outcome, Result: default, position, Error: null));
     }
 
     /// <summary>
@@ -133,7 +142,7 @@ internal sealed partial class RaftCore
     /// </summary>
     public FeatureLevelBlocker? RequestSeal(bool shouldSeal, TimeSpan now, RaftEffects effects)
     {
-        if (_log.ActiveLevel < ConfigEntry.SealLevel)
+        if (_log.ActiveLevel < ConfigEntry.SealLevel) // the feature level that supports sealing must be activated first
             return shouldSeal ? RequestFeatureLevel(ConfigEntry.SealLevel, now, effects) : null;
         BeginInput(now, effects);
         _leadership?.SetSealed(shouldSeal);
@@ -146,16 +155,23 @@ internal sealed partial class RaftCore
     private void ForwardCommandsToLeader(BondView bond, object token, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode, TimeSpan deadline)
     {
         var requestId = _pendingCalls.AddForwardedCall(token, commands.Length, mode, bond, deadline);
-        _step.Send(bond, RaftFrames.EncodeForwardCommand(commands, requestId, bond.SupportsExtensions ? _term : null));
+        _step.Send(bond, RaftFrames.EncodeForwardCommand(commands, requestId, bond.SupportsExtensions ? _term : null)); // no term for Rust peers
+    }
+
+    private void ForwardQueryToLeader(BondView bond, object token, ReadOnlySpan<byte> query, TimeSpan deadline)
+    {
+        var requestId = _pendingCalls.AddForwardedQuery(token, bond, deadline);
+        _step.Send(bond, RaftFrames.EncodeForwardQuery(query, requestId: requestId, term: _settings.IsMajorityMode ? _term : null));
     }
 
     // The second byte is 1 to seal, or 0 to agree to unseal. An agreement is only recorded, because unsealing needs all voters.
     private bool OnSealRequest(BondView bond, ReadOnlySpan<byte> message)
     {
-        if (message is not [_, <= 1 and var shouldSeal, ..] || _settings.MaxLevel < ConfigEntry.SealLevel)
+        if (message is not [_, 0 or 1, ..] || _settings.MaxLevel < ConfigEntry.SealLevel)
             return false;
-        bond.UnsealRequestedAt = shouldSeal == 0 ? _step.Now : null;
-        if (shouldSeal == 1)
+        var shouldSeal = message[1] == 1;
+        bond.UnsealRequestedAt = shouldSeal ? null : _step.Now;
+        if (shouldSeal)
             _leadership?.SetSealed(isSealed: true);
         return true;
     }
@@ -176,14 +192,19 @@ internal sealed partial class RaftCore
         if (_leadership is { } leadership)
             return OnForwardedRequest(leadership, bond, message);
 
-        // A follower accepts responses only from its current leader.
+        // A follower ignores responses from any member other than its current leader.
         return _acceptedLeader?.Member != bond.Member || OnForwardResponse(bond, message, _term);
     }
 
     private bool OnForwardedRequest(Leadership leadership, BondView bond, ForwardMessage message)
     {
+        // A query that was sent in this term also counts as its sender's confirmation of this leader, which a ReadIndex read needs.
         if (message is ForwardMessage.Query query)
-            leadership.Submit(new QueuedRead(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout) { IsConfirmedBySender = query.Term == _term });
+        {
+            leadership.Submit(new QueuedRead(null, bond, query.RequestId, query.Bytes, _step.Now + _settings.QueryTimeout)
+            { IsConfirmedBySender = query.Term == _term });
+        }
+
         if (message is not ForwardMessage.Command call)
             return true;
 
@@ -206,6 +227,7 @@ internal sealed partial class RaftCore
         return true;
     }
 
+    // A response shows that the leader is making progress, so it also extends the deadlines of requests that are still pending.
     private bool OnForwardResponse(BondView bond, ForwardMessage message, Term term)
     {
         if (message is ForwardMessage.QueryResponse response && _pendingCalls.FindSequence(response.RequestId) is { } querySequence)

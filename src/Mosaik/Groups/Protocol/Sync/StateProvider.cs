@@ -7,7 +7,11 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// Serves recent log entries and snapshots to members that are catching up. A snapshot is taken on request, and each chunk is read when the
 /// receiver asks for it.
 /// </summary>
-/// <remarks>Each member has at most one transfer, which expires when it is idle.</remarks>
+/// <remarks>
+/// A member first asks whether the leader's log contains one of its entries (CompareRequest). If so, the member catches up from log entries.
+/// Otherwise it requests a snapshot, receives an Offer, and then requests one chunk at a time. Each member has at most one such transfer,
+/// which expires when it is idle. A bond is the connection to a member, and a lineage identifies the bootstrap that started a log.
+/// </remarks>
 internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail retainedEntries, TermHistory termHistory) : SyncProvider
 {
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
@@ -53,7 +57,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
                     SendNextChunk(sender, next.TransferId);
                 return SyncMessageResult.Handled;
             default:
-                return SyncMessageResult.ForCatchUp;
+                return SyncMessageResult.ForCatchUp; // a response to this node's own catch-up requests
         }
     }
 
@@ -134,7 +138,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
             EndTransfer(sender.Peer);
         Send(sender, result == SnapshotReadResult.Failed
             ? new StateMessage.Unavailable(id)
-            : new StateMessage.Chunk(id, result == SnapshotReadResult.End, chunk));
+            : new StateMessage.Chunk(id, IsEnd: result == SnapshotReadResult.End, chunk));
     }
 
     private void EndTransfer(PeerId peer)

@@ -4,8 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Operations;
 
 /// <summary>
-/// Describes a split brain, in which the members of one group hold different log histories (docs/protocol/cluster.md#ordering-histories).
-/// Members of a younger history are fenced, which means that they stop serving requests.
+/// Lists the sides of a split brain, so that an operator can choose which side to keep. Each side holds a different history of one group:
+/// a log that started with its own bootstrap, restore or recovery (docs/protocol/cluster.md#ordering-histories). When two histories meet,
+/// the members of the younger one are fenced, which means that they stop serving requests.
 /// </summary>
 /// <param name="Sides">The conflicting histories, oldest first. There are at least two.</param>
 internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
@@ -17,30 +18,42 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
         if (!membersWithData.Exists(static member => member.ConflictingHistoryId is not null))
             return null;
 
-        // Histories created by older releases have no id. Two such histories can be distinguished only by whether their members are fenced.
-        var sides = membersWithData.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.HasFlag(MemberReportFlags.IsFenced)))
+        // Create one side per history, oldest first. Older releases record no history, so their sides differ only in whether they are fenced.
+        var sides = membersWithData
+            .GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.HasFlag(MemberReportFlags.IsFenced)))
             .OrderBy(side => (side.Key.IsFenced, CountOlderHistories(side.First().History), side.Key.HistoryId))
             .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
         foreach (var member in membersWithData)
         {
-            // A member still reports a conflict after all members of the other history have left. Unless that history was already discarded
-            // (superseded), add it as a side without members: first if it has fenced this member, and last otherwise.
-            if (member.ConflictingHistoryId is { } conflictingId && !sides.Exists(side => side.Id == conflictingId && !side.Members.Contains(member)) && !membersWithData.Exists(other => other.Supersedes(conflictingId)))
-                sides.Insert(member.HasFlag(MemberReportFlags.IsFenced) ? 0 : sides.Count, new ConflictSide(conflictingId, []));
+            // A member still reports a conflict after all members of the other history have left. Add that history as a side without
+            // members, unless another side already represents it, or it was already discarded (superseded).
+            if (member.ConflictingHistoryId is { } conflictingId
+                && !sides.Exists(side => side.Id == conflictingId && !side.Members.Contains(member))
+                && !membersWithData.Exists(other => other.Supersedes(conflictingId)))
+            {
+                var isOtherHistoryOlder = member.HasFlag(MemberReportFlags.IsFenced);
+                sides.Insert(isOtherHistoryOlder ? 0 : sides.Count, new ConflictSide(conflictingId, Members: []));
+            }
         }
 
         return sides.Count > 1 ? new ConflictPlan(sides) : null;
 
-        int CountOlderHistories(GroupHistory? history) =>
-            history is null ? 0 : membersWithData.DistinctBy(static member => member.HistoryId).Count(member => member.History?.IsOlderThan(history) ?? true);
+        int CountOlderHistories(GroupHistory? history)
+        {
+            if (history is null)
+                return 0; // an unrecorded history counts as the oldest
+            var oneMemberPerHistory = membersWithData.DistinctBy(static member => member.HistoryId);
+            return oneMemberPerHistory.Count(member => member.History is null || member.History.IsOlderThan(history));
+        }
     }
 
     /// <summary>Returns the ids of the histories that must be discarded so that only <paramref name="keptSide"/> remains.</summary>
-    public UniqueId[] GetHistoriesToDiscard(ConflictSide keptSide) =>
-    [
-        .. Sides.Where(side => side != keptSide).Select(static side => side.Id)
-            .Union(keptSide.Members.Select(static member => member.ConflictingHistoryId).OfType<UniqueId>()).Order().Take(GroupHistory.MaxSuperseded),
-    ];
+    public UniqueId[] GetHistoriesToDiscard(ConflictSide keptSide)
+    {
+        var otherSideIds = Sides.Where(side => side != keptSide).Select(static side => side.Id);
+        var reportedConflictIds = keptSide.Members.Select(static member => member.ConflictingHistoryId).OfType<UniqueId>();
+        return [.. otherSideIds.Union(reportedConflictIds).Order().Take(GroupHistory.MaxSuperseded)];
+    }
 }
 
 /// <summary>One history in a conflict.</summary>

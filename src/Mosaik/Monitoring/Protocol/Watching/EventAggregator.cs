@@ -41,12 +41,17 @@ internal sealed class EventAggregator(PeerId localId)
 
         // Evict the oldest event. If routine events (joins, departures, elections) fill over half the list, evict the oldest of those.
         if (_entries.Count > NodeEventLog.Capacity)
-            _entries.RemoveAt(_entries.Count(IsRoutine) > NodeEventLog.Capacity / 2 ? _entries.FindIndex(IsRoutine) : 0);
+        {
+            var isMostlyRoutine = _entries.Count(IsRoutine) > NodeEventLog.Capacity / 2;
+            _entries.RemoveAt(isMostlyRoutine ? _entries.FindIndex(IsRoutine) : 0);
+        }
     }
 
-    public bool Mentions(PeerId peer) => _entries.Exists(entry => entry.Data.Peer == peer || entry.Data.OtherPeer == peer || entry.Reporters.Contains(peer));
+    public bool Mentions(PeerId peer) =>
+        _entries.Exists(entry => entry.Data.Peer == peer || entry.Data.OtherPeer == peer || entry.Reporters.Contains(peer));
 
-    public TimeSpan? FindLastEventTime(NodeEventKind kind, PeerId peer) => _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer)?.At;
+    public TimeSpan? FindLastEventTime(NodeEventKind kind, PeerId peer) =>
+        _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer)?.At;
 
     /// <summary>
     /// Returns the formatted events, newest first. Events about the local node are omitted unless the local node is part of the overview.
@@ -108,7 +113,8 @@ internal sealed class EventAggregator(PeerId localId)
             NodeEventKind.Left => NodeEventKind.Joined,
             _ => default, // not a defined kind, so no entry matches
         };
-        return !_entries.Exists(other => other.Data.Kind == oppositeKind && other.Data.Peer == item.Peer && other.At > entry.At && other.At <= time);
+        var entriesInBetween = _entries.Where(other => other.At > entry.At && other.At <= time);
+        return !entriesInBetween.Any(other => other.Data.Kind == oppositeKind && other.Data.Peer == item.Peer);
     }
 
     private sealed record Entry(long SequenceNumber, TimeSpan At, List<PeerId> Reporters)

@@ -5,10 +5,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
-/// Decides which nodes and network paths a monitoring overview shows, and in which state. The watcher (the local, monitoring node) has three
-/// sources: the <c>Entry</c> that each node publishes through discovery, the <c>Reachability</c> from the watcher's own polling, and the
-/// nodes' status reports (samples), which include the results of their probes to each other. A TimeSpan timestamp is the watcher's uptime.
+/// Decides which nodes and network paths a monitoring overview shows, and in which state.
 /// </summary>
+/// <remarks>
+/// The watcher (the local, monitoring node) has three sources of information about each node:
+/// <list type="bullet">
+/// <item><c>Entry</c>: the addresses, tags, groups and streams that the node publishes through discovery.</item>
+/// <item><c>Reachability</c>: when the node last answered the watcher's polls, and since when a poll has been pending.</item>
+/// <item><c>Samples</c>: the node's status reports, which include the results of its probes to other nodes.</item>
+/// </list>
+/// A timestamp of type TimeSpan is the watcher's uptime.
+/// </remarks>
 /// <param name="epoch">The wall-clock time at which the watcher's uptime was zero.</param>
 /// <param name="now">The watcher's uptime.</param>
 /// <param name="userSuppliedNames">The names that the user has supplied, by id.</param>
@@ -66,15 +73,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// <remarks>The incoming views contain only the node's id, its number and the state from <see cref="GetState"/>.</remarks>
     public List<ObservedNode> BuildNodes(List<ObservedNode> discoveredNodes, IReadOnlyDictionary<PeerId, string> names, EventAggregator events)
     {
-        // A node that has answered another node after it stopped answering the watcher is still running.
-        var successfulProbeTimes = GetReportedProbes(discoveredNodes)
-            .Where(static report => report.Probe.State is PeerProbeState.Direct or PeerProbeState.Relayed)
-            .ToLookup(static report => report.Probe.Peer, static report => report.At);
-        bool AnswersOthers(ObservedNode node) => node.PeerObservation.Reachability?.PendingSince is { } unansweredSince
-            && successfulProbeTimes[node.Id].Any(time => time > unansweredSince + TimingMargin);
-        var nodes = discoveredNodes.ConvertAll(node => node.View.State == NodeState.Unresponsive && AnswersOthers(node)
-            ? node with { View = node.View with { State = NodeState.UnreachableFromWatcher } }
-            : node);
+        var nodes = MarkNodesThatAnswerOthers(discoveredNodes);
 
         // Remove the nodes that have left or were replaced. Each running node replaces at most one crashed node.
         nodes.RemoveAll(node => node.View.State == NodeState.Unresponsive && HasLeft(node, events));
@@ -88,20 +87,19 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         }
 
         // A peer entry has only the ids of its tags. The names come from any node that reports them.
-        var tags = nodes.SelectMany(static node => node.Samples.Newest?.Status.Details?.Tags ?? []).ToLookup(static tag => tag.Id, static tag => tag.Name);
+        var tagNames = nodes.SelectMany(static node => node.Samples.Newest?.Status.Details?.Tags ?? [])
+            .ToLookup(static tag => tag.Id, static tag => tag.Name);
         var makeUnique = CreateDisambiguator(nodes.Select(node => names.GetValueOrDefault(node.Id, "")));
         return nodes.ConvertAll(node => node with
         {
             View = CompleteView(node, events) with
             {
-                Name = makeUnique(names.GetValueOrDefault(node.Id, ""), node.Id.ToString("S", null)),
-                Tags =
-                [
-                    .. node.Entry.Tags.Select(tag => (Id: tag, Name: ResolveName(tag, tags[tag]) is { Length: > 0 } name ? name : tag.ToString("S", null)))
-                        .OrderBy(static tag => tag.Name, StringComparer.Ordinal),
-                ],
+                Name = makeUnique(names.GetValueOrDefault(node.Id, ""), node.Id.ToString("S", null)), // "S" is the short form of an id
+                Tags = [.. node.Entry.Tags.Select(tag => (Id: tag, Name: GetTagName(tag))).OrderBy(static tag => tag.Name, StringComparer.Ordinal)],
             },
         });
+
+        string GetTagName(Tag tag) => ResolveName(tag, tagNames[tag]) is { Length: > 0 } name ? name : tag.ToString("S", null);
     }
 
     /// <summary>
@@ -111,19 +109,36 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     public List<PathView> BuildPaths(List<ObservedNode> nodes)
     {
         var byId = nodes.ToDictionary(static node => node.Id);
-        return
-        [
-            .. from report in GetReportedProbes(nodes)
-               let probe = report.Probe
-               let target = byId.GetValueOrDefault(probe.Peer)
-               where target is not null && target.Id != report.From && probe.State != PeerProbeState.Pending
-               where probe.State == PeerProbeState.Unresponsive ? IsStateKnownAfter(target, report.At) : target.View.State != NodeState.Unresponsive
-               select new PathView(report.From, target.Id, probe.State) { Rtt = probe.Rtt, Since = ToWallClock(report.At), Reason = probe.Reason },
-        ];
+        List<PathView> paths = [];
+        foreach (var (source, probe, probedAt) in GetReportedProbes(nodes))
+        {
+            if (!byId.TryGetValue(probe.Peer, out var target) || target.Id == source || probe.State == PeerProbeState.Pending)
+                continue;
+            var hasProbeFailed = probe.State == PeerProbeState.Unresponsive;
+            var isShown = hasProbeFailed ? IsStateKnownAfter(target, probedAt) : target.View.State != NodeState.Unresponsive;
+            if (isShown)
+                paths.Add(new PathView(source, target.Id, probe.State) { Rtt = probe.Rtt, Since = ToWallClock(probedAt), Reason = probe.Reason });
+        }
+
+        return paths;
 
         static bool IsStateKnownAfter(ObservedNode node, TimeSpan time) =>
             node.View.State is NodeState.Unresponsive or NodeState.UnreachableFromWatcher
             || (node.PeerObservation.Reachability?.RespondedAt is { } respondedAt && respondedAt > time + TimingMargin);
+    }
+
+    /// <summary>A node that has answered another node after it stopped answering the watcher is still running, and is marked as such.</summary>
+    private static List<ObservedNode> MarkNodesThatAnswerOthers(List<ObservedNode> nodes)
+    {
+        var successfulProbeTimes = GetReportedProbes(nodes)
+            .Where(static report => report.Probe.State is PeerProbeState.Direct or PeerProbeState.Relayed)
+            .ToLookup(static report => report.Probe.Peer, static report => report.At);
+        return nodes.ConvertAll(node => node.View.State == NodeState.Unresponsive && AnswersOthers(node)
+            ? node with { View = node.View with { State = NodeState.UnreachableFromWatcher } }
+            : node);
+
+        bool AnswersOthers(ObservedNode node) => node.PeerObservation.Reachability?.PendingSince is { } unansweredSince
+            && successfulProbeTimes[node.Id].Any(time => time > unansweredSince + TimingMargin);
     }
 
     /// <summary>Returns the probe results that the responsive nodes have reported, each with the time of the result.</summary>

@@ -3,9 +3,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// In Available mode, keeps a restarted member out of elections until enough of its last known peers have reconnected. Otherwise a member
-/// with outdated data could start first and accept a write in a higher term, which would roll back the other members' newer entries
-/// (docs/protocol/groups.md#restarting-in-available).
+/// Keeps a restarted member out of elections until enough of its last known peers have a bond (connection) to it again. This is needed in
+/// Available mode, which has no fixed quorum: a member with outdated data could start first and accept a write in a higher term, which
+/// would roll back the other members' newer entries (docs/protocol/groups.md#restarting-in-available).
 /// </summary>
 internal sealed class RestartBarrier(RaftSettings settings, StepContext step, BondTable bonds)
 {
@@ -20,16 +20,22 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     public IReadOnlyList<PeerId> KnownPeers { get; private set; } = [];
 
     /// <summary>Whether this node still waits for a majority of its last known members. It neither campaigns nor votes meanwhile.</summary>
-    public bool IsWaiting => step.Now < _deadline && 1 + KnownPeers.Count(bonds.Contains) <= (1 + KnownPeers.Count) / 2;
+    public bool IsWaiting => step.Now < _deadline && !IsMajorityConnected;
+
+    private bool IsMajorityConnected => 1 + KnownPeers.Count(bonds.Contains) > (1 + KnownPeers.Count) / 2; // the 1 is this node
 
     /// <summary>Whether this node may campaign with a log that ends at the given entry. The first refusal raises an event.</summary>
     public bool AllowsCampaign(LogCursor lastEntry)
     {
         var isWaiting = IsWaiting;
-        if (!isWaiting && (settings.AllowBootstrap || _hasFollowedLeader || !lastEntry.Index.IsZero))
+        var mustWaitForData = lastEntry.Index.IsZero && !settings.AllowBootstrap && !_hasFollowedLeader;
+        if (!isWaiting && !mustWaitForData)
             return true;
-        if (!_hasRaisedEvent)
-            step.RaiseEvent(isWaiting ? new RaftEvent.WaitsForKnownPeers([.. KnownPeers.Where(peer => !bonds.Contains(peer))]) : new RaftEvent.WaitsForData());
+        if (_hasRaisedEvent)
+            return false;
+        step.RaiseEvent(isWaiting
+            ? new RaftEvent.WaitsForKnownPeers([.. KnownPeers.Where(peer => !bonds.Contains(peer))])
+            : new RaftEvent.WaitsForData());
         _hasRaisedEvent = true;
         return false;
     }
@@ -41,10 +47,18 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     }
 
     /// <summary>Lifts the barrier, because this node's log matches a leader's.</summary>
-    public void OnLogVerified() => (_deadline, _hasFollowedLeader) = (TimeSpan.Zero, true);
+    public void OnLogVerified()
+    {
+        _deadline = TimeSpan.Zero;
+        _hasFollowedLeader = true;
+    }
 
     /// <summary>Lifts the barrier, because this node has become the leader.</summary>
-    public void OnElected() => (_deadline, _havePeersChanged) = (TimeSpan.Zero, true);
+    public void OnElected()
+    {
+        _deadline = TimeSpan.Zero;
+        _havePeersChanged = true;
+    }
 
     public void OnBondsChanged() => _havePeersChanged = true;
 

@@ -7,8 +7,8 @@ namespace Mosaik.Groups.Protocol.Raft.Durability;
 /// <summary>
 /// Detects, in Majority mode, that a data directory was restored from an outdated copy. The restored member keeps its identity but has lost
 /// votes and acknowledged entries, and cannot notice this by itself. Each voter with a disk therefore reports a watermark (its durable term
-/// and commit index) to its peers. On every new connection, a peer sends the last watermark back as a reminder
-/// (docs/protocol/groups.md#stale-copies).
+/// and commit index) to its peers. On every new bond (connection), a peer sends the last watermark back as a reminder. A member that is
+/// behind its own watermark stops (docs/protocol/groups.md#stale-copies).
 /// </summary>
 internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log)
 {
@@ -31,9 +31,12 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
 
     private bool IsEnabled => settings.IsDurable; // a durable member persists its log on a disk
 
-    public bool HasDisk(GroupMember member) => member == settings.Member
-        ? IsEnabled
-        : bonds.Find(member) is { } bond ? bond.IsDurable : _watermarks.ContainsKey(member);
+    public bool HasDisk(GroupMember member)
+    {
+        if (member == settings.Member)
+            return settings.IsDurable;
+        return bonds.Find(member) is { } bond ? bond.IsDurable : _watermarks.ContainsKey(member);
+    }
 
     /// <summary>When <see cref="Advance"/> must send a changed watermark.</summary>
     public TimeSpan GetNextDeadline(Term term) => IsEnabled && GetLocalWatermark(term) != _lastSent ? _nextSendAt : TimeSpan.MaxValue;
@@ -74,8 +77,11 @@ internal sealed class StaleCopyDetector(RaftSettings settings, StepContext step,
     public bool TryReceive(BondView bond, ReadOnlySpan<byte> message, Term term)
     {
         var reader = new PostcardReader(message[1..]);
-        if (!IsEnabled || !bond.IsDurable || !reader.TryReadByte(out var kind) || kind > (byte)Kind.Reminder
-            || !Term.TryRead(ref reader, out var reportedTerm) || !LogIndex.TryRead(ref reader, out var index))
+        if (!IsEnabled || !bond.IsDurable)
+            return false;
+        if (!reader.TryReadByte(out var kind) || kind > (byte)Kind.Reminder)
+            return false;
+        if (!Term.TryRead(ref reader, out var reportedTerm) || !LogIndex.TryRead(ref reader, out var index))
             return false;
         if ((Kind)kind == Kind.Report)
         {

@@ -8,18 +8,19 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
 /// Sends the leader's AppendEntries messages, including heartbeats. New entries are broadcast once over the bonds, which are the reliable
-/// connections to the other members (docs/protocol/groups.md#leading).
+/// connections to the other members (docs/protocol/groups.md#leading). Some members may run the Rust implementation, which lacks this
+/// library's protocol extensions.
 /// </summary>
 internal sealed class Replicator(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak partitionTieBreak, Term term)
 {
-    private const int EntryOverhead = 20;
+    private const int EntryOverhead = 20; // the bytes reserved per entry in a message, in addition to its payload
 
     private ulong _announcedCommit = log.Committed.Index.Value;
     private bool _isHeartbeatRequested;
 
     public TimeSpan NextHeartbeatAt { get; private set; }
 
-    /// <summary>The ReadIndex round of the last message. Every message starts a new round.</summary>
+    /// <summary>The round (sequence number) of the last message. Followers echo it, which confirms leadership for ReadIndex reads.</summary>
     public ulong Round { get; private set; }
 
     /// <summary>The last round that was sent to all members.</summary>
@@ -39,10 +40,11 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
 
     /// <summary>Broadcasts a heartbeat with the commit index and, during a leadership transfer, the successor.</summary>
     public void BroadcastHeartbeat(PeerId? successor = null) =>
-        Broadcast(CreateMessage(StartRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
+        Broadcast(CreateMessage(StartRound(), log.Last, entries: [], bytes: 0, successor), FrameKind.Heartbeat);
 
     /// <summary>Broadcasts a heartbeat that tells the followers that heartbeats will pause while the group is idle.</summary>
-    public void BeginQuiescence() => Broadcast(CreateMessage(StartRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
+    public void BeginQuiescence() =>
+        Broadcast(CreateMessage(StartRound(), log.Last, entries: [], bytes: 0, beginsQuiescence: true), FrameKind.Heartbeat);
 
     public void SendHeartbeatTo(BondView bond) => step.Send(bond, CreateMessage(StartRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
@@ -53,7 +55,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         foreach (var bond in bonds)
         {
             if (bond.IsInFastestQuorum)
-                step.Send(bond, CreateMessage(round, log.Last, [], 0), FrameKind.Heartbeat);
+                step.Send(bond, CreateMessage(round, log.Last, entries: [], bytes: 0), FrameKind.Heartbeat);
         }
     }
 
@@ -148,6 +150,8 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     private SharedFrame CreateMessage(
         ulong round, LogCursor previous, ReadOnlySpan<LogEntry> entries, long bytes, PeerId? successor = null, bool beginsQuiescence = false)
     {
+        // The lineage identifies the bootstrap that started this log. Side describes this leader's side of a network partition, and breaks
+        // the tie between two leaders when the partition heals.
         var extensionFields = new MessageTail(log.LineageToSend, settings.IsMajorityMode ? round : null)
         {
             Successor = successor,

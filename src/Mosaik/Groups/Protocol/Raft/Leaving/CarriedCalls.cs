@@ -1,13 +1,13 @@
 namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>
-/// Carries this node's pending calls over a leadership transfer (handover), so that they do not fail. After any other term change, pending
-/// calls fail with an unknown outcome (docs/protocol/groups.md#calls-during-a-handover).
+/// Carries this node's pending calls (submitted commands and queries) over a leadership transfer (handover), so that they do not fail. After
+/// any other term change, pending calls fail with an unknown outcome (docs/protocol/groups.md#calls-during-a-handover).
 /// </summary>
 /// <remarks>
 /// The old leader acknowledges every call that it has appended, and then sends a heartbeat that names its successor and its last log index.
 /// These messages arrive in order. If the successor's log has no entry of the old term after that index, the unacknowledged calls were
-/// never appended and can safely be resent.
+/// never appended. They are then redirected: returned to the caller, which can safely resend them to the successor.
 /// </remarks>
 internal sealed class CarriedCalls(RaftSettings settings, StepContext step, PendingCalls pendingCalls)
 {
@@ -29,7 +29,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <param name="lastIndex">The last index of the leader's log, if the leader itself has reported it.</param>
     public void OnHandoverAnnounced(Term term, BondView? leaderBond, LogIndex? lastIndex)
     {
-        if (_latestHandover?.Term != term || _latestHandover.LeaderBond != leaderBond)
+        if (_latestHandover is null || _latestHandover.Term != term || _latestHandover.LeaderBond != leaderBond)
             _latestHandover = new Handover(term, leaderBond);
         _latestHandover.LastAcknowledgedIndex = lastIndex ?? _latestHandover.LastAcknowledgedIndex;
         Deadline = step.Now + settings.ForwardTimeout;
@@ -53,7 +53,8 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
         if (_pendingHandover is null && _latestHandover?.Term != term)
             return false;
         pendingCalls.RedirectQueries(step.Effects);
-        _pendingHandover ??= pendingCalls.Count > 0 ? _latestHandover : null;
+        if (_pendingHandover is null && pendingCalls.Count > 0)
+            _pendingHandover = _latestHandover;
         return true;
     }
 
