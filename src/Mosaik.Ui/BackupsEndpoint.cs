@@ -12,23 +12,29 @@ internal sealed class BackupsEndpoint
 
     public async Task HandleAsync(DashboardRequest request)
     {
-        var (groups, json) = (request.Node.Groups, new JsonTree());
+        var groups = request.Node.Groups;
+        var json = new JsonTree(); // stays empty if no backup is configured
         if (groups.Context.Backup is { Destination: { } store } backup)
         {
             var status = backup.GetStatus(groups.Drivers);
-            json.Add("destination", status.Destination).Add("retention", status.Retention.TotalMilliseconds).Add("isEncrypted", status.IsEncrypted).AddList(
-                "groups", request.GetQueryText("view") == "points" ? (await ListAsync(store, request.RequestAborted).ConfigureAwait(false)).Select(ToJson) : status.Groups.Select(ToJson));
+            json.Add("destination", status.Destination).Add("retention", status.Retention.TotalMilliseconds).Add("isEncrypted", status.IsEncrypted);
+            var wantsRestorePoints = request.GetQueryText("view") == "points";
+            if (wantsRestorePoints)
+                json.AddList("groups", (await ListAsync(store, request.RequestAborted).ConfigureAwait(false)).Select(ToJson));
+            else
+                json.AddList("groups", status.Groups.Select(ToJson));
         }
 
         await request.WriteAsync(json).ConfigureAwait(false);
     }
 
     private static JsonTree ToJson(GroupBackupStatus group) => new JsonTree()
-        .Add("key", group.Id.ToString("S", null)).Add("name", group.Name).Add("lag", group.Lag?.TotalMilliseconds).Add("lastUpload", group.LastUploadAt)
-        .Add("error", group.Error).Add("exclusion", group.ExclusionReason);
+        .Add("key", group.Id.ToString("S", null)).Add("name", group.Name).Add("lag", group.Lag?.TotalMilliseconds)
+        .Add("lastUpload", group.LastUploadAt).Add("error", group.Error).Add("exclusion", group.ExclusionReason);
 
     private static JsonTree ToJson(BackedUpGroup group) => new JsonTree()
-        .Add("key", group.GroupDirectory).Add("name", group.Name).Add("bytes", group.Bytes).AddList("problems", group.Problems.Select(static problem => problem.Message))
+        .Add("key", group.GroupDirectory).Add("name", group.Name).Add("bytes", group.Bytes)
+        .AddList("problems", group.Problems.Select(static problem => problem.Message))
         .AddList("ranges", group.Ranges.Select(static range => new JsonTree().Add("from", range.From).Add("to", range.To)));
 
     /// <summary>Runs one listing at a time, because a listing reads the name of every object in the store.</summary>

@@ -22,8 +22,10 @@ internal static class ClusterRecoverCommand
         ClusterCommands.PrintTable(context.ParseResult, ["group", "id", "survivor", "disk", "last", "committed", "action"], rows);
         var recoverableGroups = recoveries.FindAll(static recovery => recovery.Blocker is null);
         var lostQuorumCount = recoveries.Count(static recovery => recovery.Plan.Verdict != RecoveryVerdict.HasQuorum);
+        if (recoverableGroups.Count == 0 && lostQuorumCount == 0)
+            throw new ToolException("every group has a reachable quorum, so nothing was changed");
         if (recoverableGroups.Count == 0)
-            throw new ToolException($"{(lostQuorumCount == 0 ? "every group has a reachable quorum" : "no group can be recovered")}, so nothing was changed");
+            throw new ToolException("no group can be recovered, so nothing was changed");
         await ClusterCommands.ConfirmAsync(context.ParseResult, ListRisks(session, recoverableGroups), cancellation);
 
         // Plan again, because missing voters may have come back while the confirmation prompt was open.
@@ -31,8 +33,9 @@ internal static class ClusterRecoverCommand
         var recoveredGroups = new List<GroupId>();
         foreach (var survivor in recoverableGroups.Select(static recovery => recovery.Member))
         {
-            var isUnchanged = currentPlans.Exists(recovery => recovery is { Blocker: null, Member: var member }
-                && (member.Group, member.Node, member.LastLogPosition) == (survivor.Group, survivor.Node, survivor.LastLogPosition));
+            var isUnchanged = currentPlans.Exists(recovery => recovery.Blocker is null && IsSameMemberAndLog(recovery.Member, survivor));
+
+            // The callback returns the reason for a failure, which TrySendRequestAsync prints.
             var isRecovered = await ClusterCommands.TrySendRequestAsync(context, survivor, async () =>
                 isUnchanged ? await session.Client.RecoverAsync(survivor, cancellation) : "its members have changed in the meantime");
             if (isRecovered)
@@ -48,6 +51,9 @@ internal static class ClusterRecoverCommand
         return ExitCode.Success;
     }
 
+    private static bool IsSameMemberAndLog(MemberReport left, MemberReport right) =>
+        left.Group == right.Group && left.Node == right.Node && left.LastLogPosition == right.LastLogPosition;
+
     private static bool HasLeader(MemberReport[] members) =>
         MemberReport.GetMembersWithData(members).Exists(static member => member.HasFlag(MemberReportFlags.HasLeader));
 
@@ -55,29 +61,34 @@ internal static class ClusterRecoverCommand
     [
         .. from members in await session.QueryMembersAsync(session.Context.ParseResult.GetValue(ClusterCommands.Group), cancellation)
            let plan = RecoveryPlan.FromReports(members, session.RunningNodes)
-           select new GroupRecovery(plan.Survivor ?? members[0], plan, plan.Verdict switch
-           {
-               RecoveryVerdict.HasQuorum => "a quorum is reachable",
-               RecoveryVerdict.Disconnected => "a quorum of its voters is running, so restore the connection between them",
-               RecoveryVerdict.VoterLogNotLoaded => "a missing voter is running without reporting its data, so correct the cause that 'mosaik status' shows, or stop it",
-               RecoveryVerdict.Conflict => "it has several histories, so connect its members and run 'mosaik cluster resolve'",
-               RecoveryVerdict.NoSurvivor => "no running voter has a usable copy, so start one that has, or restore a backup",
-               _ => session.FindBlocker(members[0]),
-           }),
+           select new GroupRecovery(plan.Survivor ?? members[0], plan, DescribeBlocker(plan.Verdict) ?? session.FindBlocker(members[0])),
     ];
 
-    private static string[] FormatRow(ClusterSession session, GroupRecovery recovery) =>
-    [
-        recovery.Member.DisplayName, $"{recovery.Member.Group:S}",
-        .. recovery.Plan.Survivor is { } survivor
-            ? [session.GetNodeName(survivor.Node), survivor.HasFlag(MemberReportFlags.IsStored) ? "yes" : "no", $"{survivor.LastLogPosition.Index}", $"{survivor.CommitIndex}"]
-            : (string[])["-", "-", "-", "-"],
-        recovery.Blocker is { } blocker ? $"none: {blocker}" : "recover",
-    ];
+    private static string? DescribeBlocker(RecoveryVerdict verdict) => verdict switch
+    {
+        RecoveryVerdict.HasQuorum => "a quorum is reachable",
+        RecoveryVerdict.Disconnected => "a quorum of its voters is running, so restore the connection between them",
+        RecoveryVerdict.VoterLogNotLoaded =>
+            "a missing voter is running without reporting its data, so correct the cause that 'mosaik status' shows, or stop it",
+        RecoveryVerdict.Conflict => "it has several histories, so connect its members and run 'mosaik cluster resolve'",
+        RecoveryVerdict.NoSurvivor => "no running voter has a usable copy, so start one that has, or restore a backup",
+        _ => null,
+    };
+
+    private static string[] FormatRow(ClusterSession session, GroupRecovery recovery)
+    {
+        string[] groupCells = [recovery.Member.DisplayName, $"{recovery.Member.Group:S}"];
+        var action = recovery.Blocker is { } blocker ? $"none: {blocker}" : "recover";
+        if (recovery.Plan.Survivor is not { } survivor)
+            return [.. groupCells, "-", "-", "-", "-", action];
+        var disk = survivor.HasFlag(MemberReportFlags.IsStored) ? "yes" : "no";
+        return [.. groupCells, session.GetNodeName(survivor.Node), disk, $"{survivor.LastLogPosition.Index}", $"{survivor.CommitIndex}", action];
+    }
 
     private static IEnumerable<string> ListRisks(ClusterSession session, List<GroupRecovery> recoveries)
     {
-        var missingVoters = recoveries.SelectMany(static recovery => recovery.Member.DisconnectedVoters).Select(voter => session.GetNodeName(voter.PeerId)).ToList();
+        var missingVoters = recoveries.SelectMany(static recovery => recovery.Member.DisconnectedVoters)
+            .Select(voter => session.GetNodeName(voter.PeerId)).ToList();
         var voterList = missingVoters.Count > 0 ? $" ({Phrases.FormatList(missingVoters)})" : "";
         yield return $"Acknowledged writes that reached only the missing voters{voterList} will be lost. Their jobs may run again.";
         yield return "If the missing voters are still running behind a network partition, stop them first: their writes are discarded when it heals.";

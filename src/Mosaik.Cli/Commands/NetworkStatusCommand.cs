@@ -22,20 +22,26 @@ internal static class NetworkStatusCommand
             NodeOptions.Network, Wait,
         };
         WatchOptions.AddTo(command, hasDataOption: false);
-        command.SetAction(static (parseResult, cancellation) => CommandContext.RunAsync(
-            parseResult, NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the nodes answered" }, RunAsync, cancellation));
+        command.SetAction(static (parseResult, cancellation) =>
+        {
+            var settings = NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = "the nodes answered" };
+            return CommandContext.RunAsync(parseResult, settings, RunAsync, cancellation);
+        });
         return command;
     }
 
     private static IEnumerable<string> FormatCapacity(NetworkOverview overview)
     {
-        var largestGroups = overview.Groups.Where(static group => group.StateBytes > 0).OrderByDescending(static group => group.StateBytes).Take(5).ToList();
+        var largestGroups = overview.Groups.Where(static group => group.StateBytes > 0)
+            .OrderByDescending(static group => group.StateBytes).Take(5).ToList();
         if (largestGroups.Count == 0)
             yield break;
-        foreach (var (node, resource, usage) in OverviewJson.GetQuotas(overview)
-            .GroupBy(static quota => quota.Resource, static (_, quotas) => quotas.MaxBy(static quota => quota.Usage.Percent), StringComparer.Ordinal))
+        var quotasByResource = OverviewJson.GetQuotas(overview).GroupBy(static quota => quota.Resource, StringComparer.Ordinal);
+        var fullestQuotas = quotasByResource.Select(static quotas => quotas.MaxBy(static quota => quota.Usage.Percent));
+        foreach (var (node, resource, usage) in fullestQuotas)
             yield return $"The fullest {resource} quota is at {usage.Percent}%: {usage} on {node}.";
-        yield return $"Data in memory: {string.Join(", ", largestGroups.Select(static group => $"{group.Name} {Usage.FormatBytes(group.StateBytes ?? 0)}"))}.";
+        var groupSizes = largestGroups.Select(static group => $"{group.Name} {Usage.FormatBytes(group.StateBytes ?? 0)}");
+        yield return $"Data in memory: {string.Join(", ", groupSizes)}.";
     }
 
     private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
@@ -47,7 +53,10 @@ internal static class NetworkStatusCommand
         if (overview is { IsSettled: false, Health.Level: Level.Healthy })
             throw new ToolException("not all nodes have answered yet, so the health of the network is unknown; allow more time with --wait");
         var clusterId = context.Network.Groups.Context.Cluster.Id;
-        foreach (var line in context.IsJsonOutput ? [OverviewJson.Format(overview, isHealthOnly: true, clusterId)] : HealthText.RenderLines(overview, int.MaxValue, isCompact: false).Concat(FormatCapacity(overview)))
+        var lines = context.IsJsonOutput
+            ? [OverviewJson.Format(overview, isHealthOnly: true, clusterId)]
+            : HealthText.RenderLines(overview, width: int.MaxValue, isCompact: false).Concat(FormatCapacity(overview));
+        foreach (var line in lines)
             await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
         if (clusterId is not null && !context.IsJsonOutput)
             await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync($"The cluster id (Mosaik:ClusterId) is {clusterId}");

@@ -7,7 +7,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group backup</c>: writes one member's copy of a group to a file.</summary>
+/// <summary><c>mosaik group backup</c>: writes one member's copy of a Raft group from its data directory to a file.</summary>
+/// <remarks>The command refuses while a migration copies another collection into the group: the partial copy would look complete.</remarks>
 internal static class BackupCommand
 {
     private static readonly Argument<string> Target =
@@ -20,7 +21,8 @@ internal static class BackupCommand
         {
             GroupCommands.Group, Target, GroupCommands.DataDirectory,
         };
-        command.SetAction(static (parseResult, cancellation) => GroupCommands.RunAsync("the backup was written", () => RunAsync(parseResult, cancellation)));
+        command.SetAction(static (parseResult, cancellation) =>
+            GroupCommands.RunAsync("the backup was written", () => RunAsync(parseResult, cancellation)));
         return command;
     }
 
@@ -30,9 +32,9 @@ internal static class BackupCommand
         var migrationsBeforeCapture = ReadMigrations(nodeDirectory, id, cancellation);
         using var directory = nodeDirectory.CaptureGroup(id);
 
-        // A partly copied collection that is restored without its source would open as if it were complete. The records are read before and
-        // after the files are captured, because a migration can finish in between.
-        if (ReadMigrations(nodeDirectory, id, cancellation).Exists(record => !record.IsComplete || !migrationsBeforeCapture.Contains(record)))
+        // A migration can finish while the files are captured, so it must have been complete both before and after.
+        var migrationsAfterCapture = ReadMigrations(nodeDirectory, id, cancellation);
+        if (migrationsAfterCapture.Exists(record => !record.IsComplete || !migrationsBeforeCapture.Contains(record)))
             throw new ToolException("a migration has not finished copying into this collection; try again later, or use 'mosaik group backup-all', which includes the source");
         var group = GroupCommands.ReadGroup(directory, id);
         if (group.Log.Last.Index.IsZero)
@@ -42,15 +44,21 @@ internal static class BackupCommand
             $"backed up group {id:S} up to entry {group.Log.Last.Index} ({GroupCommands.FormatSize(bytes)})");
     }
 
-    /// <summary>Returns the progress records of the migrations whose target has the name of this group.</summary>
+    /// <summary>
+    /// Returns the progress of the migrations into a group. Each migration stores its progress as a string in a separate group, a register
+    /// (a single replicated value) named "TARGET.migration-ID". This method rebuilds those registers from their files.
+    /// </summary>
     private static List<MigrationRecord> ReadMigrations(NodeDirectory nodeDirectory, GroupId target, CancellationToken cancellation)
     {
         List<MigrationRecord> records = [];
         var prefix = $"{nodeDirectory.TryReadMetadata(target)?.Name}.migration-";
-        foreach (var id in nodeDirectory.GroupIds.Where(id => nodeDirectory.TryReadMetadata(id)?.Name?.StartsWith(prefix, StringComparison.Ordinal) == true))
+        foreach (var id in nodeDirectory.GroupIds)
         {
+            if (nodeDirectory.TryReadMetadata(id)?.Name is not { } name || !name.StartsWith(prefix, StringComparison.Ordinal))
+                continue;
             using var directory = nodeDirectory.CaptureGroup(id);
-            var register = new Replica(new RegisterCore(null), nodeDirectory.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero);
+            var core = new RegisterCore(valueNormalizer: null);
+            var register = new Replica(core, nodeDirectory.Peer, TimeProvider.System.GetUtcNow, maxRequestAge: TimeSpan.Zero);
             foreach (var item in ExportCommand.RebuildItems(GroupCommands.ReadGroup(directory, id), register, cancellation))
             {
                 if (new PostcardReader(item.GetPart(0)).TryReadString(out var text))

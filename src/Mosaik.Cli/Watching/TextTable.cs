@@ -23,11 +23,20 @@ internal sealed class TextTable(params (string Title, int Rank)[] columns)
         string[][] allRows = [[.. columns.Select(static c => c.Title)], .. _rows.Take(maxRows)];
         var widths = columns.Select((_, column) => allRows.Max(row => TextWidth.Measure(row[column]))).ToArray();
         var visibleColumns = Enumerable.Range(0, columns.Length).ToList();
-        while (visibleColumns.Sum(c => widths[c] + ColumnSeparator.Length) - ColumnSeparator.Length > width && visibleColumns.MaxBy(c => columns[c].Rank) is var columnToDrop && columns[columnToDrop].Rank > 0)
+        while (visibleColumns.Sum(c => widths[c] + ColumnSeparator.Length) - ColumnSeparator.Length > width)
+        {
+            var columnToDrop = visibleColumns.MaxBy(c => columns[c].Rank);
+            if (columns[columnToDrop].Rank <= 0)
+                break;
             visibleColumns.Remove(columnToDrop);
+        }
+
         var isNumber = columns.Select((_, column) => IsNumericColumn(column)).ToArray();
         foreach (var row in allRows)
-            yield return TextWidth.Truncate(string.Join(ColumnSeparator, visibleColumns.Select(c => Pad(row[c], widths[c], isNumber[c]))).TrimEnd(), width);
+        {
+            var cells = visibleColumns.Select(c => Pad(row[c], widths[c], isNumber[c]));
+            yield return TextWidth.Truncate(string.Join(ColumnSeparator, cells).TrimEnd(), width);
+        }
     }
 
     private static string Pad(string cell, int width, bool isNumber) =>

@@ -28,8 +28,12 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     private readonly CancellationTokenSource _disposeSource = new();
     private int _isDisposed;
 
-    internal WorkQueue(ServiceRegistry services, QueueInstance instance) =>
-        (_services, _instance, _payloadCodec) = (services, instance, (ValueCodec<T>)instance.PayloadCodec!); // the type was checked on opening
+    internal WorkQueue(ServiceRegistry services, QueueInstance instance)
+    {
+        _services = services;
+        _instance = instance;
+        _payloadCodec = (ValueCodec<T>)instance.PayloadCodec!; // the type was checked on opening
+    }
 
     /// <summary>Gets the name of the queue.</summary>
     public string Name => Driver.Name;
@@ -56,15 +60,19 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <exception cref="DatumTooLargeException">The payload is too large.</exception>
     public async ValueTask<bool> EnqueueAsync(T value, JobOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var (span, startedAt) = (Driver.Telemetry.StartSend(), Driver.Context.Now);
+        var span = Driver.Telemetry.StartSend();
+        var startedAt = Driver.Context.Now;
         Exception? failure = null;
         try
         {
             var (body, delayMs, details) = PrepareJob(value, AddAmbientHeaders(options), span ?? Activity.Current);
-            var job = new NewJob(body, delayMs, null);
+            var job = new NewJob(body, delayMs, ScheduleOccurrence: null);
+
+            // Reserve the job's size in the node's quota, and submit the job only if it fits.
             var reply = DriverOrThrow.Group.Quota.AdmitAsync(
-                Driver.Read(replica => replica.GetRequiredBytes(job, details.Type)), (Driver, job, details, cancellationToken),
-                static call => call.Driver.EnqueueAsync(call.job, call.details, call.cancellationToken));
+                bytes: Driver.Read(replica => replica.GetRequiredBytes(job, details.Type)),
+                state: (Driver, job, details, cancellationToken),
+                submit: static call => call.Driver.EnqueueAsync(call.job, call.details, call.cancellationToken));
             return await reply.ConfigureAwait(false) == JobReply.Accepted;
         }
         catch (Exception error)
@@ -89,7 +97,8 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     public IReadOnlyList<DeadLetter<T>> GetDeadLetters(string? consumerGroup = null, int limit = 100)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(limit);
-        return Array.ConvertAll(Driver.Read(replica => JobReports.GetDeadLetters(replica, consumerGroup, limit)), row => new DeadLetter<T>(row, _payloadCodec));
+        var rows = Driver.Read(replica => JobReports.GetDeadLetters(replica, consumerGroup, limit));
+        return Array.ConvertAll(rows, row => new DeadLetter<T>(row, _payloadCodec));
     }
 
     /// <summary>Moves a dead letter to the end of its consumer group's backlog, and resets the job's attempt count.</summary>
@@ -117,7 +126,8 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     {
         ArgumentNullException.ThrowIfNull(consumerGroup);
         OptionCheck.RequireValidName(consumerGroup, nameof(consumerGroup));
-        return await DriverOrThrow.ExecuteOperationAsync(new QueueOperation(Verb.RemoveGroup, consumerGroup, 0, ""), cancellationToken).ConfigureAwait(false) > 0;
+        var operation = new QueueOperation(Verb.RemoveGroup, consumerGroup, Number: 0, Definition: "");
+        return await DriverOrThrow.ExecuteOperationAsync(operation, cancellationToken).ConfigureAwait(false) > 0;
     }
 
     /// <summary>
@@ -136,12 +146,15 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    /// <summary>Serializes a job for an outbox. Throws if the job could never fit into the queue, because such a job would block the outbox.</summary>
+    /// <summary>Serializes a job for a transactional outbox. Throws if it could never fit into the queue, and so would block the outbox.</summary>
     internal byte[] EncodeJob(T value, JobOptions? options)
     {
         var job = PrepareJob(value, AddAmbientHeaders(options), Activity.Current);
-        var limit = Driver.Read(replica => replica.GetMaxJobBytes(job.Details.Type, Driver.Options.MaxBytes - JobIds.GetSize(options?.Id) - replica.Receipts.Bytes));
-        return job.Body.Length <= limit ? job.Encode() : throw new DatumTooLargeException(job.Body.Length, (int)Math.Max(0, limit), nameof(WorkQueueOptions.MaxBytes));
+        var bytesWithoutId = Driver.Options.MaxBytes - JobIds.GetSize(options?.Id);
+        var limit = Driver.Read(replica => replica.GetMaxJobBytes(job.Details.Type, bytesWithoutId - replica.Receipts.Bytes));
+        if (job.Body.Length > limit)
+            throw new DatumTooLargeException(job.Body.Length, (int)Math.Max(0, limit), nameof(WorkQueueOptions.MaxBytes));
+        return job.Encode();
     }
 
     private JobOptions? AddAmbientHeaders(JobOptions? options)
@@ -161,10 +174,11 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
             throw new ArgumentException("IfExists has no effect without an Id. Set the Id of the job that should be replaced.", nameof(options));
         var trace = span is { IdFormat: ActivityIdFormat.W3C } ? span : null;
         var type = options?.Type ?? JobOptions.ValidateText(JobTypeNames<T>.GetName(value?.GetType() ?? typeof(T)), nameof(JobOptions.Type));
-        return new(
-            JobBody.Encode(Encode(value), options?.Id, options?.Key, trace?.Id, trace is null ? null : JobBaggage.CreateHeader(trace), options?.Headers),
-            (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0),
-            new JobDetails(options?.IfExists ?? JobConflict.Ignore, type));
+        var payload = Encode(value);
+        var baggage = trace is null ? null : JobBaggage.CreateHeader(trace);
+        var body = JobBody.Encode(payload, options?.Id, options?.Key, trace?.Id, baggage, options?.Headers);
+        var delayMs = (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0);
+        return new PreparedJob(body, delayMs, new JobDetails(options?.IfExists ?? JobConflict.Ignore, type));
     }
 
     private async ValueTask<bool> ExecuteOnDeadLetterAsync(Verb verb, DeadLetter<T> deadLetter, CancellationToken cancellationToken)
@@ -172,7 +186,8 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         ArgumentNullException.ThrowIfNull(deadLetter);
         if (deadLetter.PayloadCodec != _payloadCodec)
             throw new ArgumentException("The dead letter must have been read from this queue.", nameof(deadLetter));
-        return await DriverOrThrow.ExecuteOperationAsync(new QueueOperation(verb, deadLetter.ConsumerGroup, deadLetter.Number, ""), cancellationToken).ConfigureAwait(false) > 0;
+        var operation = new QueueOperation(verb, deadLetter.ConsumerGroup, deadLetter.Number, Definition: "");
+        return await DriverOrThrow.ExecuteOperationAsync(operation, cancellationToken).ConfigureAwait(false) > 0;
     }
 
     private byte[] Encode(T value)
@@ -187,6 +202,8 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
             throw new DatumEncodingException(value, error);
         }
 
-        return payload.Length <= JobLimits.MaxPayloadBytes ? payload : throw new DatumTooLargeException(payload.Length, JobLimits.MaxPayloadBytes, setting: null);
+        if (payload.Length > JobLimits.MaxPayloadBytes)
+            throw new DatumTooLargeException(payload.Length, JobLimits.MaxPayloadBytes, setting: null);
+        return payload;
     }
 }

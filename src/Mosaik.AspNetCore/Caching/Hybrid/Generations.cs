@@ -16,9 +16,11 @@ internal readonly record struct Dependency(ulong Id, ulong Generation)
 }
 
 /// <summary>
-/// Stores the current generation of every key and tag in a Mosaik cache that all servers share. A key or tag is invalidated by removing its
-/// generation. Evicting or losing a generation therefore causes a miss, never a stale value, and the shared cache's size limit bounds the
-/// memory usage.
+/// Invalidates HybridCache values on all servers. Every key and tag has a generation, stored in a Mosaik cache that all servers share. A
+/// value remembers the generations that it was loaded under, so removing a generation invalidates the value. Evicting or losing a generation
+/// therefore causes a miss, never a stale value.
+/// <para>The L2 cache (such as Redis) has no generations. It stores a <i>removal mark</i> per tag: the time of the tag's last removal, which
+/// invalidates older entries. The servers also use the shared cache to agree on these times.</para>
 /// </summary>
 /// <param name="cache">The shared cache.</param>
 /// <param name="seed">
@@ -29,8 +31,8 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>The tag that every entry has.</summary>
     public const string Wildcard = "*";
 
-    // An id is a digest followed by two bits for its kind, which is 0 for a key. A digest collision only invalidates an additional value.
-    // An id of TimestampKind maps to a time instead of a generation.
+    // The shared cache is keyed by ids: the hash of a key or tag, followed by two bits for the kind (0 for a key). A hash collision only
+    // invalidates an additional value. An id of TimestampKind maps to a time instead of a generation.
     private const int KindBits = 2;
     private const ulong TagKind = 1, L2CopyKind = 2, TimestampKind = 3;
 
@@ -66,8 +68,12 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// </summary>
     public bool IsKnownAbsent(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
 
-    // This server's generations are (seed + n) << 1, plus the flag bit, for n up to _allocatedCount.
-    public bool IsCreatedLocally(Dependency dependency) => (dependency.Generation - (seed << 1)) >> 1 <= Volatile.Read(ref _allocatedCount);
+    public bool IsCreatedLocally(Dependency dependency)
+    {
+        // This server's n-th generation is (seed + n) << 1, plus the MayHaveValue bit. Solve for n.
+        var allocationNumber = (dependency.Generation - (seed << 1)) >> 1;
+        return allocationNumber <= Volatile.Read(ref _allocatedCount);
+    }
 
     public bool IsCurrent(Dependency dependency) => cache.TryGet(dependency.Id, out var generation) && generation == dependency.Generation;
 
@@ -88,30 +94,37 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// </summary>
     public Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime) => Task.WhenAll(ids.Select(async id =>
     {
-        var generation = await GetOrAddAsync(id, AllocateGeneration(), lifetime: null, TimeMath.Max(lifetime, MinIdleLifetime)).ConfigureAwait(false);
+        var idleLifetime = TimeMath.Max(lifetime, MinIdleLifetime);
+        var generation = await GetOrAddAsync(id, AllocateGeneration(), lifetime: null, idleLifetime).ConfigureAwait(false);
         return new Dependency(id, generation);
     }));
 
     public Dependency Create(ulong id, bool hasValue) => new(id, AllocateGeneration() | (hasValue ? 1UL : 0));
 
     /// <summary>Replaces a generation on this server immediately. The task completes when all servers have the new one.</summary>
-    public async Task ReplaceAsync(Dependency newGeneration, TimeSpan lifetime) =>
-        await cache.SetAsync(newGeneration.Id, newGeneration.Generation, null, TimeMath.Max(lifetime, MinIdleLifetime), CancellationToken.None).ConfigureAwait(false);
+    public async Task ReplaceAsync(Dependency newGeneration, TimeSpan lifetime)
+    {
+        var idleLifetime = TimeMath.Max(lifetime, MinIdleLifetime);
+        await cache.SetAsync(newGeneration.Id, newGeneration.Generation, lifetime: null, idleLifetime, CancellationToken.None).ConfigureAwait(false);
+    }
 
     /// <summary>
-    /// Proposes a time (UTC ticks) for a tag's missing removal mark, and returns the first server's proposal. The mark is the L2 cache's
-    /// record of when the tag was last removed, and invalidates older entries. Servers that restored the mark with different times would
-    /// invalidate each other's entries. The agreed time is later than all past removals, because the tag's generation already existed then.
+    /// Proposes a time (UTC ticks) for a tag's missing removal mark, and returns the first server's proposal. Servers that restored the mark
+    /// with different times would invalidate each other's entries.
     /// </summary>
-    public async Task<long> AgreeOnTimeAsync(Dependency tag, long utcTicks) =>
-        (long)await GetOrAddAsync((tag.Generation << KindBits) | TimestampKind, (ulong)utcTicks, RaceWindow, idleLifetime: null).ConfigureAwait(false);
+    public async Task<long> AgreeOnTimeAsync(Dependency tag, long utcTicks)
+    {
+        // Each removal of the tag changes its generation, and thus this id. A time proposed before a removal is therefore never reused.
+        var proposalId = (tag.Generation << KindBits) | TimestampKind;
+        return (long)await GetOrAddAsync(proposalId, (ulong)utcTicks, RaceWindow, idleLifetime: null).ConfigureAwait(false);
+    }
 
     /// <summary>
     /// Records when a tag was removed. The record is kept for <see cref="RaceWindow"/>, because the removal mark in the L2 cache may be
     /// delayed or overwritten during that time.
     /// </summary>
     public async Task RecordRemovalAsync(ulong tag, long utcTicks) =>
-        await cache.SetAsync(tag | TimestampKind, (ulong)utcTicks, RaceWindow, null, CancellationToken.None).ConfigureAwait(false);
+        await cache.SetAsync(tag | TimestampKind, (ulong)utcTicks, RaceWindow, slidingLifetime: null, CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>Returns the time recorded by <see cref="RecordRemovalAsync"/>, or 0 if there is no record.</summary>
     public long GetRecentRemovalTime(ulong tag) => (long)Find(tag | TimestampKind).Generation;
@@ -126,7 +139,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     public void CopyFrom(Generations previous)
     {
         foreach (var (id, generation) in previous.FinalEntries)
-            cache.Set(id, generation, null, MinIdleLifetime);
+            cache.Set(id, generation, lifetime: null, MinIdleLifetime);
     }
 
     public ValueTask DisposeAsync() => cache.DisposeAsync();

@@ -31,9 +31,10 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <c>Collections.Cache</c>, replicate the generations and the values passed to <c>SetAsync</c>.
 /// </para>
 /// <para>
-/// Every update or removal first invalidates a generation, so that it takes effect without waiting for the L2 cache. It then updates the L2
-/// cache, and finally invalidates any old values that servers read from the L2 cache in the meantime.
-/// <i>Legacy servers</i> run an early release without generations, and exchange <see cref="InvalidationKind"/> messages instead.
+/// A removal has three steps. It invalidates the generation, which takes effect without waiting for the L2 cache. It then updates the L2
+/// cache. Finally, it invalidates any old values that servers read from the L2 cache in the meantime. Each invalidation is also broadcast
+/// as an <see cref="InvalidationKind"/> message for <i>legacy servers</i>, which run an early release without generations.
+/// This file handles hits in the memory cache and removals. Other parts of the class handle misses and <c>SetAsync</c>.
 /// </para>
 /// </remarks>
 internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable, IDisposable
@@ -108,9 +109,11 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         var settings = EntrySettings.Resolve(options, _options.DefaultEntryOptions);
         if (!IsCacheable(key))
             return settings.IsFlagClear(DisableUnderlyingData) ? factory(state, cancellationToken) : default;
-        return !_pendingSets.ContainsKey(key) && FindLocal<T>(key, settings) is { } payload
-            ? new(payload.Read())
-            : GetAfterMissAsync(CreateRequest(key, settings, tags), state, factory, cancellationToken);
+
+        // While a SetAsync call for this key is pending, the memory cache may still hold the old value.
+        if (!_pendingSets.ContainsKey(key) && FindLocal<T>(key, settings) is { } payload)
+            return new(payload.Read());
+        return GetAfterMissAsync(CreateRequest(key, settings, tags), state, factory, cancellationToken);
     }
 
     public override async ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default)
@@ -122,8 +125,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         await WaitForPendingSetAsync(key).ConfigureAwait(false);
         _memory.Remove(GetLocalKey(key));
 
-        // Only legacy servers read the kind. Replaced makes them drop their copy in memory; Key also makes them undo a recent write to the
-        // L2 cache. With an L2 cache, Key is therefore sent only once, after the L2 removal below.
+        // Legacy servers react to Replaced by dropping their copy in memory, and to Key by also undoing a recent write to the L2 cache.
+        // With an L2 cache, they get Replaced now and Key after the L2 removal. Without one, they get Key now.
         var legacyKind = secondLevel is null ? InvalidationKind.Key : InvalidationKind.Replaced;
 
         // Invalidate before removing the key from the L2 cache. If another server writes an old value to the L2 cache after the removal,
@@ -139,6 +142,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             return;
         var id = Generations.GetTagId(tag);
         var secondLevel = SecondLevelCache.AcceptsTag(tag) ? _secondLevel : null;
+
+        // The L2 cache cannot remove entries by tag. It stores the tag's removal time instead, and readers ignore older entries.
         var recordTask = secondLevel is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, GetNextTimestamp());
 
         // Invalidate before writing the tag's removal time to the L2 cache. Another server that found no removal time there may
@@ -215,8 +220,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         // Check and store under the lock. Otherwise an entry that is invalidated just after the check could overwrite a newer entry.
         lock (_lock)
         {
-            if (request.Settings.IsFlagClear(DisableLocalCacheWrite) && lifetime > TimeSpan.Zero && _generations.AreCurrent(entry.Dependencies))
-                _memory.Set(GetLocalKey(request.Key), entry, new MemoryCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime, Size = bytes?.Length ?? 0 });
+            if (!request.Settings.IsFlagClear(DisableLocalCacheWrite) || lifetime <= TimeSpan.Zero || !_generations.AreCurrent(entry.Dependencies))
+                return;
+            var entryOptions = new MemoryCacheEntryOptions { AbsoluteExpirationRelativeToNow = lifetime, Size = bytes?.Length ?? 0 };
+            _memory.Set(GetLocalKey(request.Key), entry, entryOptions);
         }
     }
 
@@ -225,7 +232,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         bytes = null;
         if (value is null)
             return new Payload<T>(value);
-        var (serializer, writer) = (_serializers.Get<T>(), new ArrayBufferWriter<byte>());
+        var serializer = _serializers.Get<T>();
+        var writer = new ArrayBufferWriter<byte>();
         serializer.Serialize(value, writer);
         bytes = writer.WrittenSpan.ToArray();
         return new Payload<T>(value, bytes, serializer);
@@ -263,6 +271,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         }
     }
 
+    /// <summary>Invalidates all entries (each has the wildcard tag), because some of a legacy server's messages were missed.</summary>
     private void OnLegacyGap(PeerId peer)
     {
         HybridLog.MissedInvalidations(_logger, peer);

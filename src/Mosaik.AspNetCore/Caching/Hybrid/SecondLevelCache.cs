@@ -40,9 +40,17 @@ internal sealed class SecondLevelCache(IDistributedCache cache)
     }
 
     /// <summary>Writes an entry, or removes the key if the entry is null or has expired.</summary>
-    public async Task WriteAsync(string key, StoredEntry? entry, long now) => await (entry?.ExpiresAt > now
-        ? cache.SetAsync(key, entry.Encode(key), new() { AbsoluteExpirationRelativeToNow = RoundUpToSeconds(entry.ExpiresAt - now) }, CancellationToken.None)
-        : RemoveAsync(key, CancellationToken.None)).ConfigureAwait(false);
+    public async Task WriteAsync(string key, StoredEntry? entry, long now)
+    {
+        if (entry is null || entry.ExpiresAt <= now)
+        {
+            await RemoveAsync(key, CancellationToken.None).ConfigureAwait(false);
+            return;
+        }
+
+        var options = new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = RoundUpToSeconds(entry.ExpiresAt - now) };
+        await cache.SetAsync(key, entry.Encode(key), options, CancellationToken.None).ConfigureAwait(false);
+    }
 
     public Task RemoveAsync(string key, CancellationToken cancellationToken) => cache.RemoveAsync(key, cancellationToken);
 

@@ -17,15 +17,17 @@ internal sealed record StoredEntry(long CreatedAt, long ExpiresAt, string[] Tags
     {
         if (!BinaryPrimitives.TryReadUInt32LittleEndian(reader.ReadBytes(sizeof(uint)), out var magic) || magic != Magic)
             return null;
-        var (createdAt, expiresAt, tags) = (reader.ReadInt64(), reader.ReadInt64(), new List<string>());
+        var createdAt = reader.ReadInt64();
+        var expiresAt = reader.ReadInt64();
         if (reader.ReadString() != key)
             return null; // possible if the store ignores case or truncates keys
+        var tags = new List<string>();
         for (var remainingCount = reader.Read7BitEncodedInt(); remainingCount > 0; remainingCount--)
             tags.Add(reader.ReadString());
-        var length = reader.ReadInt32();
-        return Math.Max(length, 0) == reader.BaseStream.Length - reader.BaseStream.Position
-            ? new StoredEntry(createdAt, expiresAt, [.. tags], length < 0 ? null : reader.ReadBytes(length))
-            : throw new InvalidDataException("The cache entry is truncated or corrupted.");
+        var valueLength = reader.ReadInt32(); // -1 for a null value
+        if (Math.Max(valueLength, 0) != reader.BaseStream.Length - reader.BaseStream.Position)
+            throw new InvalidDataException("The cache entry is truncated or corrupted.");
+        return new StoredEntry(createdAt, expiresAt, [.. tags], valueLength < 0 ? null : reader.ReadBytes(valueLength));
     }
 
     public byte[] Encode(string key, Action<BinaryWriter>? writeHeader = null)

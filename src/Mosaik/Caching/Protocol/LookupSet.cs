@@ -3,10 +3,11 @@ using Mosaik.Collections.Protocol;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// This node's pending lookups, which query the <i>members</i> (the connected caches on other nodes) after a local cache miss. A lookup is
-/// either a plain read or a <i>claim</i>: a timestamped request to run the value factory if no member has the value. As in Ricart-Agrawala,
-/// the claimant proceeds once all members have declined. A member responds "busy" instead if it is computing the value or has an earlier
-/// claim. A computation is <i>superseded</i> if its key may have been written while the factory was running.
+/// Asks other nodes for a value after a local cache miss, and lets only one node compute a missing value (stampede protection).
+/// Each node's cache is called a <i>writer</i>, and the writers connected to this node are its <i>members</i>.
+/// <para>A lookup is either a plain read or a <i>claim</i>: a timestamped request to run the value factory. Each member sends the value,
+/// declines (it has no value), or responds "busy" (it is computing the value or has an earlier claim). Once all members have declined, a read
+/// is a miss, and a claim starts computing. A computation is <i>superseded</i> if its key may have been written in the meantime.</para>
 /// </summary>
 /// <remarks>Enumeration is deterministic, because dictionaries enumerate in slot order, which does not depend on hash codes.</remarks>
 internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, RemoteWriterSet remoteCaches, CacheClock clock)
@@ -42,7 +43,7 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         lookupsByKey.Add(key, lookup);
         _pendingById.Add(lookup.Id, lookup);
         if (_pendingById.Count > CacheSettings.MaxPendingCount)
-            CompleteAsMiss(lookup, now);
+            CompleteAsMiss(lookup, now); // overloaded, so do not ask the members
         else if (!TryCompleteAsMiss(lookup, now))
             QueueRequest(lookup);
         return lookup;
@@ -132,16 +133,18 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
                 lookup.RoundStartTick = tick;
             else if (tick - lookup.RoundStartTick > settings.ResponseTimeoutTicks)
                 EndResponseRound(lookup, tick);
-            if (lookup.BusyMembers.Count > 0 && tick - lookup.StartTick > settings.FactoryTimeoutTicks)
-                CompleteAsMiss(lookup, now);
-            else if (!TryCompleteAsMiss(lookup, now) && tick - lookup.StartTick > 1)
-                QueueRequest(lookup);
+            var ageInTicks = tick - lookup.StartTick;
+            if (lookup.BusyMembers.Count > 0 && ageInTicks > settings.FactoryTimeoutTicks)
+                CompleteAsMiss(lookup, now); // stop waiting for the other node's factory, and compute the value here
+            else if (!TryCompleteAsMiss(lookup, now) && ageInTicks > 1)
+                QueueRequest(lookup); // resend, because at least one full tick has passed
         }
     }
 
     public void DequeueRequests(List<LookupRequest> requests)
     {
-        for (var bytes = 0; bytes < settings.TargetMessageBytes && _sendQueue.TryDequeue(out var lookup);)
+        var bytes = 0;
+        while (bytes < settings.TargetMessageBytes && _sendQueue.TryDequeue(out var lookup))
         {
             lookup.IsRequestQueued = false;
             if (!_pendingById.ContainsKey(lookup.Id))
@@ -188,8 +191,9 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
         }
         else
         {
-            (lookup.State, lookup.FactoryStartTimestamp) = (LookupState.Computing, clock.IssueTimestamp(now));
-            _pendingById.Remove(lookup.Id);
+            lookup.FactoryStartTimestamp = clock.IssueTimestamp(now);
+            lookup.State = LookupState.Computing;
+            _pendingById.Remove(lookup.Id); // the claim stays in _claimsByKey while the factory runs
         }
 
         CompletedLookups.Enqueue(lookup);
@@ -197,7 +201,8 @@ internal sealed class LookupSet(ulong localWriterId, CacheSettings settings, Rem
 
     private void CompleteWithEntry(Lookup lookup, CacheEntry entry)
     {
-        (lookup.State, lookup.FoundEntry) = (LookupState.Found, entry);
+        lookup.State = LookupState.Found;
+        lookup.FoundEntry = entry;
         Remove(lookup);
         CompletedLookups.Enqueue(lookup);
     }

@@ -3,9 +3,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Tracks the <i>remote writers</i>: the instances of the cache on other nodes. A <i>watermark</i> is a position in a writer's sequence of
-/// writes. The announced watermark is the writer's latest write. The known watermark is the last write that a node has processed, which the
-/// node reports in its messages as the writer's <i>status</i>.
+/// Tracks the <i>remote writers</i>: the instances of a replicated cache on other nodes. Each writer numbers its writes, and a <i>watermark</i>
+/// is such a number with its timestamp. If a writer has made 9 writes and this node has processed 7, the writer's announced watermark is 9
+/// and its known watermark is 7. A node's messages carry a <i>status</i> per writer, which reports the known watermark.
 /// </summary>
 /// <remarks>
 /// The class also keeps removed values from coming back. Suppose A removes a key, B misses the removal, and this node later drops the
@@ -34,6 +34,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
 
     public RemoteWriter? Find(ulong id) => _byId.GetValueOrDefault(id);
 
+    /// <summary>Adds a writer. If the set is full, evicts a disconnected writer, or else the writer that has been silent the longest.</summary>
     public RemoteWriter Add(ulong id)
     {
         if (_writers.Count == MaxWriters)
@@ -45,7 +46,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
     }
 
     // Whether all connected writers understand the message fields that early releases lack.
-    public bool AllSupportExtensions => _writers.TrueForAll(static w => w.SupportsExtensions || w.LastReceivedTick is null);
+    public bool AllSupportExtensions => _writers.TrueForAll(static w => w.SupportsExtensions || !IsConnected(w));
 
     /// <summary>
     /// Disconnects the selected nodes' writers by clearing <c>LastReceivedTick</c>, and returns whether any was connected.
@@ -58,8 +59,9 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
         {
             if (writer is not { HasLeft: false, Node: { } node } || !isGone(node))
                 continue;
-            wasAnyConnected |= writer.LastReceivedTick is not null;
-            (writer.LastReceivedTick, writer.HasLeft) = (null, hasLeft);
+            wasAnyConnected |= IsConnected(writer);
+            writer.LastReceivedTick = null;
+            writer.HasLeft = hasLeft;
         }
 
         return wasAnyConnected;
@@ -74,7 +76,7 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
             // writer has not acknowledged.
             var writer = _writers[i];
             var lastActiveAt = Math.Max(writer.AnnouncedWatermark.Timestamp, writer.HasLeft ? 0 : writer.LastMessageTimestamp);
-            if (writer.LastReceivedTick is null && nowTimestamp - lastActiveAt > 2 * StatusRetention)
+            if (!IsConnected(writer) && nowTimestamp - lastActiveAt > 2 * StatusRetention)
                 Remove(writer);
         }
     }
@@ -99,7 +101,9 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
             return false;
         foreach (var writer in _writers)
         {
-            var senderWatermark = writer.Id == message.SenderId ? message.WatermarkAfterWrites : message.GetStatusOrDefault(writer.Id).KnownWatermark;
+            // Only recently active writers are checked, because the message may have no status for the others.
+            var isSender = writer.Id == message.SenderId;
+            var senderWatermark = isSender ? message.WatermarkAfterWrites : message.GetStatusOrDefault(writer.Id).KnownWatermark;
             if (senderWatermark.Sequence < writer.HighestDroppedSequence && IsRecent(writer.AnnouncedWatermark.Timestamp, nowTimestamp))
                 return false;
         }
@@ -112,10 +116,12 @@ internal sealed class RemoteWriterSet(ulong localWriterId)
     {
         foreach (var writer in _writers)
         {
-            if (writer.LastReceivedTick is not null || (writer.KnownWatermark.Sequence > 0 && IsRecent(writer.KnownWatermark.Timestamp, nowTimestamp)))
-                statuses.Add(new WriterStatus(writer.Id, writer.KnownWatermark, writer.LastReceivedTick is not null));
+            if (IsConnected(writer) || (writer.KnownWatermark.Sequence > 0 && IsRecent(writer.KnownWatermark.Timestamp, nowTimestamp)))
+                statuses.Add(new WriterStatus(writer.Id, writer.KnownWatermark, IsConnected(writer)));
         }
     }
+
+    private static bool IsConnected(RemoteWriter writer) => writer.LastReceivedTick is not null;
 
     private void Remove(RemoteWriter writer)
     {

@@ -6,8 +6,9 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Codecs.Json;
 
 /// <summary>
-/// Converts one postcard value to JSON, using a layout (schema) instead of a .NET type. The bytes and the layout are untrusted. A type
-/// index is a position in the layout's list of nodes. Only the outermost record may omit trailing fields.
+/// Converts one value from postcard (a binary format without field names) to JSON, using a layout (schema) instead of a .NET type. The bytes
+/// and the layout are untrusted. A layout is a list of nodes, one per type, that refer to each other by index. A node's members are a
+/// record's fields, the cases of an enum or union, the element of an option or sequence, or a map's key and value.
 /// </summary>
 internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
 {
@@ -39,9 +40,9 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
         if (node.Members.FirstOrDefault(member => member.Tag == value) is { } exactMember)
             return exactMember.Name;
         var flags = node.Members.Where(member => (member.Tag & value) != 0).ToList();
-        return node.Kind == NodeKind.Flags && value != 0 && flags.Aggregate(0UL, static (mask, bit) => mask | bit.Tag) == value
-            ? string.Join(", ", flags.Select(static bit => bit.Name))
-            : null;
+        var coveredBits = flags.Aggregate(0UL, static (mask, flag) => mask | flag.Tag);
+        var isFlagCombination = node.Kind == NodeKind.Flags && value != 0 && coveredBits == value;
+        return isFlagCombination ? string.Join(", ", flags.Select(static flag => flag.Name)) : null;
     }
 
     private void DecodeToEnd(ReadOnlySpan<byte> bytes, int typeIndex, bool isOutermost)
@@ -53,7 +54,9 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
 
     private void Decode(ref PostcardReader reader, int typeIndex, bool isOutermost = false)
     {
-        Require(--_remainingSteps > 0 && ++_depth < JsonText.MaxDepth);
+        _remainingSteps--;
+        _depth++;
+        Require(_remainingSteps > 0 && _depth < JsonText.MaxDepth);
         var node = layout.Nodes[typeIndex];
         switch (node.Kind)
         {
@@ -111,8 +114,9 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
 
     private void DecodeElements(ref PostcardReader reader, LayoutNode node)
     {
-        var count = (uint)node.Size;
-        Require(node.Kind == NodeKind.Array || (reader.TryReadUInt32(out count) && count <= int.MaxValue));
+        var count = (uint)node.Size; // an array has a fixed length; other collections start with their length
+        if (node.Kind != NodeKind.Array)
+            Require(reader.TryReadUInt32(out count) && count <= int.MaxValue);
         if (node.Kind != NodeKind.Set && IsScalar(layout.Nodes[node.Members[0].Type], "byte"))
         {
             Require(reader.TryReadRaw((int)count, out var bytes));
@@ -143,6 +147,7 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
             return;
         }
 
+        // JSON property names must be strings, so other maps become arrays of [key, value] pairs.
         json.WriteStartArray();
         for (; count > 0; count--)
         {
@@ -160,12 +165,15 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
         json.WriteStartObject();
         for (var i = 0; i < node.Members.Length; i++)
         {
+            // Another release may have written the outermost record without its trailing fields. Leave out those that this release has
+            // removed, and use the default values of the others.
             var member = node.Members[i];
-            if (isOutermost && reader.IsAtEnd && node.Members.Skip(i).All(static laterMember => laterMember.IsRemoved))
+            var isOmitted = isOutermost && reader.IsAtEnd;
+            if (isOmitted && node.Members.Skip(i).All(static laterMember => laterMember.IsRemoved))
                 break;
             json.WritePropertyName(member.Name);
-            if (isOutermost && reader.IsAtEnd && member.Default is { } bytes)
-                DecodeToEnd(bytes, member.Type, isOutermost: false);
+            if (isOmitted && member.Default is { } defaultBytes)
+                DecodeToEnd(defaultBytes, member.Type, isOutermost: false);
             else
                 Decode(ref reader, member.Type);
         }

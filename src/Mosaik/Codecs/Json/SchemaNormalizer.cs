@@ -8,12 +8,12 @@ namespace Mosaik.Codecs.Json;
 
 /// <summary>
 /// Validates JSON against the schema of a value type, and normalizes its names and scalars to the form that the application's deserializer
-/// expects.
+/// expects. For example, <c>{"color": "red"}</c> becomes <c>{"Color": 2}</c> if <c>Color</c> is an enum that is serialized as a number.
 /// </summary>
 /// <param name="schema">
-/// The untrusted schema: a list of nodes, one per type, that refer to each other by index. <see cref="JsonLayout"/> stores serializer
-/// settings in two numeric fields. A node's <c>Size</c> says how a record treats unknown properties, or whether an enum or a number such
-/// as NaN is written by name. A member's <c>Tag</c> says whether a property is required; for an enum member, it is the numeric value.
+/// The untrusted schema: a list of nodes, one per type, that refer to each other by index. A node's members are a record's properties, an
+/// enum's values, the element of an option or sequence, or a map's key and value. Despite their names, two fields hold serializer settings
+/// (constants of <see cref="JsonLayout"/>): a node's <c>Size</c>, and a property's <c>Tag</c>. An enum member's <c>Tag</c> is its number.
 /// </param>
 /// <param name="writer">Receives the result.</param>
 internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
@@ -53,6 +53,9 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
         }
     }
 
+    /// <summary>Whether an enum value, or a non-finite number such as NaN, is written as a string.</summary>
+    private static bool IsWrittenByName(LayoutNode node) => node.Size == JsonLayout.UsesNames;
+
     private static FormatException CreateInvalidValueException(string path, LayoutNode node) => new($"{path} must be " + (node.Kind, node.Name) switch
     {
         (NodeKind.Enum or NodeKind.Flags, _) => $"one of {FormatMemberNames(node)}",
@@ -78,12 +81,15 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
     private static string? NormalizeScalar(JsonElement json, LayoutNode node)
     {
         var text = JsonText.Unquote(json);
+        if (node.IsEnum)
+            return NormalizeEnum(text, node);
         var isString = json.ValueKind == JsonValueKind.String;
-        return node.IsEnum ? NormalizeEnum(text, node) : node.Name switch
+        return node.Name switch
         {
             nameof(String) => QuoteIfValid(isValid: true, text),
             nameof(Char) => QuoteIfValid(text.Length == 1, text),
-            nameof(Boolean) => !bool.TryParse(text, out var flag) ? null : flag ? "true" : "false",
+            nameof(Boolean) when bool.TryParse(text, out var flag) => flag ? "true" : "false",
+            nameof(Boolean) => null,
             nameof(Byte) => NormalizeInteger<byte>(),
             nameof(SByte) => NormalizeInteger<sbyte>(),
             nameof(Int16) => NormalizeInteger<short>(),
@@ -112,7 +118,8 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
                 span.ToString("c")),
 
             // A DateTimeOffset must specify its UTC offset. Otherwise, each replica would interpret it in the replica's local time zone.
-            nameof(DateTime) or nameof(DateTimeOffset) => ScalarText.NormalizeTime(json, needsZone: node.Name == nameof(DateTimeOffset))?.GetRawText(),
+            nameof(DateTimeOffset) => ScalarText.NormalizeTime(json, needsZone: true)?.GetRawText(),
+            nameof(DateTime) => ScalarText.NormalizeTime(json, needsZone: false)?.GetRawText(),
             "Byte[]" or "Memory" or "ReadOnlyMemory" => QuoteIfValid(isString && json.TryGetBytesFromBase64(out _), text),
             "JsonObject" when json.ValueKind != JsonValueKind.Object => null,
             "JsonArray" when json.ValueKind != JsonValueKind.Array => null,
@@ -131,7 +138,7 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             if (!ScalarText.TryParseNumber(text, out T number))
                 return null;
             var formatted = number.ToString(null, InvariantCulture);
-            return T.IsFinite(number) ? formatted : QuoteIfValid(node.Size == JsonLayout.UsesNames, formatted);
+            return T.IsFinite(number) ? formatted : QuoteIfValid(IsWrittenByName(node), formatted);
         }
     }
 
@@ -144,7 +151,7 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
         var members = names.Select(name => FindMember(node, name)).OfType<LayoutMember>().ToArray();
         if (members.Length < names.Length)
             return null;
-        return node.Size == JsonLayout.UsesNames
+        return IsWrittenByName(node)
             ? JsonText.Quote(string.Join(", ", members.Select(static member => member.Name)))
             : members.Aggregate(0L, static (mask, member) => mask | (long)member.Tag).ToString(InvariantCulture);
     }
@@ -153,11 +160,12 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
     {
         var bits = (ulong)number;
         if (node.Members.FirstOrDefault(member => member.Tag == bits) is { } declaredMember)
-            return node.Size == JsonLayout.UsesNames ? JsonText.Quote(declaredMember.Name) : number.ToString(InvariantCulture);
+            return IsWrittenByName(node) ? JsonText.Quote(declaredMember.Name) : number.ToString(InvariantCulture);
 
         // Exported data may contain numbers that the enum does not declare, such as HTTP status codes. The schema lacks the enum's
-        // underlying type, so accept only numbers that are certain to fit.
-        var isInRange = number >= 0 && number <= node.Members.Select(static member => (long)member.Tag).Append(sbyte.MaxValue).Max();
+        // underlying type, so accept only numbers that are certain to fit: up to the largest declared value, or up to 127.
+        var maxSafeNumber = node.Members.Select(static member => (long)member.Tag).Append(sbyte.MaxValue).Max();
+        var isInRange = number >= 0 && number <= maxSafeNumber;
         var declaredBits = node.Members.Aggregate(0UL, static (mask, member) => mask | member.Tag);
         var isFlagCombination = node.Kind == NodeKind.Flags && (bits & ~declaredBits) == 0;
         return isInRange || isFlagCombination ? number.ToString(InvariantCulture) : null;
@@ -182,8 +190,8 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
     }
 
     /// <summary>
-    /// Writes the type discriminator of a union (a polymorphic type), and returns the record that it selects. The union's node is named
-    /// after the discriminator property. Each case is named after the property's JSON text, or "" if the property is absent.
+    /// Writes the type discriminator of a union (a polymorphic type), and returns the record that it selects. For <c>{"$type": "cat"}</c>,
+    /// the union's node is named <c>$type</c> and the case <c>"cat"</c>, with the quotes. The case without a discriminator has an empty name.
     /// </summary>
     private LayoutNode WriteDiscriminator(JsonElement json, LayoutNode unionNode, string path)
     {
@@ -223,7 +231,8 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             }
 
             unknownName = JsonText.Quote(property.Name);
-            if (node.Size == JsonLayout.RejectsUnknown || (discriminator is not null && property.Name.StartsWith('$')))
+            var isReservedName = discriminator is not null && property.Name.StartsWith('$'); // System.Text.Json treats it as metadata
+            if (node.Size == JsonLayout.RejectsUnknown || isReservedName)
                 throw new FormatException($"{path} has the unknown property {unknownName}; expected {FormatMemberNames(node)}");
             property.WriteTo(writer);
         }

@@ -19,9 +19,9 @@ internal static class KeyRules
 
         // Check built-in types without their type shape (serialization metadata). Under Native AOT, shapes exist only for application
         // types.
-        return PostcardSerializer.CanEncodeWithoutShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace
-            ? typeof(T).GenericTypeArguments.Select(FindProblem).FirstOrDefault(static r => r is not null)
-            : FindProblem(PostcardSerializer.ShapeOf<T>(), []);
+        if (PostcardSerializer.CanEncodeWithoutShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace)
+            return typeof(T).GenericTypeArguments.Select(FindProblem).FirstOrDefault(static r => r is not null);
+        return FindProblem(PostcardSerializer.ShapeOf<T>(), visitedTypes: []);
     }
 
     /// <summary>Returns the name of a key's publicly settable property or field, or null if there is none.</summary>
@@ -41,9 +41,13 @@ internal static class KeyRules
     /// null if there is none.
     /// </summary>
     public static Type? FindComparableType<T>() =>
-        typeof(T).IsPrimitive || typeof(T) == typeof(string) || (IsBuiltIn(typeof(T)) && !typeof(T).IsGenericType && !typeof(T).IsArray)
-            ? null
-            : FindComparableType(PostcardSerializer.ShapeOf<T>(), []);
+        IsSimpleBuiltIn(typeof(T)) ? null : FindComparableType(PostcardSerializer.ShapeOf<T>(), visitedTypes: []);
+
+    private static bool IsSimpleBuiltIn(Type type) => IsBuiltIn(type) && !type.IsGenericType && !type.IsArray;
+
+    // A custom converter decides what is serialized, so the fields of such a type are not searched.
+    private static bool HasCustomConverter(ITypeShape shape) =>
+        shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null;
 
     private static bool IsBuiltIn(Type type) =>
         type.IsEnum || type.Assembly == typeof(KeyRules).Assembly || $"{type.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
@@ -51,13 +55,13 @@ internal static class KeyRules
     private static Type? FindComparableType(ITypeShape shape, HashSet<Type> visitedTypes)
     {
         var type = shape.Type;
-        if (!visitedTypes.Add(type) || (IsBuiltIn(type) && !type.IsGenericType && !type.IsArray))
+        if (!visitedTypes.Add(type) || IsSimpleBuiltIn(type))
             return null;
         if (!IsBuiltIn(type) && shape.Invoke(ComparableCheck.Instance) is true)
             return type;
-        return shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null
-            ? null
-            : GetChildShapes(shape).Select(child => FindComparableType(child, visitedTypes)).FirstOrDefault(static t => t is not null);
+        if (HasCustomConverter(shape))
+            return null;
+        return GetChildShapes(shape).Select(child => FindComparableType(child, visitedTypes)).FirstOrDefault(static t => t is not null);
     }
 
     private static bool IsMutable(MemberInfo? member) => member switch
@@ -80,8 +84,7 @@ internal static class KeyRules
     {
         if (FindProblem(shape.Type) is { } reason)
             return reason;
-        if (!visitedTypes.Add(shape.Type) || shape.Type == typeof(string)
-            || shape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is not null)
+        if (!visitedTypes.Add(shape.Type) || shape.Type == typeof(string) || HasCustomConverter(shape))
             return null;
         return shape switch
         {

@@ -5,7 +5,7 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// The deterministic state machine of a replicated map. It validates and applies set, remove, clear and compare-and-swap commands. A stored
-/// item has two parts: the key (0) and the value (1).
+/// item has two parts: the key (0) and the value (1). The same code only validates a command if <c>ShouldApply</c> is false.
 /// </summary>
 internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer) : KeyedCore(keyCodec)
 {
@@ -35,9 +35,10 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
     public override byte[] EncodeReplacement(StoredItem? expected, StoredItem? replacement) =>
         CommandWriter.Encode((uint)Command.CompareExchange, (expected, replacement), static (ref w, args) =>
         {
-            w.WritePart((args.expected ?? args.replacement)!, 0); // at most one is null
-            w.WriteOptionalPart(args.expected, 1);
-            w.WriteOptionalPart(args.replacement, 1);
+            const int KeyPart = 0, ValuePart = 1;
+            w.WritePart((args.expected ?? args.replacement)!, KeyPart); // at most one is null
+            w.WriteOptionalPart(args.expected, ValuePart);
+            w.WriteOptionalPart(args.replacement, ValuePart);
         });
 
     protected override void Execute(uint tag, ref CommandReader command)
@@ -84,8 +85,11 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
             return;
         var probe = new KeyProbe(key);
         var isFound = Items.TryFind(in probe, out var path, out var item);
-        // A trailing marker byte states that the writer has not dropped unknown fields from the expected value.
-        var isMatch = isFound == expectsValue && (item is null || ValueComparison.Matches(item.GetPart(1), expected, valueNormalizer, command.IsAtCompleteValueMarker));
+
+        // The key must be absent as expected, or have the expected value. A sender with an older value type may have dropped fields that
+        // it does not know from the expected value. If it has dropped none, it ends the command with the "complete value" marker byte.
+        var isMatch = isFound == expectsValue
+            && (item is null || ValueComparison.Matches(item.GetPart(1), expected, valueNormalizer, command.IsAtCompleteValueMarker));
         if (!isMatch)
         {
             command.FailCondition();
@@ -93,7 +97,7 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         }
 
         if (hasReplacement)
-            Items.Upsert(in probe, command.CreateItem(CommandReader.NotContiguous, 2, key, replacement));
+            Items.Upsert(in probe, command.CreateItem(CommandReader.NotContiguous, partCount: 2, key, replacement));
         else if (isFound)
             Items.Remove(path);
     }

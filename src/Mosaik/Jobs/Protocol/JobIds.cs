@@ -2,8 +2,8 @@ namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
 /// Tracks the ids that applications give their jobs, for deduplication and status queries. Each consumer group holds its own copy of a job.
-/// An id is retained while any copy exists, and then for the deduplication window. A new job can replace a job with the same id, so the
-/// job number tells them apart. Sizes count two bytes per character, and times are Unix milliseconds.
+/// An id is retained while any copy exists. The id is then <i>finished</i>, and expires after the deduplication window. A new job can
+/// replace a job with the same id, so the job number tells them apart. Sizes count two bytes per character, and times are Unix milliseconds.
 /// </summary>
 internal sealed class JobIds
 {
@@ -41,18 +41,21 @@ internal sealed class JobIds
     /// </summary>
     public void Assign(string id, long number, int copyCount, long windowMs, long now)
     {
-        var entry = new IdEntry(id, copyCount + (Find(id)?.CopyCount ?? 0), windowMs, number, copyCount > 0 ? JobState.Completed : JobState.Canceled);
+        var replacedCopyCount = Find(id)?.CopyCount ?? 0;
+        var initialOutcome = copyCount > 0 ? JobState.Completed : JobState.Canceled;
+        var entry = new IdEntry(id, copyCount + replacedCopyCount, windowMs, number, initialOutcome);
         Set(entry.CopyCount > 0 ? entry : MarkFinished(entry, now));
     }
 
-    /// <summary>Records that one consumer group no longer has the job.</summary>
+    /// <summary>Records that one consumer group no longer has the job. The entry keeps the worst outcome of the id's latest job.</summary>
     public void Release(string id, StoredJob job, JobState outcome, long now)
     {
         var entry = _entries[id];
         if (entry.Number == job.Number && outcome >= entry.Outcome)
         {
             var isCompleted = outcome == JobState.Completed;
-            entry = entry with { Outcome = outcome, Attempts = job.CountFailedAttempts() + (isCompleted ? 1 : 0), Error = isCompleted ? "" : entry.Error };
+            var attempts = job.CountFailedAttempts() + (isCompleted ? 1 : 0);
+            entry = entry with { Outcome = outcome, Attempts = attempts, Error = isCompleted ? "" : entry.Error };
         }
 
         Set(entry.CopyCount > 1 ? entry with { CopyCount = entry.CopyCount - 1 } : MarkFinished(entry, now));
@@ -79,12 +82,14 @@ internal sealed class JobIds
 
     public IdEntry[] ToArray() => [.. _entries.Values];
 
-    private static IdEntry MarkFinished(IdEntry entry, long now) => entry with { CopyCount = 0, WindowOrExpiresAt = now + entry.WindowOrExpiresAt, FinishedAt = now };
+    // Starts the deduplication window: WindowOrExpiresAt changes from the window's length to the time at which it ends.
+    private static IdEntry MarkFinished(IdEntry entry, long now) =>
+        entry with { CopyCount = 0, WindowOrExpiresAt = now + entry.WindowOrExpiresAt, FinishedAt = now };
 }
 
 /// <summary>
-/// A retained job id. Snapshots of feature level (state machine version) 1 omit <paramref name="Outcome"/> and the fields after it, so no
-/// command may depend on those fields.
+/// A retained job id. Version 1 of the state machine ("level 1") omits <paramref name="Outcome"/> and the fields after it from snapshots.
+/// These fields can therefore differ between replicas, so applying a command must not depend on them.
 /// </summary>
 /// <param name="Id">The id.</param>
 /// <param name="CopyCount">The number of jobs with this id in all consumer groups.</param>
@@ -98,7 +103,8 @@ internal sealed class JobIds
 /// <param name="Error">The beginning of the last error.</param>
 /// <param name="IsReusable">Whether the job was canceled by its id. Commands may depend on this field, because it is always false at level 1.</param>
 internal sealed record IdEntry(
-    string Id, int CopyCount, long WindowOrExpiresAt, long Number, JobState Outcome, int Attempts = 0, long FinishedAt = 0, string Error = "", bool IsReusable = false);
+    string Id, int CopyCount, long WindowOrExpiresAt, long Number, JobState Outcome,
+    int Attempts = 0, long FinishedAt = 0, string Error = "", bool IsReusable = false);
 
 /// <summary>The fields of an <see cref="IdEntry"/> that a snapshot of level 1 stores.</summary>
 internal readonly record struct LevelOneIdEntry(string Id, int CopyCount, long WindowOrExpiresAt);

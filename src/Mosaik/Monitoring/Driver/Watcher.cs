@@ -9,7 +9,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// Monitors a network: polls the nodes in the discovery catalog and periodically publishes an <see cref="Overview"/>. Thread-safe.
+/// Monitors a network. One poller per peer in the catalog (the list of discovered nodes) fetches that peer's status reports. A loop
+/// periodically combines the reports into an <see cref="Overview"/>, and starts and stops pollers as peers join and leave. Thread-safe.
 /// </summary>
 internal sealed class Watcher : IAsyncDisposable
 {
@@ -35,9 +36,14 @@ internal sealed class Watcher : IAsyncDisposable
     /// unavailable. Its second argument returns whether the result is still needed.
     /// </summary>
     public Watcher(
-        NetworkDiscovery discovery, StatusSource localStatus, WatchSettings settings, Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? isPortClosed)
+        NetworkDiscovery discovery, StatusSource localStatus, WatchSettings settings,
+        Func<IPEndPoint, Func<bool>, CancellationToken, Task<bool>>? isPortClosed)
     {
-        (_discovery, _node, _localStatus, _settings, _isPortClosed) = (discovery, discovery.Driver.Node, localStatus, settings, isPortClosed);
+        _discovery = discovery;
+        _node = discovery.Driver.Node;
+        _localStatus = localStatus;
+        _settings = settings;
+        _isPortClosed = isPortClosed;
         _core = new WatchCore(_node.NetworkId, _node.Id, _node.Name, settings.Names);
         _stopSource = CancellationTokenSource.CreateLinkedTokenSource(_node.Termination);
         _nextUpdate = new Completion(_node.Links.Scheduler);
@@ -128,21 +134,33 @@ internal sealed class Watcher : IAsyncDisposable
         }
 
         var observations = peers.ConvertAll(peer =>
-            new PeerObservation(peer.Entry, selectedIds.Contains(peer.Id) ? EnsurePoller(peer)?.GetReachability() : null, _node.PathTo(peer.Id), peer.Rtt));
-        var localReport = _settings.IncludesSelf
-            ? _localStatus.ReadDetails(CreateRequest(_node.Id))
-            : _localStatus.ReadMinimalReport() with
-            {
-                Details = new NodeDetails { Events = _localStatus.GetEventsAfter(CreateRequest(_node.Id).LastEventSequence), Configuration = _localStatus.ReadConfiguration() },
-            };
+        {
+            var poller = selectedIds.Contains(peer.Id) ? EnsurePoller(peer) : null;
+            return new PeerObservation(peer.Entry, poller?.GetReachability(), _node.PathTo(peer.Id), peer.Rtt);
+        });
+        var localReport = ReadLocalReport();
         var now = _node.Now;
         if (_settings.IncludesSelf)
-            observations.Add(new PeerObservation(_discovery.Driver.Local.Entry, new PollReachability(ResponseTimeout).WithResponse(now), null, null));
+        {
+            var alwaysReachable = new PollReachability(ResponseTimeout).WithResponse(now);
+            observations.Add(new PeerObservation(_discovery.Driver.Local.Entry, alwaysReachable, Path: null, Rtt: null));
+        }
+
         lock (_lock)
         {
             _core.OnReport(localReport, now);
             return _core.BuildOverview(observations, now, _node.Links.TimeProvider.GetUtcNow(), _discovery.Driver.Poller?.Catalogs);
         }
+    }
+
+    /// <summary>Reads this node's report. A node that is not part of the overview still contributes its events and configuration.</summary>
+    private NodeFigures ReadLocalReport()
+    {
+        if (_settings.IncludesSelf)
+            return _localStatus.ReadDetails(CreateRequest(_node.Id));
+        var report = _localStatus.ReadMinimalReport();
+        var newEvents = _localStatus.GetEventsAfter(CreateRequest(_node.Id).LastEventSequence);
+        return report with { Details = new NodeDetails { Events = newEvents, Configuration = _localStatus.ReadConfiguration() } };
     }
 
     /// <summary>
@@ -151,7 +169,8 @@ internal sealed class Watcher : IAsyncDisposable
     /// </summary>
     private IEnumerable<PeerInfo> SelectMembers(List<PeerInfo> sortedPeers) => sortedPeers
         .Where(peer => peer.Groups.Any(_discovery.Driver.Local.Entry.Groups.Contains))
-        .OrderBy(peer => peer.Id.CompareTo(_node.Id) < 0).Take(_settings.MaxPolledNodes);
+        .OrderBy(peer => peer.Id.CompareTo(_node.Id) < 0) // a stable sort that moves the lower ids to the end
+        .Take(_settings.MaxPolledNodes);
 
     /// <summary>Gets or starts the poller of a peer. Returns null if too many peers are being polled.</summary>
     private StatusPoller? EnsurePoller(PeerInfo peer)
@@ -199,7 +218,8 @@ internal sealed class Watcher : IAsyncDisposable
         };
         _node.StartBackgroundTask(async () =>
         {
-            var areClosed = await Task.WhenAll(endPoints.Select(endPoint => _isPortClosed(endPoint, IsStillNeeded, _node.Termination))).ConfigureAwait(false);
+            var probes = endPoints.Select(endPoint => _isPortClosed(endPoint, IsStillNeeded, _node.Termination));
+            var areClosed = await Task.WhenAll(probes).ConfigureAwait(false);
             if (areClosed.Length > 0 && !areClosed.Contains(false) && IsStillNeeded())
                 polledPeer.Poller.RecordFailure(OutageReason.PortClosed);
         });

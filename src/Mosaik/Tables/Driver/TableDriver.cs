@@ -12,7 +12,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
 
-/// <summary>Owns a table's replica (<see cref="TableCore"/>): applies committed commands, and publishes immutable states to readers.</summary>
+/// <summary>
+/// Owns this node's replica of a table, a Raft-replicated key-value store with transactions. It applies committed commands to the
+/// <see cref="TableCore"/>, publishes immutable states to readers, and expires rows. A revision is the version number of a write.
+/// </summary>
 /// <remarks>
 /// <para>An ephemeral row lives as long as the process that wrote it keeps renewing a lease. If the lease expires, the row is suspended:
 /// hidden until the process reconnects. The leader expires overdue rows and leases by committing a command, which is called a sweep.</para>
@@ -38,7 +41,9 @@ internal sealed class TableDriver
     public TableDriver(CollectionInstance instance, ServiceRegistry services, ILogger logger)
     {
         var context = services.Groups.Context;
-        (_instance, _context, _logger) = (instance, context, logger);
+        _instance = instance;
+        _context = context;
+        _logger = logger;
         SessionId = context.Random.NextUInt64() | 1; // never 0, which marks a row without an owner
         Writer = new TableWriter(this, instance, context);
         Contention = new ContentionManager(context);
@@ -50,6 +55,7 @@ internal sealed class TableDriver
             "mosaik.collections.table.conflicts", null, "Attempts of this node's transactions that were rejected because of a conflict."));
     }
 
+    /// <summary>Identifies this process as the owner of a lease and of ephemeral rows.</summary>
     public ulong SessionId { get; }
 
     public TableWriter Writer { get; }
@@ -99,7 +105,7 @@ internal sealed class TableDriver
                 _core.Apply(command.Span, context.Term.Value, context.Time.ToUnixTimeMilliseconds());
             if (_core.Time < previousTime)
             {
-                // The group has set its clock back, so stored expiration times are too late. Ttls tracks the correct deadlines.
+                // The group has set its replicated clock back, so rows would expire too late. Ttls times them on the monotonic clock instead.
                 TablesLog.TimeRewound(_logger, _instance.StoreId, DateTimeOffset.FromUnixTimeMilliseconds(previousTime), context.Time);
                 _expiration.Ttls.OnClockRewound(_core, _context.Now);
                 Writer.Wake();
@@ -110,6 +116,8 @@ internal sealed class TableDriver
                 _instance.Publish(_core.Freeze());
             if (_core.ExpiredRowCount != previousExpiredCount)
                 _recordExpiredRows(_core.ExpiredRowCount - previousExpiredCount);
+
+            // Wake the writer if a row now expires sooner, a lease may need attention, or the outbox has jobs.
             var involvesLeases = hadLeases || _core.Leases.Count > 0;
             var writerMayHaveWork = _core.NextExpiry < previousExpiry || involvesLeases || !_core.Outbox.IsEmpty;
             if (!writerMayHaveWork)
@@ -200,8 +208,8 @@ internal sealed class TableDriver
             if (!status.IsLeader || _isSweeping)
                 return TimeSpan.MaxValue;
 
-            // Pause expiration during a migration. The source table is sealed (read-only) and rejects all commands. The target table must
-            // not lose rows during the copy, because the migration tracks its progress by the row count.
+            // Pause expiration while a migration copies one table into another. The source is sealed (read-only) and rejects all commands.
+            // The target, whose gate is closed during the copy, must not lose rows, because the migration tracks its progress by the row count.
             if (status.Core.IsSealed || _instance.MigrationGate is { IsOpen: false, IsCopyComplete: false })
             {
                 _expiration.ResetLeaseTimeouts();

@@ -20,6 +20,7 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 /// </list>
 /// <para>An explicit <see cref="Request"/> bypasses the queues. It can share a running sync only until that sync sends its snapshot of the
 /// catalog, which guarantees that the snapshot includes the requester's changes.</para>
+/// <para>The first sync with a bootstrap peer can be "deferred" once: while many nodes sync with that peer, this node waits for gossip.</para>
 /// </remarks>
 internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshInterval)
 {
@@ -58,7 +59,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
 
     private bool CanStartLearnedPeerSync => !UsesGossip || _runningSyncs.GetCount(SyncKind.Learned) < MaxLearnedPeerSyncs;
 
-    /// <summary>Queues, postpones or skips a sync with a peer. An explicit dial is retried for <paramref name="retryPeriod"/>.</summary>
+    /// <summary>Queues, postpones or skips a sync. A peer that the application specified is retried for <paramref name="retryPeriod"/>.</summary>
     public void AddCandidate(PeerId id, SyncReason reason, TimeSpan now, TimeSpan retryPeriod)
     {
         if (reason == SyncReason.Learned && _skippedPeers.Contains(id))
@@ -205,9 +206,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
             sync.HasCapturedSnapshot = true;
     }
 
-    /// <summary>
-    /// Whether the sync is a background sync with a bootstrap peer that has never been synced and whose sync has never been postponed.
-    /// </summary>
+    /// <summary>Whether the sync is a background sync with a bootstrap peer that has never been synced or deferred.</summary>
     public bool IsFirstBootstrapSync(long syncId) =>
         _runningSyncs.Find(syncId) is { IsBackground: true } sync
         && _peers.TryGetValue(sync.Peer, out var peer)

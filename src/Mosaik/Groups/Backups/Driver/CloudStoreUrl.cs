@@ -12,8 +12,12 @@ internal sealed class CloudStoreUrl
             throw new FormatException($"The URL must have the form {expectedFormat}, without credentials or a port.");
         foreach (var option in url.Query.TrimStart('?').Split('&', StringSplitOptions.RemoveEmptyEntries))
         {
-            if (option.Split('=', 2) is not [var name, [_, ..] value] || !allowedOptions.Contains(name) || !_options.TryAdd(name, Uri.UnescapeDataString(value)))
+            var nameAndValue = option.Split('=', 2);
+            var name = nameAndValue[0];
+            var value = nameAndValue.Length == 2 ? nameAndValue[1] : "";
+            if (value.Length == 0 || !allowedOptions.Contains(name) || _options.ContainsKey(name))
                 throw new FormatException($"The query of the URL may only set {string.Join(" and ", allowedOptions)}, and must not repeat an option.");
+            _options.Add(name, Uri.UnescapeDataString(value));
         }
 
         if (GetOption("endpoint") is { } text)
@@ -23,7 +27,8 @@ internal sealed class CloudStoreUrl
                 : throw new FormatException("The option endpoint must start with https:// or http://.");
         }
 
-        Prefix = Uri.UnescapeDataString(url.AbsolutePath).Trim('/') is [_, ..] path ? path + "/" : "";
+        var path = Uri.UnescapeDataString(url.AbsolutePath).Trim('/');
+        Prefix = path.Length > 0 ? path + "/" : "";
     }
 
     /// <summary>The path with a trailing slash and no leading slash, or an empty string.</summary>

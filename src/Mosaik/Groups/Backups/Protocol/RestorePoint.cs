@@ -4,14 +4,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Backups.Protocol;
 
-/// <summary>The objects that restore one group to a point in time.</summary>
+/// <summary>The files in a backup store that restore one Raft group to a point in time: a snapshot, and the log objects after it.</summary>
+/// <remarks>
+/// Each bootstrap, recovery or restore of a group starts a new <i>history</i>, an independent Raft log. Each history uploads to its own section
+/// of the backup, an <i>epoch</i>. A history numbers its writes with <i>revisions</i>, which count up from its start time in microseconds.
+/// </remarks>
 /// <param name="Index">The listing of the group's epochs and snapshots.</param>
-/// <param name="Epoch">The section of the backup that contains the point. Each history (independent Raft log) writes its own epoch.</param>
+/// <param name="Epoch">The epoch that contains the point.</param>
 /// <param name="Time">The point in Unix milliseconds. It precedes the requested time if the backup has no write in between.</param>
 internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long Time)
 {
-    // Revisions (version numbers of writes) start at the history's start time in microseconds, so this margin skips a million revisions
-    // that may be missing from the backup.
+    // Starting a second later skips a million revisions, which writes that are missing from the backup may have used.
     private const long StartTimeMarginMs = 1000;
 
     /// <summary>The snapshot, or null if the point precedes the group's first write.</summary>
@@ -31,16 +34,21 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     {
         var histories = Index.Epochs.ConvertAll(static epoch => epoch.Record.History);
         var term = RaftCore.GetRecoveryTerm(histories.Select(static history => history.RecoveryTerm).Append(lastTerm).Max());
-        var sourceHistory = Epoch.Record.History;
 
-        // Revisions are derived from StartedAt, so the history must start after all earlier histories even if the clock has gone back.
-        var previousEndTime = Math.Max(LastWriteTime, histories.Max(static history => history.StartedAt) + Math.Max(0, LastWriteTime - Index.Epochs[^1].Record.CreatedAt));
+        // To avoid reusing revisions, the new history must start after all earlier histories have ended. If the clock has gone back,
+        // LastWriteTime is too early, so also estimate the end as the latest start time plus the duration of the last epoch.
+        var latestStartTime = histories.Max(static history => history.StartedAt);
+        var lastEpochDuration = Math.Max(0, LastWriteTime - Index.Epochs[^1].Record.CreatedAt);
+        var previousEndTime = Math.Max(LastWriteTime, latestStartTime + lastEpochDuration);
 
-        // A group that is restored to a time before its first write must not inherit the time of that write.
-        var predecessor = Snapshot is null ? new GroupHistory(sourceHistory.Id, sourceHistory.Origin, sourceHistory.CreatedAt, sourceHistory.StartedAt) : sourceHistory;
-        return GroupHistory.CreateSuccessor(predecessor, id, term, now).Supersede(histories.Select(static history => history.Id).Reverse()) with
+        // A history also records the time of its first write. When restoring to an earlier time, copy only the ids and the start times.
+        var predecessor = Epoch.Record.History;
+        if (Snapshot is null)
+            predecessor = new GroupHistory(predecessor.Id, predecessor.Origin, predecessor.CreatedAt, predecessor.StartedAt);
+        var idsNewestFirst = histories.Select(static history => history.Id).Reverse();
+        return GroupHistory.CreateSuccessor(predecessor, id, term, now).Supersede(idsNewestFirst) with
         {
-            IsUnconfirmedRestore = true,
+            IsUnconfirmedRestore = true, // does not replace a predecessor that is still serving, until an operator confirms
             StartedAt = Math.Max(GroupHistory.ToTimestamp(now), previousEndTime + StartTimeMarginMs),
         };
     }

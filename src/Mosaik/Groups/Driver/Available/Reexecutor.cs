@@ -10,8 +10,9 @@ namespace Mosaik.Groups.Driver.Available;
 
 /// <summary>
 /// Recovers the writes that were lost when a network partition healed. With <c>Safety.Available</c> both sides commit commands, and the
-/// losing side then rolls its commands back (a divergence). This class submits those commands again, in their original order. Several members
-/// may do so for the same command. They all derive the same deduplication id for the command, so the group applies it only once.
+/// losing side then rolls its commands back. One instance handles one such rollback (<c>divergence</c>): the base class calls
+/// <see cref="TrySubmit"/> until all its commands are submitted again, in their original order. Several members may do so for the same
+/// command. They all derive the same deduplication id for the command, so the group applies it only once.
 /// </summary>
 internal sealed class Reexecutor<TCommand, TQuery, TResult>(
     GroupDriver driver, StateMachineAdapter<TCommand, TQuery, TResult> machine, RaftDivergence divergence) : BatchSubmitter
@@ -40,8 +41,9 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
             await foreach (var (rollback, missedRollbackCount) in divergences.ConfigureAwait(false))
             {
                 if (!rollback.IsRebuilt)
-                    continue; // the state machine was not rebuilt, so this node stays offline
-                if (missedRollbackCount > 0 || rollback.From.Index.Value - rollback.To.Index.Value > (ulong)rollback.RolledBackEntries.Count)
+                    continue; // the state machine could not be reset to the winning log, so this node stays offline
+                var rolledBackCount = rollback.From.Index.Value - rollback.To.Index.Value;
+                if (missedRollbackCount > 0 || rolledBackCount > (ulong)rollback.RolledBackEntries.Count)
                     ReexecutionLog.CommandsNotRetained(driver.Context.Logger, driver.GroupId);
                 var reexecutor = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, rollback);
                 if (!await reexecutor.RunAsync(driver.Loop, driver.Context.NodeContext).ConfigureAwait(false))
@@ -54,9 +56,12 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
 
     private static async Task<BatchOutcome> WaitForOutcomeAsync(CommandCall? call)
     {
+        if (call is null)
+            return BatchOutcome.Executed; // every command was skipped or already applied
         try
         {
-            return call is null || (await call.Result.WaitAsync().ConfigureAwait(false)).IsSuccess ? BatchOutcome.Executed : BatchOutcome.Failed;
+            var result = await call.Result.WaitAsync().ConfigureAwait(false);
+            return result.IsSuccess ? BatchOutcome.Executed : BatchOutcome.Failed;
         }
         catch (MosaikException)
         {
@@ -65,8 +70,8 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
     }
 
     /// <summary>
-    /// Submits the next batch. If the state machine implements <c>Reconsider</c>, the batch contains only one command, so that each command
-    /// is checked against up-to-date state.
+    /// Submits the next batch. A state machine may have a filter that keeps, replaces or drops each command. The batch then contains only one
+    /// command, so that the filter always sees up-to-date state.
     /// </summary>
     protected override Task<BatchOutcome> TrySubmit()
     {
@@ -117,24 +122,25 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
     private int FindFirstPendingOffset()
     {
         var offset = divergence.RolledBackEntries.Count;
-        while (offset > _confirmedProgress.Count && !machine.Deduplication!.Contains(GetReexecutionId(offset - 1))) // re-execution requires deduplication
+        while (offset > _confirmedProgress.Count && !IsInDeduplicationTable(GetReexecutionId(offset - 1)))
             offset--;
         return offset;
     }
 
-    private bool IsApplied(UniqueId id) => machine.Deduplication!.Contains(id) || driver.ContainsOriginalEntry(id); // re-execution requires deduplication
+    private bool IsApplied(UniqueId id) => IsInDeduplicationTable(id) || driver.ContainsOriginalEntry(id);
+
+    private bool IsInDeduplicationTable(UniqueId id) => machine.Deduplication!.Contains(id); // not null: re-execution requires the table
 
     // The id is derived from the command's position in the discarded log, and from that log's lineage (the id of the bootstrap that started it).
     private UniqueId GetReexecutionId(int offset)
     {
-        var (lastLogIndex, rolledBackEntries) = (divergence.From.Index.Value, divergence.RolledBackEntries);
-        var entry = new LogCursor(rolledBackEntries[offset].Term, new LogIndex(lastLogIndex - (ulong)(rolledBackEntries.Count - 1 - offset)));
+        var laterEntryCount = (ulong)(divergence.RolledBackEntries.Count - 1 - offset);
+        var index = new LogIndex(divergence.From.Index.Value - laterEntryCount); // From is the last rolled-back entry
+        var entry = new LogCursor(divergence.RolledBackEntries[offset].Term, index);
         return ReexecutionId.Create(driver.GroupId, entry, divergence.Lineage);
     }
 
-    /// <summary>
-    /// Lets the state machine keep, replace or drop a command, and encodes the result. Returns null if the command is skipped.
-    /// </summary>
+    /// <summary>Applies the state machine's filter, if any, and encodes the result. Returns null if the command is skipped.</summary>
     private ReadOnlyMemory<byte>? ReconsiderAndEncode(TCommand command, UniqueId id)
     {
         try

@@ -8,9 +8,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// The body of one write-ahead log batch: appended entries, truncations and changed metadata. The term, vote and commit index are in the
-/// <see cref="BatchHeader"/>. The group's event loop collects the records, and a disk thread serializes them.
+/// Collects the changes that one disk write appends to a Raft group's journal (write-ahead log), and serializes them as a list of records.
+/// Each record is a <see cref="Kind"/> byte followed by that kind's fields. The term, vote and commit index are in the
+/// <see cref="BatchHeader"/> instead. The group's event loop collects the records, and a disk thread serializes them.
 /// </summary>
+/// <remarks>A marker is a record without fields. Releases that would misread the journal do not know its kind, and so reject the journal.</remarks>
 internal sealed partial class JournalBatch
 {
     // Upper bounds for serialized sizes: a kind takes 1 byte, an index or a term 10 (varint), and a count or a length prefix 5.
@@ -31,11 +33,11 @@ internal sealed partial class JournalBatch
         Lineage = 4, // the id of the bootstrap that started the log, and whether the group has had a legacy (Rust) peer
         SetKnownPeers = 5, // the peers that this node waits for after a restart in Available mode
         SetWatermarks = 6, // the durable term and commit index that each member has reported
-        Resized = 7, // this kind and the next have no content; they make earlier releases reject the journal
-        FeatureLevel = 8,
+        Resized = 7, // a marker: the group's number of voters was changed
+        FeatureLevel = 8, // a marker: the group uses a state machine version (feature level) above 1
     }
 
-    /// <summary>Whether entries begin with their <see cref="EntryKind"/>, as in Majority mode.</summary>
+    /// <summary>Whether each entry begins with an <see cref="EntryKind"/>, which tells commands from Raft configuration entries.</summary>
     public bool HasEntryKinds { get; init; }
 
     public long EntryBytes { get; private set; }
@@ -93,17 +95,13 @@ internal sealed partial class JournalBatch
         _entries.Add(bytes);
         EntryBytes += bytes.Length;
 
-        // Earlier releases cannot read the configuration entry of a resized group. Add a marker record that they do not recognize, so that
-        // they reject the journal with a "newer format" error.
+        // A configuration entry may use features that earlier releases cannot read, and then needs a marker.
         if (HasEntryKinds && ConfigEntry.HasTargetSize(bytes.Span))
             _records.Add(new Record(Kind.Resized));
         if (HasEntryKinds)
             AddFeatureLevelMarker(ConfigEntry.ReadFeatureLevel(bytes.Span));
     }
 
-    /// <summary>
-    /// Above feature level (state machine version) 1, adds a marker record that makes releases without feature levels reject the journal.
-    /// </summary>
     public void AddFeatureLevelMarker(int level)
     {
         if (level > 1)
@@ -154,34 +152,39 @@ internal sealed partial class JournalBatch
 
     private void Write(ref PostcardWriter writer, int chunkBytes, Action<ReadOnlySpan<byte>>? output)
     {
-        var entry = 0;
+        var nextEntry = 0;
         foreach (ref readonly var record in CollectionsMarshal.AsSpan(_records))
         {
             writer.WriteByte((byte)record.Kind);
-            if (record.Kind is Kind.Resized or Kind.FeatureLevel)
-                continue;
-            if (record.Kind == Kind.Lineage)
+            switch (record.Kind) // markers have no fields to write
             {
-                writer.WriteOption(record.Lineage is not null);
-                if (record.Lineage is { } lineage)
-                    writer.WriteRaw(lineage.AsSpan());
-                writer.WriteBool(record.HasHadLegacyPeer);
-                continue;
-            }
+                case Kind.Lineage:
+                    writer.WriteOption(record.Lineage is not null);
+                    if (record.Lineage is { } lineage)
+                        writer.WriteRaw(lineage.AsSpan());
+                    writer.WriteBool(record.HasHadLegacyPeer);
+                    break;
+                case Kind.Truncate:
+                    record.Index.Write(ref writer);
+                    break;
+                case Kind.Begin:
+                    record.Index.Write(ref writer);
+                    record.Term.Write(ref writer);
+                    break;
+                case Kind.Entries:
+                    record.Index.Write(ref writer);
+                    record.Term.Write(ref writer);
+                    writer.WriteCount(record.Count);
+                    for (var i = 0; i < record.Count; i++)
+                    {
+                        writer.WriteBytes(_entries[nextEntry++].Span);
+                        if (output is null || writer.Position < chunkBytes)
+                            continue;
+                        output(writer.Written);
+                        writer.Reset();
+                    }
 
-            record.Index.Write(ref writer);
-            if (record.Kind != Kind.Truncate)
-                record.Term.Write(ref writer);
-            if (record.Kind != Kind.Entries)
-                continue;
-            writer.WriteCount(record.Count);
-            for (var i = 0; i < record.Count; i++)
-            {
-                writer.WriteBytes(_entries[entry++].Span);
-                if (output is null || writer.Position < chunkBytes)
-                    continue;
-                output(writer.Written);
-                writer.Reset();
+                    break;
             }
         }
 

@@ -3,8 +3,9 @@ using System.Buffers.Binary;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Tracks the id of the cluster that a node belongs to, and compares it with the <c>ClusterId</c> setting
-/// (docs/protocol/definitions.md#cluster-id).
+/// Keeps a node from joining the wrong cluster or bootstrapping an empty one (docs/protocol/definitions.md#cluster-id). A Raft leader creates
+/// a cluster id, which nodes store and announce to their peers. An operator can copy the id into the <c>ClusterId</c> setting. The node is
+/// then <i>confirmed</i> once it has found that id, and treats a peer that announces only unrelated ids as <i>foreign</i>.
 /// </summary>
 /// <remarks>
 /// A cluster can have several ids, because the leaders of different groups may create ids concurrently. Nodes keep all of these ids, so
@@ -27,7 +28,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     public bool IsConfirmed => configuredId is not { } id || Ids.Contains(id);
 
     /// <summary>The id of the cluster that the node has found, if it differs from the configured id; otherwise null.</summary>
-    public Guid? MismatchedId => IsConfirmed ? null : Ids.Count > 0 ? Ids[0] : _oldestOnPeers;
+    public Guid? MismatchedId => IsConfirmed ? null : FoundId;
 
     /// <summary>
     /// Whether the node may bootstrap a quorum-based group. If a cluster id is configured, the node must also hold data from that cluster.
@@ -35,12 +36,14 @@ internal sealed class ClusterCore(Guid? configuredId)
     /// </summary>
     public bool AllowsBootstrap => configuredId is null || (IsConfirmed && HasData);
 
+    private Guid? FoundId => Ids.Count > 0 ? Ids[0] : _oldestOnPeers;
+
     /// <summary>Creates a version 7 UUID, so that ids sort by creation time.</summary>
     public static Guid NewId(DateTimeOffset now, ulong random)
     {
         Span<byte> bytes = stackalloc byte[16];
-        BinaryPrimitives.WriteInt64BigEndian(bytes, (now.ToUnixTimeMilliseconds() << 16) | 0x7000);
-        BinaryPrimitives.WriteUInt64BigEndian(bytes[8..], (random >> 2) | (1UL << 63));
+        BinaryPrimitives.WriteInt64BigEndian(bytes, (now.ToUnixTimeMilliseconds() << 16) | 0x7000); // 48 bits of time, then the version
+        BinaryPrimitives.WriteUInt64BigEndian(bytes[8..], (random >> 2) | (1UL << 63)); // the variant bits 10, then 62 random bits
         return new Guid(bytes, bigEndian: true);
     }
 
@@ -68,9 +71,8 @@ internal sealed class ClusterCore(Guid? configuredId)
         if (configuredId is { } expectedId && idsPerPeer.Any(ids => ids.Contains(expectedId) && !IsForeign(ids)))
             Add([expectedId]);
 
-        // A peer without a ClusterId setting announces the ids of every cluster that it sees, and could therefore bridge two configured
-        // clusters. If a peer announces any foreign id, ignore all of its ids. Even an id that the peer created would become common to both
-        // clusters.
+        // A peer without a ClusterId setting announces the ids of every cluster that it sees. If two configured clusters adopted any id
+        // from that peer, they would no longer be foreign to each other. So ignore all ids of a peer that announces a foreign id.
         HashSet<Guid> foreignIds = [.. idsPerPeer.Where(IsForeign).SelectMany(static ids => ids)];
         if (IsConfirmed && (HasData || Ids.Count > 0))
             Add(idsPerPeer.Where(ids => !foreignIds.Overlaps(ids)).SelectMany(static ids => ids));
@@ -84,16 +86,19 @@ internal sealed class ClusterCore(Guid? configuredId)
     public void OnGroupOnline(Func<Guid>? createId)
     {
         HasData |= MismatchedId is null;
+        if (Ids.Count > 0 || _oldestOnPeers is not null)
+            return;
 
-        // Data and backups from earlier releases have no cluster id, so they adopt the configured id.
-        if (Ids.Count == 0 && _oldestOnPeers is null && (configuredId ?? createId?.Invoke()) is { } id)
+        // No node has an id yet. Prefer the configured id to a new one, because data and backups from earlier releases have no cluster id.
+        var firstId = configuredId ?? createId?.Invoke();
+        if (firstId is { } id)
             Add([id]);
     }
 
     private void Add(IEnumerable<Guid> ids)
     {
         // If there are too many ids, keep the configured id and the oldest others.
-        Guid[] merged = [.. Ids.Union(ids).OrderBy(id => (id != configuredId, id)).Take(MaxIds).Order()];
+        Guid[] merged = [.. Ids.Union(ids).OrderByDescending(id => id == configuredId).ThenBy(static id => id).Take(MaxIds).Order()];
         if (!merged.SequenceEqual(Ids))
             Ids = merged;
     }

@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
 /// Catches up a follower whose state machine supports snapshots, using either the leader's retained entries or another member's snapshot.
-/// Entries are compared by term, index and <i>lineage</i>, the id of the bootstrap that started their log.
+/// Entries are compared by term, index and <i>lineage</i>, the id of the bootstrap that started their log. <c>Host</c> is this node's Raft
+/// core, a <i>bond</i> is the connection to another member, and a <i>cursor</i> is an entry's term and index.
 /// </summary>
 /// <remarks>
 /// <list type="number">
@@ -45,8 +46,8 @@ internal sealed class StateCatchUp : CatchUp
     private IStateFetch? _fetch;
     private bool _hasInvalidEntry;
 
-    // An upper bound for the last entry shared with the leader's log. If the logs have diverged, the leader sends it in an extra
-    // CompareResponse, with IsSame set, before the actual response.
+    // An upper bound for the last entry shared with the leader's log. If the logs have diverged, the leader answers step 1 twice: first
+    // with this entry and IsSame = true, and then with the entry that was asked about and IsSame = false.
     private LogCursor? _lastCommonEntry;
 
     public StateCatchUp(ICatchUpHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries firstMessage)
@@ -90,12 +91,15 @@ internal sealed class StateCatchUp : CatchUp
         StartComparison();
     }
 
+    /// <summary>Handles a catch-up message. Returns false for a protocol violation: a malformed message or an invalid log entry.</summary>
     public override bool Receive(BondView sender, ReadOnlyMemory<byte> message)
     {
         if (!StateMessage.IsSnapshotMessage(message.Span))
         {
-            return ReplayMessage.Read(message, sender.SupportsExtensions) is ReplayMessage.FetchResponse fetchResponse
-                && OnFetchResponse(sender, fetchResponse) && !_hasInvalidEntry;
+            if (ReplayMessage.Read(message, sender.SupportsExtensions) is not ReplayMessage.FetchResponse fetchResponse)
+                return false;
+            var areEntriesValid = OnFetchResponse(sender, fetchResponse);
+            return areEntriesValid && !_hasInvalidEntry;
         }
 
         switch (StateMessage.Read(message, Host.Settings.InitialVoterCount))
@@ -149,7 +153,7 @@ internal sealed class StateCatchUp : CatchUp
         }
         else if (_phase == Phase.Comparing && response.IsSame)
         {
-            _lastCommonEntry = response.Cursor; // the extra response that precedes the actual one
+            _lastCommonEntry = response.Cursor; // the first of the two answers for diverged logs
         }
         else if (_phase == Phase.ConfirmingSnapshot && response.Cursor == _offer?.Cursor)
         {
@@ -227,10 +231,13 @@ internal sealed class StateCatchUp : CatchUp
         _store.Consume(chunks);
         _chunks.Clear();
 
-        // Find where the local log diverges from the snapshot, so that lost entries can be reported. Comparing the term histories (the
-        // last index of each term) gives the exact point. The two fallbacks are only upper bounds.
-        var exactEntry = _terms.Last == Host.Committed ? offer.Terms?.FindLastCommonEntry(_terms) : null;
-        var lastCommonEntry = exactEntry ?? offer.Terms?.FindLastEntry(Host.Committed.Term) ?? _lastCommonEntry;
+        // Find where the local log diverges from the snapshot, so that lost entries can be reported. A term history lists the last index
+        // of each term, so comparing two histories gives the exact entry. Failing that, use an upper bound: the end of this node's
+        // committed term in the snapshot's history, or else the entry that the leader named in step 1.
+        var isLocalHistoryCurrent = _terms.Last == Host.Committed;
+        var lastCommonEntry = isLocalHistoryCurrent ? offer.Terms?.FindLastCommonEntry(_terms) : null;
+        lastCommonEntry ??= offer.Terms?.FindLastEntry(Host.Committed.Term);
+        lastCommonEntry ??= _lastCommonEntry;
         _terms.ResetTo(offer.Terms ?? TermHistory.Create(offer.Cursor));
         Host.InstallSnapshot(Leader, offer.Cursor, offer.Lineage, offer.Configuration, lastCommonEntry);
         _lastCommonEntry = null;
@@ -280,12 +287,13 @@ internal sealed class StateCatchUp : CatchUp
         {
             if (!Host.IsSameEntry(new LogCursor(entry.Term, new LogIndex(index)), Leader, response.Lineage))
             {
-                if (index <= Host.Log.Last.Index.Value && !TryTruncate(index))
-                    return true;
+                var conflictsWithLocalEntry = index <= Host.Log.Last.Index.Value;
+                if (conflictsWithLocalEntry && !TryTruncate(index))
+                    return true; // the entries cannot be appended, but they are not invalid
                 if (!Host.TryAppend(entry))
                     return false;
                 if (index == 1 && entry.Term == Term.One && !Host.Settings.IsMajorityMode)
-                    Host.AdoptLineage(Leader, response.Lineage);
+                    Host.AdoptLineage(Leader, response.Lineage); // the local log now starts with the leader's first entry
             }
 
             index++;
@@ -295,6 +303,7 @@ internal sealed class StateCatchUp : CatchUp
         return true;
     }
 
+    /// <summary>Step 5: appends the buffered messages if the log has the entry that precedes them. Otherwise restarts after a backoff.</summary>
     private void Finish()
     {
         var target = MessageBuffer.Target;

@@ -6,10 +6,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Health rules for Raft groups that cannot accept writes, or are close to losing their quorum. Each rule reads _overview (the status reports
-// of all nodes), and adds a Problem: a level, summary, cause, impact and fix. A problem covers the groups in its Subjects and those passed
-// to AddRootCause. UnexplainedGroups are the groups that no problem covers yet, so one failure is reported only once.
-// FormatGroupSentence joins the names of groups with the singular or the plural ending of a sentence.
+// Diagnoses Raft groups that cannot accept writes or are close to losing their quorum, for "mosaik status" and the health checks.
+// Each rule (a void Find method) reads _overview, the status reports of all nodes, and adds a Problem(level, summary, cause, impact, fix).
+// A problem "explains" the groups in its Subjects, and later rules look at the UnexplainedGroups, so that one failure is reported only once.
+// A "degraded" group is missing voters but still has its quorum. A "suspended" member rejects calls, although its node is running.
+// FormatGroupSentence(groups, singular, plural) returns the groups' names followed by the matching ending, or "" if there are no groups.
 internal sealed partial class HealthAnalyzer
 {
     private const int MaxLeaderChanges = 5;
@@ -25,13 +26,15 @@ internal sealed partial class HealthAnalyzer
         var first = groupsWithoutQuorum.MinBy(static group => group.Name, Phrases.NaturalOrder) ?? groupsWithoutQuorum[0];
         var voterCount = IsVoterSetBelowQuorum(first) ? first.TargetVoterCount : first.Voters.Count;
         var missingCount = voterCount - first.PresentVoterCount;
+        var haveRestarted = Phrases.Pluralize(first.LostStateVoterCount, "has restarted without its", "have restarted without their");
         var detail = HasLostQuorumToRestarts(first)
-            ? $"{first.LostStateVoterCount} of {voterCount} voters {Phrases.Pluralize(first.LostStateVoterCount, "has restarted without its", "have restarted without their")} state."
+            ? $"{first.LostStateVoterCount} of {voterCount} voters {haveRestarted} state."
             : $"{missingCount} of {voterCount} voters {Phrases.Pluralize(missingCount, "is", "are")} unavailable.";
         return FormatGroupSentence(groupsWithoutQuorum, $"has lost its quorum: {detail}", $"have lost their quorum: {detail}");
     }
 
-    private static bool HasLostQuorumToRestarts(GroupView group) => group.LostStateVoterCount > 0 && group.Voters.Count - group.LostStateVoterCount < group.Quorum;
+    private static bool HasLostQuorumToRestarts(GroupView group) =>
+        group.LostStateVoterCount > 0 && group.Voters.Count - group.LostStateVoterCount < group.Quorum;
 
     /// <summary>
     /// Whether the voter set has shrunk below the quorum size. This happens when voters without disks shut down gracefully and are removed.
@@ -46,8 +49,8 @@ internal sealed partial class HealthAnalyzer
         ? group.IsStored
         : group.Voters.Count - group.AbsentVoters.Count(static voter => voter.HasDisk == false) >= group.Quorum;
 
-    private static IEnumerable<PeerId> GetNodesWithData(IEnumerable<GroupView> groups) =>
-        groups.SelectMany(static group => group.Members).Where(static member => member.Status?.Committed.Value > 0).Select(static member => member.Node);
+    private static IEnumerable<PeerId> GetNodesWithData(IEnumerable<GroupView> groups) => groups.SelectMany(static group => group.Members)
+        .Where(static member => member.Status is { Committed.Value: > 0 }).Select(static member => member.Node);
 
     private string DescribeAbsentDisks(List<GroupView> groups) => string.Join(
         ' ',
@@ -82,8 +85,11 @@ internal sealed partial class HealthAnalyzer
             ? $"keep {FormatNames(nodesWithData)} running, and run 'mosaik cluster recover'. Writes that only the missing voters had are then lost."
             : "no running member has the data, so restore a backup, or restart all members to start empty.";
         var lostDiskAdvice = $"If their disks are lost, {recoverySteps}";
-        if (groupsWithoutQuorum.Exists(HasLostQuorumToRestarts))
-            return canRecoverByRestart ? $"Restart these voters with their original data directories. {lostDiskAdvice}" : $"The group cannot recover automatically: {recoverySteps}";
+        var hasRestartedVoters = groupsWithoutQuorum.Exists(HasLostQuorumToRestarts);
+        if (hasRestartedVoters && canRecoverByRestart)
+            return $"Restart these voters with their original data directories. {lostDiskAdvice}";
+        if (hasRestartedVoters)
+            return $"The group cannot recover automatically: {recoverySteps}";
         if (unresponsiveNodes.Count == 0 || HaveExited(unresponsiveNodes))
         {
             return canRecoverByRestart
@@ -100,21 +106,25 @@ internal sealed partial class HealthAnalyzer
     {
         var transientSuspensions = _overview.Suspensions
             .Where(static entry => entry.Data.Cause is not (SuspensionCause.DefinitionConflict or SuspensionCause.HistoryConflict));
-        foreach (var node in transientSuspensions.GroupBy(static entry => entry.Node))
+        foreach (var suspensions in transientSuspensions.GroupBy(static entry => entry.Node))
         {
-            var name = _overview.GetNodeName(node.Key);
-            var first = node.MinBy(static entry => entry.Name, Phrases.NaturalOrder) ?? node.First();
-            var names = Phrases.FormatList(node.Select(static entry => entry.Name));
-            var allRunElsewhere = node.All(entry => _overview.Groups.Any(group => group.Id == entry.Data.Id));
-            AddRootCause(
-                new Problem(
-                    allRunElsewhere ? Level.Degraded : Level.Unhealthy,
-                    $"{name} is waiting to rejoin {names}.",
-                    $"{name} reports: {first.Data.Reason}.",
-                    $"Calls to {names} fail on {name}.",
-                    $"Remove the cause on {name}; if its disk is full, free up space. It then rejoins without a restart.")
-                { Nodes = [node.Key] },
-                [.. UnexplainedGroups.Where(group => CountMissingVoters(group) > 0 && !HasUnexplainedOutage(group) && node.Any(entry => entry.Data.Id == group.Id))]);
+            var nodeName = _overview.GetNodeName(suspensions.Key);
+            var first = suspensions.MinBy(static entry => entry.Name, Phrases.NaturalOrder) ?? suspensions.First();
+            var groupNames = Phrases.FormatList(suspensions.Select(static entry => entry.Name));
+            var allRunElsewhere = suspensions.All(entry => _overview.Groups.Any(group => group.Id == entry.Data.Id));
+            var problem = new Problem(
+                allRunElsewhere ? Level.Degraded : Level.Unhealthy,
+                $"{nodeName} is waiting to rejoin {groupNames}.",
+                $"{nodeName} reports: {first.Data.Reason}.",
+                $"Calls to {groupNames} fail on {nodeName}.",
+                $"Remove the cause on {nodeName}; if its disk is full, free up space. It then rejoins without a restart.")
+            { Nodes = [suspensions.Key] };
+
+            // The suspension also explains why these groups lack a voter, unless a voter is down for an unknown reason.
+            var affectedGroups = UnexplainedGroups
+                .Where(group => CountMissingVoters(group) > 0 && !HasUnexplainedOutage(group))
+                .Where(group => suspensions.Any(entry => entry.Data.Id == group.Id));
+            AddRootCause(problem, [.. affectedGroups]);
         }
     }
 
@@ -142,7 +152,7 @@ internal sealed partial class HealthAnalyzer
             var (reason, fix) = Phrases.DescribeGroupFailure(grouping.Key.FailureCode, name);
             var groups = subjects.Select(FindGroup).OfType<GroupView>().ToList();
             var groupsWithoutQuorum = groups.FindAll(LacksQuorum);
-            var hasNoMembers = groups.Count < subjects.Count;
+            var hasNoMembers = groups.Count < subjects.Count; // the overview lacks a group that has failed on all its members
             _problems.Add(new Problem(
                 hasNoMembers || groupsWithoutQuorum.Count > 0 ? Level.Unhealthy : Level.Degraded,
                 $"{groupNames} {Phrases.Pluralize(subjects.Count, "has", "have")} stopped on {name}: {reason}.",
@@ -172,18 +182,24 @@ internal sealed partial class HealthAnalyzer
             _problems.Add(new Problem(
                 Level.Unhealthy, FormatQuorumLossSummary(groupsWithoutQuorum), cause, FormatQuorumLossImpact(groupsWithoutQuorum),
                 fix ?? FormatQuorumLossFix(groupsWithoutQuorum, unresponsiveNodes: []))
-            { Code = "quorum-lost", Since = groupsWithoutQuorum.Min(static group => group.LeaderlessSince), Subjects = ToSubjects(groupsWithoutQuorum, Level.Unhealthy) });
+            {
+                Code = "quorum-lost",
+                Since = groupsWithoutQuorum.Min(static group => group.LeaderlessSince),
+                Subjects = ToSubjects(groupsWithoutQuorum, Level.Unhealthy),
+            });
         }
 
         if (degradedGroups.Count > 0)
         {
             var (cause, fix) = ExplainMissingVoters(degradedGroups);
+            var first = degradedGroups[0];
+            var withDisk = degradedGroups.Exists(static group => group.IsStored) ? " with a data directory" : "";
             _problems.Add(new Problem(
                 Level.Degraded,
-                FormatGroupSentence(degradedGroups, $"has {degradedGroups[0].PresentVoterCount} of {degradedGroups[0].TargetVoterCount} voters.", "are missing voters."),
+                FormatGroupSentence(degradedGroups, $"has {first.PresentVoterCount} of {first.TargetVoterCount} voters.", "are missing voters."),
                 cause,
                 Phrases.JoinSentences(DescribeQuorumRisk(degradedGroups), DescribeAbsentDisks(degradedGroups)),
-                fix ?? $"Start the missing replica or a new one{(degradedGroups.Exists(static group => group.IsStored) ? " with a data directory" : "")}; it becomes a voter automatically. "
+                fix ?? $"Start the missing replica or a new one{withDisk}; it becomes a voter automatically. "
                     + "If a replica has just started, wait for it to catch up.")
             { Subjects = ToSubjects(degradedGroups, Level.Degraded) });
         }
@@ -192,6 +208,7 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Explains why voters are missing. The fix is null if the default advice, to start a replica, applies.</summary>
     private (string Cause, string? Fix) ExplainMissingVoters(List<GroupView> groups)
     {
+        // An absent voter has either departed, or its node is running. A running node that is not a member has not opened the group.
         var absentVoters = groups.SelectMany(static group => group.Voters.Where(voter => !IsMember(group, voter))).Distinct().ToList();
         var runningVoters = RunningNodes.Where(node => absentVoters.Exists(voter => IsSameReplica(voter, node))).ToList();
         var nonMembers = runningVoters.FindAll(node => groups.Exists(group => !IsMember(group, node)));
@@ -230,12 +247,15 @@ internal sealed partial class HealthAnalyzer
         {
             var groups = grouping.ToList();
             var (presentCount, requiredCount) = grouping.Key;
+            var present = $"{presentCount} {Phrases.Pluralize(presentCount, "is", "are")} present";
+
+            // The other replicas may be running but undiscovered, if a member cannot reach its configured seed nodes.
             var seedFaults = _overview.Faults.Where(fault => fault.Data.IsSeedFault && IsMember(groups[0], fault.Node)).ToList();
             var (cause, fix) = seedFaults.Count > 0 ? DescribePeerFaults(seedFaults) : ("", "");
             _problems.Add(new Problem(
                 Level.Degraded,
                 FormatGroupSentence(groups, "has not been bootstrapped yet.", "have not been bootstrapped yet."),
-                Phrases.JoinSentences($"Bootstrapping needs {Phrases.FormatCount(requiredCount, "member")}, and {presentCount} {Phrases.Pluralize(presentCount, "is", "are")} present.", cause),
+                Phrases.JoinSentences($"Bootstrapping needs {Phrases.FormatCount(requiredCount, "member")}, and {present}.", cause),
                 $"Calls to {FormatNames(groups)} wait or fail until then. No data is at risk.",
                 Phrases.JoinSentences(
                     $"Let the roll-out continue, or start {Phrases.FormatCount(requiredCount - presentCount, "more replica")}.",
@@ -247,7 +267,8 @@ internal sealed partial class HealthAnalyzer
     private void FindGroupsWithoutLeader()
     {
         var groupsWithoutLeader = UnexplainedGroups
-            .Where(group => _overview.At - group.LeaderlessSince >= MaxElectionTime && group.BootstrapProgress is null && !RequiresRestore(group))
+            .Where(group => group.LeaderlessSince is { } since && _overview.At - since >= MaxElectionTime)
+            .Where(group => group.BootstrapProgress is null && !RequiresRestore(group))
             .Where(group => group.Members.All(member => member.Status is not null || IsUnresponsive(member.Node))); // no report is outstanding
         foreach (var grouping in groupsWithoutLeader.GroupBy(static group => group.MissingVotersText, StringComparer.Ordinal).ToList())
         {
@@ -270,11 +291,13 @@ internal sealed partial class HealthAnalyzer
             .Where(entry => _overview.At - entry.Member.StuckSince >= MaxStallTime);
         foreach (var node in stuckMembers.GroupBy(static entry => entry.Member.Node).ToList())
         {
-            var (name, groups) = (_overview.GetNodeName(node.Key), node.Select(static entry => entry.Group).ToList());
+            var name = _overview.GetNodeName(node.Key);
+            var groups = node.Select(static entry => entry.Group).ToList();
+            var maxLag = node.Max(static entry => (double)(entry.Member.Lag ?? 0));
             _problems.Add(new Problem(
                 Level.Degraded,
                 $"{name} is not catching up with {FormatNames(groups)}.",
-                $"It is {Phrases.FormatRounded(node.Max(static entry => (double)(entry.Member.Lag ?? 0)))} entries behind the leader and is not applying any.",
+                $"It is {Phrases.FormatRounded(maxLag)} entries behind the leader and is not applying any.",
                 $"Local reads on {name} return stale data.",
                 "If it is fetching a large snapshot, wait. Otherwise its log shows whether Apply is blocked (event 4044) or the state cannot be rebuilt (event 4039).")
             { Since = node.Min(static entry => entry.Member.StuckSince), Nodes = [node.Key], Subjects = ToSubjects(groups, Level.Degraded) });
@@ -301,9 +324,11 @@ internal sealed partial class HealthAnalyzer
     private void FindFlappingLeaders()
     {
         // Exclude leadership transfers at shutdown, which a rolling update can cause once per replica.
-        var departures = GetRecentEvents(NodeEventKind.Left, LeaderChangeWindow + HandoverWindow).ToLookup(static item => item.Data.Peer, static item => item.At);
+        var departureTimes = GetRecentEvents(NodeEventKind.Left, LeaderChangeWindow + HandoverWindow)
+            .ToLookup(static item => item.Data.Peer, static item => item.At);
+        bool HasLeftAround(PeerId node, EventView change) => departureTimes[node].Any(leftAt => (leftAt - change.At).Duration() < HandoverWindow);
         var changes = GetRecentEvents(NodeEventKind.NewLeader, LeaderChangeWindow)
-            .Where(item => item.Data.OtherPeer is { } previousLeader && !departures[previousLeader].Any(leftAt => (leftAt - item.At).Duration() < HandoverWindow))
+            .Where(item => item.Data.OtherPeer is { } previousLeader && !HasLeftAround(previousLeader, item))
             .ToLookup(static item => item.Data.Subject);
         var flappingGroups = UnexplainedGroups.Where(group => changes[group.Id].Count() > MaxLeaderChanges).ToList();
         if (flappingGroups.Count == 0)
@@ -320,21 +345,26 @@ internal sealed partial class HealthAnalyzer
     private GroupView? FindGroup(EventView item) => _overview.Groups.FirstOrDefault(group => (UniqueId)group.Id == item.Data.Subject);
 
     /// <summary>
-    /// Finds groups with conflicting histories (split brain). A fenced member has stopped serving because of the conflict. Groups that are
-    /// split across the same sets of nodes share a root cause, so they are reported as one problem.
+    /// Finds groups with several histories, that is, logs that were started independently (split brain). A fenced member has stopped serving
+    /// because of the conflict. Groups that are split across the same sets of nodes share a root cause, so they are reported as one problem.
     /// </summary>
     private void FindHistoryConflicts()
     {
-        foreach (var grouping in _overview.Conflicts.GroupBy(static member => member.Group).GroupBy(members => DescribeSides([.. members]), StringComparer.Ordinal))
+        var membersByGroup = _overview.Conflicts.GroupBy(static member => member.Group);
+        foreach (var grouping in membersByGroup.GroupBy(members => DescribeSides([.. members]), StringComparer.Ordinal))
         {
+            var sidesDescription = grouping.Key;
             var names = Phrases.FormatList(grouping.Select(static members => members.First().DisplayName));
             var fencedNodes = grouping.SelectMany(static members => members).Where(static member => member.HasFlag(MemberReportFlags.IsFenced))
                 .Select(static member => member.Node).Distinct().ToList();
+            var fencingImpact = fencedNodes.Count > 0 ? $"Calls fail on {FormatNames(fencedNodes)}." : "";
             _problems.Add(new Problem(
                 Level.Unhealthy,
                 $"{names} {Phrases.Pluralize(grouping.Count(), "has", "have")} conflicting histories (split brain).",
-                Phrases.JoinSentences("Replicas that could not reach each other have bootstrapped or recovered separately, and both sides have accepted writes.", grouping.Key),
-                Phrases.JoinSentences("The histories exchange no data, and nothing has been overwritten.", fencedNodes.Count > 0 ? $"Calls fail on {FormatNames(fencedNodes)}." : ""),
+                Phrases.JoinSentences(
+                    "Replicas that could not reach each other have bootstrapped or recovered separately, and both sides have accepted writes.",
+                    sidesDescription),
+                Phrases.JoinSentences("The histories exchange no data, and nothing has been overwritten.", fencingImpact),
                 "Run 'mosaik cluster resolve' to compare the histories and keep one. Export what you need from the other one first.")
             {
                 Nodes = fencedNodes,
@@ -349,7 +379,10 @@ internal sealed partial class HealthAnalyzer
             ? $"The older history is on {FormatNodes(sides.Take(1))}, and the younger on {FormatNodes(sides.Skip(1))}."
             : "";
 
-        string FormatNodes(IEnumerable<ConflictSide> selectedSides) =>
-            selectedSides.SelectMany(static side => side.Members).Select(static member => member.Node).ToList() is [_, ..] nodes ? FormatNames(nodes) : "nodes that are not connected";
+        string FormatNodes(IEnumerable<ConflictSide> selectedSides)
+        {
+            var nodes = selectedSides.SelectMany(static side => side.Members).Select(static member => member.Node).ToList();
+            return nodes.Count > 0 ? FormatNames(nodes) : "nodes that are not connected";
+        }
     }
 }

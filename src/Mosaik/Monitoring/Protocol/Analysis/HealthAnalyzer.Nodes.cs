@@ -4,10 +4,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Health rules for nodes that are down or cannot reach each other. Each rule reads _overview, the network as seen by the watcher (the node
-// that runs this analysis), and adds at most one Problem(level, summary, cause, impact, fix). A problem's Subjects are the Raft groups and
-// streams that it affects. A node or group is "explained" if an earlier rule has reported it, and is not reported again.
-// A "degraded" group is missing voters but still has its quorum. A group with Quorum == 0 needs no quorum or is not bootstrapped yet.
+// Diagnoses nodes that are down or cannot reach each other, for "mosaik status" and the health checks. The "watcher" is the node that runs
+// this analysis. It polls all nodes, which also probe each other, and collects the results in _overview.
+// Each rule adds at most one Problem(level, summary, cause, impact, fix), whose Subjects are the affected Raft groups and streams.
+// A node or group is "explained" if an earlier rule has reported it. A "degraded" group is missing voters but still has its quorum.
+// FormatGroupSentence(groups, singular, plural) returns the groups' names followed by the matching ending, or "" if there are no groups.
 internal sealed partial class HealthAnalyzer
 {
     private const string CheckNetworkHint = "check firewalls, network policies and routes";
@@ -41,22 +42,24 @@ internal sealed partial class HealthAnalyzer
             .Where(group => failingProbes.Any(path => IsMember(group, path.From) && IsMember(group, path.To))).ToList();
         var groupsWithoutQuorum = partitionedGroups.FindAll(LacksQuorum);
 
-        // A group that needs no quorum accepts writes on every side. With a MissingVotersText, the group is only waiting to bootstrap.
+        // A group that needs no quorum accepts writes on every side. Quorum is also 0 before the bootstrap, but then voters are missing.
         var splitBrainGroups = sides.Count == 0 ? [] : partitionedGroups.FindAll(static group => group is { Quorum: 0, MissingVotersText: null });
-        var splitCollections = splitBrainGroups.FindAll(static group => group.Store is not null);
-        var splitStateMachines = splitBrainGroups.FindAll(static group => group.Store is null);
         var streams = _overview.Streams
             .Where(stream => stream.Consumers.Any(c => stream.Producers.Any(p => _brokenPaths.IsBrokenBetween(p, c.Node)))).ToList();
 
-        static string AcceptWrites(List<GroupView> groups, string ending) =>
+        // Describe the impact. Only collections (groups with a Store) can merge the writes of both sides.
+        var splitCollections = splitBrainGroups.FindAll(static group => group.Store is not null);
+        var splitStateMachines = splitBrainGroups.FindAll(static group => group.Store is null);
+        static string FormatAcceptsWrites(List<GroupView> groups, string ending) =>
             FormatGroupSentence(groups, singular: $"accepts writes {ending}", plural: $"accept writes {ending}");
         var impact = Phrases.JoinSentences(
             FormatGroupSentence(groupsWithoutQuorum, "cannot accept writes: no side has a quorum.", "cannot accept writes: no side has a quorum."),
-            AcceptWrites(splitCollections, "on each side; they are merged when the partition heals."),
-            AcceptWrites(splitStateMachines, "on each side (split brain); only one side's writes will be kept."),
-            AcceptWrites(partitionedGroups.FindAll(IsDegraded), "only on the side that has a quorum."),
+            FormatAcceptsWrites(splitCollections, "on each side; they are merged when the partition heals."),
+            FormatAcceptsWrites(splitStateMachines, "on each side (split brain); only one side's writes will be kept."),
+            FormatAcceptsWrites(partitionedGroups.FindAll(IsDegraded), "only on the side that has a quorum."),
             streams.Count == 0 ? "" : $"Messages of {Phrases.FormatList(streams.Select(static s => s.Name))} do not reach the other side.");
 
+        // Describe the cause. The values of OutageReason are ordered from vague to specific.
         var (summary, parties, isPartition) = DescribePartition(sides);
         var mostSpecificReason = failingProbes.Max(static path => path.Reason);
         var cause = mostSpecificReason == OutageReason.NoResponse
@@ -90,10 +93,11 @@ internal sealed partial class HealthAnalyzer
     {
         if (sides.Count == 0 || _brokenPaths.Count == 1)
         {
-            var first = _brokenPaths.FailingProbes.Select(path => FormatNames([path.From, path.To])).Order(Phrases.NaturalOrder).First();
-            return _brokenPaths.Count == 1
-                ? ($"{first} cannot reach each other.", first, false)
-                : ($"{Phrases.FormatCount(_brokenPaths.Count)} pairs of nodes cannot reach each other, for example {first}.", "those nodes", false);
+            var firstPair = _brokenPaths.FailingProbes.Select(path => FormatNames([path.From, path.To])).Order(Phrases.NaturalOrder).First();
+            if (_brokenPaths.Count == 1)
+                return ($"{firstPair} cannot reach each other.", firstPair, IsPartition: false);
+            var pairCount = Phrases.FormatCount(_brokenPaths.Count);
+            return ($"{pairCount} pairs of nodes cannot reach each other, for example {firstPair}.", "those nodes", IsPartition: false);
         }
 
         if (sides.Count == 2 && sides.Find(static side => side.Count == 1) is { } isolatedSide)
@@ -112,9 +116,9 @@ internal sealed partial class HealthAnalyzer
         }
 
         var nameLists = sides.Select(FormatNames).Order(Phrases.NaturalOrder).ToList();
-        return nameLists.Count == 2
-            ? ($"The network is partitioned: {nameLists[0]} cannot reach {nameLists[1]}.", "the two sides", true)
-            : ($"The network is partitioned into {nameLists.Count} sides: {Phrases.JoinLists(nameLists)}.", "the sides", true);
+        if (nameLists.Count == 2)
+            return ($"The network is partitioned: {nameLists[0]} cannot reach {nameLists[1]}.", "the two sides", IsPartition: true);
+        return ($"The network is partitioned into {nameLists.Count} sides: {Phrases.JoinLists(nameLists)}.", "the sides", IsPartition: true);
     }
 
     private void FindUnresponsiveNodes()
@@ -134,6 +138,7 @@ internal sealed partial class HealthAnalyzer
         var streamsWithoutProducer = _overview.Streams
             .Where(stream => stream is { Producers.Count: > 0, Consumers.Count: > 0 } && stream.Producers.All(IsUnresponsive)).ToList();
 
+        // Describe the outage and its consequences.
         var streamNames = Phrases.FormatList(streamsWithoutProducer.Select(static stream => stream.Name));
         var streamVerb = Phrases.Pluralize(streamsWithoutProducer.Count, "has", "have");
         var consequences = Phrases.JoinSentences(
