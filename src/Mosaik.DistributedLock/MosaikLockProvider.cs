@@ -48,16 +48,20 @@ public sealed class MosaikLockProvider
         var groupOptions = LockDataType.CreateGroupOptions(options.Name, replication, network.Groups.DefaultSafety);
         var definition = new ServiceDefinition(LockDataType, (StoreId)UniqueId.From("mosaik.net/locks").Derive(options.Name), [], []);
         _services = network.Services;
+
         // The first provider of a name creates the shared instance. Later providers reuse it, and only check that their lease matches.
         _instance = _services.Open(definition, groupOptions, Create, existingInstance => OptionCheck.Require(
-            existingInstance.Driver.LeaseDuration == options.Lease, nameof(options.Lease), "must be the same for all lock providers of one name on a node"));
+            existingInstance.Driver.LeaseDuration == options.Lease,
+            nameof(options.Lease),
+            "must be the same for all lock providers of one name on a node"));
         _driver = _instance.Driver;
 
         Instance Create(GroupOptions group)
         {
             var instance = new Instance(definition);
             group = group with { Name = options.Name, OwningService = instance };
-            instance.Driver = new LockDriver(network, GroupKey.FromName(definition.Store), group, options.Lease, logger ?? NullLogger<MosaikLockProvider>.Instance);
+            var driverLogger = logger ?? NullLogger<MosaikLockProvider>.Instance;
+            instance.Driver = new LockDriver(network, GroupKey.FromName(definition.Store), group, options.Lease, driverLogger);
             return instance;
         }
     }
@@ -106,7 +110,8 @@ public sealed class MosaikLockProvider
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    private static MosaikConfigurationException CreateOptionError(string property, string problem) => new($"{nameof(MosaikLockOptions)}.{property}", problem);
+    private static MosaikConfigurationException CreateOptionError(string property, string problem) =>
+        new($"{nameof(MosaikLockOptions)}.{property}", problem);
 
     private sealed class Instance(ServiceDefinition definition) : ServiceInstance(definition)
     {

@@ -44,8 +44,7 @@ public sealed class SimulatedWorld : IDisposable
     /// <param name="limit">The maximum virtual time that the test may take. Null means one hour.</param>
     /// <exception cref="SimulationException">The test exceeded the limit or is deadlocked.</exception>
     public void Run(Func<Task> test, TimeSpan? limit = null) => _scheduler.Run(
-        test, limit ?? DefaultTimeLimit,
-            "the test to complete (the simulation does not wait for other threads or for real-time delays)");
+        test, limit ?? DefaultTimeLimit, "the test to complete (the simulation does not wait for other threads or for real-time delays)");
 
     /// <summary>
     /// Starts a node on its own simulated host. Its seed node is the oldest node that is still running.
@@ -75,7 +74,8 @@ public sealed class SimulatedWorld : IDisposable
         await previousStart.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         var random = _random.Stream($"node/{_nodes.Count}");
         var clock = SelectClock(options.TimeProvider);
-        var seedNode = _nodes.Where(node => node.NetworkId == network && !_crashedNodes.Contains(node) && !node.Local.Termination.IsCancellationRequested)
+        var seedNode = _nodes
+            .Where(node => node.NetworkId == network && !_crashedNodes.Contains(node) && !node.Local.Termination.IsCancellationRequested)
             .OrderBy(node => Links.IsIsolated(GetHostAddress(node)))
             .ThenBy(_nodesWithCustomClock.Contains) // a seed node with a skewed clock may reject all peers
             .FirstOrDefault();

@@ -29,7 +29,9 @@ public sealed class JwtKey
 
     private JwtKey(string algorithm, ReadOnlySpan<byte> keyMaterial, Func<byte[], byte[], bool> verify, Func<byte[], byte[]>? sign)
     {
-        (Algorithm, _verify, _sign) = (algorithm, verify, sign);
+        Algorithm = algorithm;
+        _verify = verify;
+        _sign = sign;
         Fingerprint = UniqueId.From(algorithm == EdDsa ? "EdDsa" : algorithm.ToLowerInvariant()).Derive(keyMaterial);
     }
 
@@ -72,7 +74,7 @@ public sealed class JwtKey
         var length = point.Length;
         var curve = Array.Find(Curves, c => length == 1 + c.CoordinateLength || length == 1 + (2 * c.CoordinateLength))
             ?? throw new ArgumentException($"A compressed public key must be 33, 49 or 67 bytes long, not {length}.", nameof(point));
-        return FromPoint(curve, curve.Parameters.Curve.DecodePoint(point.ToArray()), null);
+        return FromPoint(curve, curve.Parameters.Curve.DecodePoint(point.ToArray()), scalar: null);
     }
 
     /// <summary>
@@ -88,8 +90,7 @@ public sealed class JwtKey
             ?? throw new ArgumentException($"A private key must be 32, 48 or 66 bytes long, not {length}.", nameof(scalar));
         var number = new BigInteger(1, scalar.ToArray());
         if (number.SignValue == 0 || number.CompareTo(curve.Parameters.N) >= 0)
-            throw new ArgumentException(
-                $"The value is not a valid private key for the curve {curve.Name}.", nameof(scalar));
+            throw new ArgumentException($"The value is not a valid private key for the curve {curve.Name}.", nameof(scalar));
         return FromPoint(curve, curve.Parameters.G.Multiply(number), scalar.ToArray());
     }
 
@@ -102,7 +103,7 @@ public sealed class JwtKey
     /// <param name="seed">The 32-byte private key.</param>
     /// <returns>The key.</returns>
     public static JwtKey Ed25519Private(ReadOnlySpan<byte> seed) => seed.Length == Ed25519.SecretKeySize
-        ? FromEd25519(new Ed25519PrivateKeyParameters(seed).GeneratePublicKey().GetEncoded(), seed.ToArray(), null)
+        ? FromEd25519(new Ed25519PrivateKeyParameters(seed).GeneratePublicKey().GetEncoded(), seed.ToArray(), id: null)
         : throw new ArgumentException($"A private key must be 32 bytes long, not {seed.Length}.", nameof(seed));
 
     /// <summary>
@@ -134,19 +135,12 @@ public sealed class JwtKey
         }
         catch (Exception e) when (e is NotSupportedException or InvalidOperationException)
         {
-            throw new ArgumentException(
-                $"This {key.GetType().Name} cannot be used with the algorithm {algorithm}.", nameof(algorithm), e);
+            throw new ArgumentException($"This {key.GetType().Name} cannot be used with the algorithm {algorithm}.", nameof(algorithm), e);
         }
 
         var signer = new Lazy<SignatureProvider>(() => factory.CreateForSigning(key, algorithm, cacheProvider: false));
         var point = GetCompressedPoint(key);
-        var keyMaterial = secret ?? point; // the input of the fingerprint
-        if (keyMaterial is null && key.CanComputeJwkThumbprint())
-            keyMaterial = key.ComputeJwkThumbprint();
-        else if (keyMaterial is null)
-            keyMaterial = id is not null
-                ? UniqueId.From(id).ToByteArray()
-                : throw new ArgumentException("A custom key type must have a KeyId that identifies the key.", nameof(key));
+        var keyMaterial = secret ?? point ?? GetThumbprintOrIdHash(key, id); // the input of the fingerprint
         return new JwtKey(algorithm, keyMaterial, verifier.Verify, data => signer.Value.Sign(data)) { PublicBytes = point, Id = id };
     }
 
@@ -169,8 +163,7 @@ public sealed class JwtKey
     /// <exception cref="InvalidOperationException">This is a public key.</exception>
     internal byte[] Sign(byte[] data)
     {
-        const string message = "This key cannot sign tokens. Give the private key to the issuer and the public key to "
-            + "the validators.";
+        const string message = "This key cannot sign tokens. Give the private key to the issuer and the public key to the validators.";
         try
         {
             return _sign?.Invoke(data) ?? throw new InvalidOperationException(message);
@@ -179,6 +172,15 @@ public sealed class JwtKey
         {
             throw new InvalidOperationException(message, e);
         }
+    }
+
+    private static byte[] GetThumbprintOrIdHash(SecurityKey key, string? id)
+    {
+        if (key.CanComputeJwkThumbprint())
+            return key.ComputeJwkThumbprint();
+        if (id is null)
+            throw new ArgumentException("A custom key type must have a KeyId that identifies the key.", nameof(key));
+        return UniqueId.From(id).ToByteArray();
     }
 
     private static ArgumentException CreateShortSecretException(int length, string algorithm, string parameter) => new(

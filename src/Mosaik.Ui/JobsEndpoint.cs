@@ -22,16 +22,18 @@ internal static class JobsEndpoint
         var queues = request.Node.Jobs.OpenQueues.FindAll(queue => name is null || queue.Name == name);
         try
         {
-            await (request.GetQueryText("view") switch
+            var responseTask = request.GetQueryText("view") switch
             {
                 _ when HttpMethods.IsPost(request.Context.Request.Method) => JobActions.HandleAsync(request, GetQueue()),
-                null => name is null || queues.Count > 0 ? request.WritePageAsync("jobs") : throw CreateNotFound(),
+                null when name is not null && queues.Count == 0 => throw CreateNotFound(),
+                null => request.WritePageAsync("jobs"),
                 "queues" => request.WriteAsync(new JsonTree().AddList("queues", queues.Select(ToJson))),
                 "jobs" => request.WriteAsync(ListJobs(request, GetQueue())),
                 "job" => request.WriteAsync(FindJob(request, GetQueue())),
                 "schedules" => request.WriteAsync(ListSchedules(request, queues)),
                 _ => throw new BadHttpRequestException("This replica does not know the requested view. Reload the page."),
-            }).ConfigureAwait(false);
+            };
+            await responseTask.ConfigureAwait(false);
         }
         catch (Exception error) when (error is ArgumentException or (InvalidOperationException and not ObjectDisposedException))
         {
@@ -41,7 +43,8 @@ internal static class JobsEndpoint
 
         JobDriver GetQueue() => queues.FirstOrDefault() ?? throw CreateNotFound();
 
-        static BadHttpRequestException CreateNotFound() => new("This replica has no such work queue. Register it with AddWorkQueue.", StatusCodes.Status404NotFound);
+        static BadHttpRequestException CreateNotFound() =>
+            new("This replica has no such work queue. Register it with AddWorkQueue.", StatusCodes.Status404NotFound);
     }
 
     public static JobState? ParseStateParameter(DashboardRequest request) => request.GetQueryText("state") switch

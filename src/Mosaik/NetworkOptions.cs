@@ -345,17 +345,7 @@ public sealed partial record NetworkOptions
         ThrowIfNull(Relay, nameof(Relay));
         ThrowIfNull(BindAddresses, nameof(BindAddresses));
         ThrowIfNull(Discovery, nameof(Discovery));
-        ThrowIfNull(Peers, nameof(Peers));
-        foreach (var peer in Peers)
-        {
-            ThrowIfNull(peer, nameof(Peers));
-            if (PeerSetting.Validate(peer) is { } problem)
-                throw CreateOptionException(nameof(Peers), $"must contain only ID@HOST:PORT or dns:HOST:PORT: {problem}");
-            if (RelayOnly && PeerSetting.ParseDnsHost(peer) is not null)
-                throw CreateOptionException(nameof(RelayOnly),
-                    $"is set, but {nameof(Peers)} contains a dns: entry; a relay can find a peer only by its id");
-        }
-
+        ValidatePeers();
         ParseBackupSettings();
         ValidateKey(Key, nameof(Key));
         ValidateKey(PreviousKey, nameof(PreviousKey));
@@ -372,6 +362,36 @@ public sealed partial record NetworkOptions
         if (ClusterId is not null && !Guid.TryParse(ClusterId, out _))
             throw CreateOptionException(nameof(ClusterId), "must be the UUID that 'mosaik status' shows, or null for the first deployment");
 
+        ValidateMdnsAndDht();
+        ThrowIfNull(TimeProvider, nameof(TimeProvider));
+        ThrowIfNull(Scheduler, nameof(Scheduler));
+        ThrowIfNull(Random, nameof(Random));
+        ThrowIfNull(Streams, nameof(Streams));
+        Streams.Validate();
+        ThrowIfNull(Groups, nameof(Groups));
+        Groups.Validate();
+        ValidateRelays();
+        ValidateBindAddresses();
+        Discovery.Validate();
+        ValidateTimeoutsAndTransport();
+    }
+
+    private void ValidatePeers()
+    {
+        ThrowIfNull(Peers, nameof(Peers));
+        foreach (var peer in Peers)
+        {
+            ThrowIfNull(peer, nameof(Peers));
+            if (PeerSetting.Validate(peer) is { } problem)
+                throw CreateOptionException(nameof(Peers), $"must contain only ID@HOST:PORT or dns:HOST:PORT: {problem}");
+            if (RelayOnly && PeerSetting.ParseDnsHost(peer) is not null)
+                throw CreateOptionException(nameof(RelayOnly),
+                    $"is set, but {nameof(Peers)} contains a dns: entry; a relay can find a peer only by its id");
+        }
+    }
+
+    private void ValidateMdnsAndDht()
+    {
         ThrowIfNull(MdnsInterfaces, nameof(MdnsInterfaces));
         foreach (var name in MdnsInterfaces)
             ThrowIfNull(name, nameof(MdnsInterfaces));
@@ -384,13 +404,10 @@ public sealed partial record NetworkOptions
 
         if (!Enum.IsDefined(DhtScheme))
             throw CreateOptionException(nameof(DhtScheme), $"must be a defined enum value, but is {DhtScheme:D}");
-        ThrowIfNull(TimeProvider, nameof(TimeProvider));
-        ThrowIfNull(Scheduler, nameof(Scheduler));
-        ThrowIfNull(Random, nameof(Random));
-        ThrowIfNull(Streams, nameof(Streams));
-        Streams.Validate();
-        ThrowIfNull(Groups, nameof(Groups));
-        Groups.Validate();
+    }
+
+    private void ValidateRelays()
+    {
         if (Relay is RelayMode.CustomRelays { Urls: var urls })
         {
             if (urls is null or { Count: 0 })
@@ -411,7 +428,10 @@ public sealed partial record NetworkOptions
             throw CreateOptionException(nameof(RelayOnly), $"is set, but {nameof(Relay)} has no relays");
         if (RelayOnly && BindAddresses.Count > 0)
             throw CreateOptionException(nameof(RelayOnly), $"is set, so no UDP port is opened and {nameof(BindAddresses)} must be empty");
+    }
 
+    private void ValidateBindAddresses()
+    {
         for (var i = 0; i < BindAddresses.Count; i++)
         {
             var address = BindAddresses[i];
@@ -419,8 +439,10 @@ public sealed partial record NetworkOptions
             if (address.Port != 0 && BindAddresses.Take(i).Contains(address))
                 throw CreateOptionException(nameof(BindAddresses), $"contains {address} twice");
         }
+    }
 
-        Discovery.Validate();
+    private void ValidateTimeoutsAndTransport()
+    {
         if (OnlineTimeout < TimeSpan.Zero)
             throw CreateOptionException(nameof(OnlineTimeout), "must not be negative");
         if (ShutdownTimeout <= TimeSpan.Zero)
@@ -440,7 +462,8 @@ public sealed partial record NetworkOptions
     /// <summary>Returns the bind addresses and relays, for use in logs. The result contains no secrets.</summary>
     /// <returns>The text.</returns>
     public override string ToString() =>
-        $"{nameof(NetworkOptions)} {{ {nameof(BindAddresses)} = {string.Join(", ", BindAddresses ?? [])}, {nameof(Relay)} = {string.Join(", ", Relay?.Urls ?? [])} }}";
+        $"{nameof(NetworkOptions)} {{ {nameof(BindAddresses)} = {string.Join(", ", BindAddresses ?? [])}, "
+        + $"{nameof(Relay)} = {string.Join(", ", Relay?.Urls ?? [])} }}";
 
     private static MosaikConfigurationException CreateOptionException(string property, string problem) =>
         new($"{nameof(NetworkOptions)}.{property}", problem);

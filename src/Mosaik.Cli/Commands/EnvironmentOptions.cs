@@ -44,13 +44,13 @@ internal static partial class EnvironmentOptions
         new(BootstrapPrefix + "LOGGING", Verbosity.Verbose, ToVerbosityArguments) { OverriddenBy = Verbosity.Quiet },
     ];
 
-    private static readonly Variable[] CommonVariables =
+    private static readonly SecretOption[] CommonSecrets =
     [
-        .. ((SecretOption[])[
-            NodeOptions.Secret, NodeOptions.NetworkKeyOption, NodeOptions.PreviousKey, NodeOptions.RelayToken, RelayCommand.Token, CollectionCommands.Secret,
-            ClusterCommands.GroupKeyOption, BackupCommands.Key, BackupCommands.PreviousKey,
-        ]).SelectMany(static secret => BindSecret(secret.VariableName, secret)),
+        NodeOptions.Secret, NodeOptions.NetworkKeyOption, NodeOptions.PreviousKey, NodeOptions.RelayToken, RelayCommand.Token,
+        CollectionCommands.Secret, ClusterCommands.GroupKeyOption, BackupCommands.Key, BackupCommands.PreviousKey,
     ];
+
+    private static readonly Variable[] CommonVariables = [.. CommonSecrets.SelectMany(static secret => BindSecret(secret.VariableName, secret))];
 
     /// <summary>Adds the options from the environment to <paramref name="args"/>, and parses the extended command line.</summary>
     /// <exception cref="UsageException">A variable is unknown or invalid.</exception>
@@ -89,12 +89,10 @@ internal static partial class EnvironmentOptions
         }
 
         // If a variable has caused the first error, name that variable, because the user never typed the option.
-        if (parseResult is { UnmatchedTokens: [], Errors: [var error, ..] } && FindOption(error.SymbolResult) is { } option
-            && additions.Find(a => a.From.Option == option).From is { } source)
-        {
+        if (parseResult is not { UnmatchedTokens: [], Errors: [var error, ..] } || FindOption(error.SymbolResult) is not { } option)
+            return parseResult;
+        if (additions.Find(addition => addition.From.Option == option).From is { } source)
             throw new UsageException($"{source.Name} is invalid: {UsageException.FormatFirstError(parseResult)}");
-        }
-
         return parseResult;
     }
 
@@ -132,7 +130,8 @@ internal static partial class EnvironmentOptions
     [GeneratedRegex(@"^\w*_(SERVICE_(HOST|PORT\w*)=|PORT=\w+://|PORT_\d+_\w+=)", RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 10_000)]
     private static partial Regex ServiceLink();
 
-    private static bool IsSpecified(ParseResult parseResult, Option? option) => option is not null && parseResult.GetResult(option) is { Implicit: false };
+    private static bool IsSpecified(ParseResult parseResult, Option? option) =>
+        option is not null && parseResult.GetResult(option) is { Implicit: false };
 
     private static Option? FindOption(SymbolResult? result) => result is null ? null : (result as OptionResult)?.Option ?? FindOption(result.Parent);
 
@@ -149,7 +148,8 @@ internal static partial class EnvironmentOptions
         BindOption(name + "_FILE", secret.FileOption) with { OverriddenBy = secret.ValueOption },
     ];
 
-    private static Variable BindBootstrapSwitch(string name, Option option) => new(BootstrapPrefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
+    private static Variable BindBootstrapSwitch(string name, Option option) =>
+        new(BootstrapPrefix + name, option, text => SwitchText.Parse(text) ? [option.Name] : []);
 
     private static string[] ToVerbosityArguments(string text) => SettingText.Trim(text).ToLowerInvariant() switch
     {

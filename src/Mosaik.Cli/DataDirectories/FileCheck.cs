@@ -15,12 +15,13 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string 
         var segments = directory.List(FrozenDirectory.SegmentExtension);
         for (var i = 0; i < segments.Length; i++)
         {
-            var (name, nextSegment) = (segments[i], segments.ElementAtOrDefault(i + 1));
+            var name = segments[i];
+            var nextSegment = segments.ElementAtOrDefault(i + 1);
             yield return Check(directory, name, () => CheckSegment(directory[name], nextSegment is null ? null : directory[nextSegment]));
         }
     }
 
-    private static FileCheck Check(FrozenDirectory directory, string name, Func<(bool IsIntact, string Content)> verify)
+    private static FileCheck Check(FrozenDirectory directory, string name, Func<(bool IsIntact, string Description)> verify)
     {
         try
         {
@@ -29,7 +30,7 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string 
         }
         catch (IOException error)
         {
-            return new FileCheck(name, directory[name].Length, false, StoredGroup.DescribeError(error));
+            return new FileCheck(name, directory[name].Length, IsIntact: false, StoredGroup.DescribeError(error));
         }
     }
 
@@ -37,18 +38,21 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string 
         ? (true, $"snapshot at entry {snapshot.Header.Cursor.Index}")
         : (false, "corrupted: a checksum is wrong, or the file is truncated");
 
-    private static (bool, string) CheckSegment(FrozenFile file, FrozenFile? nextSegment)
+    private static (bool IsIntact, string Description) CheckSegment(FrozenFile file, FrozenFile? nextSegment)
     {
         if (SegmentScan.Scan(file.ReadAll()) is not { } scan)
             return (false, "corrupted: the header is invalid");
         var block = new byte[JournalBlock.Size];
-        nextSegment?.Read(0, block);
+        nextSegment?.Read(0, block); // without a next segment, the block stays zeroed, which is not a valid header
 
         // A missing final batch can be detected only by comparing with the first batch number in the next segment's header.
-        var lacksFinalBatch = SegmentHeader.TryRead(block, out var nextHeader) && nextHeader.Number == scan.Header.Number + 1 && nextHeader.FirstBatch != scan.NextBatch;
-        return scan.IsTruncated ? (false, "corrupted: the file is truncated")
-            : scan.HasGap || lacksFinalBatch ? (false, $"corrupted: batch {scan.NextBatch}, at byte {scan.EndOffset}")
-            : scan.NextBatch == scan.Header.FirstBatch ? (true, "no batches yet")
-            : (true, $"batches {scan.Header.FirstBatch} to {scan.NextBatch - 1}");
+        var hasSuccessor = SegmentHeader.TryRead(block, out var nextHeader) && nextHeader.Number == scan.Header.Number + 1;
+        var lacksFinalBatch = hasSuccessor && nextHeader.FirstBatch != scan.NextBatch;
+        if (scan.IsTruncated)
+            return (false, "corrupted: the file is truncated");
+        if (scan.HasGap || lacksFinalBatch)
+            return (false, $"corrupted: batch {scan.NextBatch}, at byte {scan.EndOffset}");
+        var isEmpty = scan.NextBatch == scan.Header.FirstBatch;
+        return (true, isEmpty ? "no batches yet" : $"batches {scan.Header.FirstBatch} to {scan.NextBatch - 1}");
     }
 }

@@ -13,8 +13,8 @@ internal sealed class NodeSettings(SettingsSection section)
 {
     public static readonly string[] Names =
     [
-        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
-        "ClusterId", "MemoryQuota", "DiskQuota",
+        "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes",
+        "Relays", "RelayToken", "RelayOnly", "ClusterId", "MemoryQuota", "DiskQuota",
         "Backup", "RestoreFrom", "BackupRetention", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
         "Groups", "Collections", "Locks", "Networks", "Allow",
@@ -23,7 +23,7 @@ internal sealed class NodeSettings(SettingsSection section)
     /// <summary>
     /// The network name. It overrides the name in the program, so that staging and tests never join production. Default: the name in the program.
     /// </summary>
-    public string? Network { get; } = section.GetValue<string?>(nameof(Network), SettingText.Read, null);
+    public string? Network { get; } = section.GetValue<string?>(nameof(Network), SettingText.Read, defaultValue: null);
 
     /// <summary>Exceptions to the safe defaults of <c>AddMosaikCluster</c>. See docs/guides/hosting.md#safe-defaults.</summary>
     public Allowances Allow { get; } = section.GetList(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next);
@@ -141,7 +141,8 @@ internal sealed class NodeSettings(SettingsSection section)
     public CongestionControl? CongestionControl { get; } = section.GetValue(nameof(CongestionControl), ReadCongestionControl, null);
 
     /// <summary>The size of the largest datagram, in bytes. Default: 1452.</summary>
-    public int? MaxDatagramSize { get; } = section.GetValue(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null);
+    public int? MaxDatagramSize { get; } =
+        section.GetValue(nameof(MaxDatagramSize), static text => (int?)int.Parse(text, CultureInfo.InvariantCulture), null);
 
     /// <summary>Reads and checks the section.</summary>
     /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the key and the problem.</exception>
@@ -158,14 +159,14 @@ internal sealed class NodeSettings(SettingsSection section)
         _ => throw new FormatException("the value must be Cubic or Bbr"),
     };
 
-    private static Allowances ReadAllowance(string text) => text.All(char.IsAsciiLetter) && Enum.TryParse<Allowances>(text, ignoreCase: true, out var allowance)
-        ? allowance
-        : throw new FormatException($"each item must be one of {string.Join(", ", Enum.GetNames<Allowances>()[1..])}");
+    private static Allowances ReadAllowance(string text) =>
+        text.All(char.IsAsciiLetter) && Enum.TryParse<Allowances>(text, ignoreCase: true, out var allowance)
+            ? allowance
+            : throw new FormatException($"each item must be one of {string.Join(", ", Enum.GetNames<Allowances>()[1..])}"); // skips None
 
     private static string ReadName(string text) => SettingText.Read(text) is var name && RecentNames.IsValidName(name)
         ? name
-        : throw new FormatException(
-            $"the value must have at most {RecentNames.MaxLength} characters, none of them invisible");
+        : throw new FormatException($"the value must have at most {RecentNames.MaxLength} characters, none of them invisible");
 
     private static string ReadQuota(string text) => SettingText.Read(text) is var quota && QuotaSetting.Parse(quota) is not null
         ? quota

@@ -12,24 +12,29 @@ using Orleans.Runtime;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>Helpers that the providers share: opening tables, and converting keys, ETags and errors.</summary>
+/// <summary>Helpers for the Orleans providers that keep their data in replicated Mosaik tables. A row's revision serves as its ETag.</summary>
 internal static class SiloTables
 {
     /// <summary>Opens a table without waiting for it to come online, so that a provider can be added in a rolling update.</summary>
     public static Table<TKey, TValue> Open<TKey, TValue>(IServiceProvider services, string name, MosaikTableOptions options, string registrationMethod)
         where TKey : notnull
     {
-        var (optionsName, serviceId) = (options.GetType().Name, services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId);
-        var replication = (options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions).WithQuorumHold(options.Timeout, optionsName);
+        var optionsName = options.GetType().Name;
+        var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
+        var replication = options.Replication?.Invoke(options.BaseReplicationOptions) ?? options.BaseReplicationOptions;
+        replication = replication.WithQuorumHold(options.Timeout, optionsName); // a stopping silo stays this long to preserve the quorum
         try
         {
             return services.RequireNode($"{registrationMethod}()", options.NodeKey).Collections.Table<TKey, TValue>(
-                $"orleans/{Uri.EscapeDataString(serviceId)}/{name}", new CollectionOptions(replication) { Format = DatumFormat.Postcard, WriteTimeout = options.Timeout });
+                $"orleans/{Uri.EscapeDataString(serviceId)}/{name}",
+                new CollectionOptions(replication) { Format = DatumFormat.Postcard, WriteTimeout = options.Timeout });
         }
         catch (MosaikConfigurationException error) when (error.Property == nameof(options.IsStored))
         {
             throw new MosaikConfigurationException(
-                "Mosaik:DataDirectory", $"must be set for {registrationMethod}(), or the data would be lost when all silos stop. To accept that, set {optionsName}.IsStored to false");
+                "Mosaik:DataDirectory",
+                $"must be set for {registrationMethod}(), or the data would be lost when all silos stop. "
+                + $"To accept that, set {optionsName}.IsStored to false");
         }
     }
 
@@ -37,13 +42,24 @@ internal static class SiloTables
     /// Converts the type or key of a grain id to a string. Input that is not valid UTF-8 or starts with NUL is encoded as NUL followed by
     /// hexadecimal digits, so that different ids never produce the same string.
     /// </summary>
-    public static string FormatId(ReadOnlySpan<byte> id) => Utf8.IsValid(id) && id is not [0, ..] ? Encoding.UTF8.GetString(id) : $"\0{Convert.ToHexString(id)}";
+    public static string FormatId(ReadOnlySpan<byte> id) =>
+        Utf8.IsValid(id) && id is not [0, ..] ? Encoding.UTF8.GetString(id) : $"\0{Convert.ToHexString(id)}";
 
-    public static IdSpan ParseId(string text) => text.Length == 0 ? default : new(text[0] == '\0' ? Convert.FromHexString(text.AsSpan(1)) : Encoding.UTF8.GetBytes(text));
+    public static IdSpan ParseId(string text)
+    {
+        if (text.Length == 0)
+            return default;
+        return new IdSpan(text[0] == '\0' ? Convert.FromHexString(text.AsSpan(1)) : Encoding.UTF8.GetBytes(text));
+    }
 
     /// <summary>A null or empty ETag means that the row does not exist. A malformed ETag yields a revision that matches no row.</summary>
-    public static Revision ParseETag(string? eTag) => new(
-        string.IsNullOrEmpty(eTag) ? 0 : ulong.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0 ? number : ulong.MaxValue);
+    public static Revision ParseETag(string? eTag)
+    {
+        if (string.IsNullOrEmpty(eTag))
+            return new Revision(0);
+        var isValid = ulong.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0;
+        return new Revision(isValid ? number : ulong.MaxValue);
+    }
 
     /// <summary>
     /// Converts Mosaik exceptions to <c>OrleansException</c>. Orleans cannot serialize Mosaik exceptions, even as inner exceptions, so they

@@ -27,12 +27,12 @@ internal enum OpenResult
 /// derived in advance, so that decryption time does not reveal a key update. If a packet's key phase differs from the current phase, its
 /// packet number selects the keys. A number below all packets of the current phase indicates a delayed packet, which uses the previous
 /// keys. A higher number indicates a key update, which uses the next keys. When the peer starts an update, our write keys are updated
-/// immediately. If both sides start an update simultaneously, the keys advance only once.</para> <para>The peer violates the protocol if it
-/// uses old keys for a packet numbered after the update, or if it starts a second update before we have acknowledged a packet of the
-/// current phase. Old read keys are kept for three probe timeouts. Header protection keys never change.</para> <para>After installing the
-/// keys, call <see cref="TryOpen"/> for each packet, <see cref="OnAckSent"/> and <see cref="OnAcknowledged"/> for ACKs,
-/// <see cref="TryUpdate"/> when <see cref="NeedsUpdate"/> is true, and <see cref="DiscardPreviousKeys"/> at <see cref="PreviousKeysExpireAt"/>. The
-/// caller counts authentication failures, across all encryption levels.</para>
+/// immediately. If both sides start an update simultaneously, the keys advance only once.</para>
+/// <para>The peer violates the protocol if it uses old keys for a packet numbered after the update, or if it starts a second update before we
+/// have acknowledged a packet of the current phase. Old read keys are kept for three probe timeouts. Header protection keys never change.</para>
+/// <para>After installing the keys, call <see cref="TryOpen"/> for each packet, <see cref="OnAckSent"/> and <see cref="OnAcknowledged"/> for
+/// ACKs, <see cref="TryUpdate"/> when <see cref="NeedsUpdate"/> is true, and <see cref="DiscardPreviousKeys"/> at
+/// <see cref="PreviousKeysExpireAt"/>. The caller counts authentication failures, across all encryption levels.</para>
 /// </remarks>
 /// <param name="updateAfterPackets">The packet count that triggers an update; 0 = shortly before the cipher suite's limit.</param>
 internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
@@ -119,7 +119,8 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
             RecordOpened(packetNumber);
             return OpenResult.Opened;
         }
-        if (packetNumber < _lowestReadNumber && _highestReadNumber is not null)
+        var isDelayedFromPreviousPhase = packetNumber < _lowestReadNumber && _highestReadNumber is not null;
+        if (isDelayedFromPreviousPhase)
         {
             if (_previousReadKeys is null)
                 return OpenResult.Failed;
@@ -274,8 +275,12 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
 
     private void RecordOpened(ulong packetNumber)
     {
-        if (_packetsOpenedInPhase < PacketsBeforeDerivation && ++_packetsOpenedInPhase == PacketsBeforeDerivation)
-            _ = NextReadKeys; // the getter derives the keys
+        if (_packetsOpenedInPhase < PacketsBeforeDerivation)
+        {
+            _packetsOpenedInPhase++;
+            if (_packetsOpenedInPhase == PacketsBeforeDerivation)
+                _ = NextReadKeys; // the getter derives the keys
+        }
         if (packetNumber < _lowestReadNumber)
             _lowestReadNumber = packetNumber;
         if (_highestReadNumber is not { } highest || packetNumber > highest)

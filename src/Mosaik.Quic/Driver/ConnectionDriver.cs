@@ -6,8 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Connects a <see cref="QuicConnection"/> to its protocol state machine and tracks its pending operations. The <see cref="DriverLock"/>
-/// protects all state, except values that are published for lock-free reads.
+/// Connects a <see cref="QuicConnection"/> to its protocol state machine, <see cref="Core"/>. Each async call becomes an <i>operation</i> on
+/// the event loop of the endpoint (<see cref="Driver"/>). The operation completes at once, or waits in a queue until <see cref="OnEvent"/>
+/// completes it. The <see cref="DriverLock"/> protects all state, except values that are published for lock-free reads.
 /// </summary>
 internal sealed partial class ConnectionDriver : IConnectionListener
 {

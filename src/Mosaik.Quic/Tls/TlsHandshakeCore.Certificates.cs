@@ -33,7 +33,8 @@ internal abstract partial class TlsHandshakeCore
             return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
         if (!CertifiedKey.Schemes.Contains(scheme))
             return Fail(TlsAlert.IllegalParameter, "CertificateVerify with a scheme that was not offered");
-        if (!CertifiedKey.Verify(PeerCertificates[0], scheme, BuildCurrentSignatureInput(signerIsServer: true, stackalloc byte[MaxSignatureInputLength]), signature))
+        var signedBytes = BuildCurrentSignatureInput(signerIsServer: true, stackalloc byte[MaxSignatureInputLength]);
+        if (!CertifiedKey.Verify(PeerCertificates[0], scheme, signedBytes, signature))
             return Fail(TlsAlert.DecryptError, "the CertificateVerify signature does not match the certificate");
         Transcript.Append(message);
         return true;

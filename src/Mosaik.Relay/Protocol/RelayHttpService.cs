@@ -16,7 +16,9 @@ internal sealed class RelayHttpService(string? accessToken, int? stunPort, Func<
     private const string ProtocolV2 = "iroh-relay-v2", ProtocolV1 = "iroh-relay-v1";
 
     private const int MaxChallengeLength = 64;
+    private const int WebSocketKeyBytes = 16;
 
+    private static readonly string[] ProtocolsByPreference = [ProtocolV2, ProtocolV1];
     private static readonly (string, string) AllowAnyOrigin = ("Access-Control-Allow-Origin", "*");
     private static readonly (string, string) PlainText = ("Content-Type", "text/plain; charset=utf-8");
 
@@ -43,7 +45,8 @@ internal sealed class RelayHttpService(string? accessToken, int? stunPort, Func<
         if (!request.HasToken("Upgrade", "websocket") || request["Sec-WebSocket-Version"] != "13")
         {
             return new RelayHttpResponse(
-                "426 Upgrade Required", "Nodes connect here with a WebSocket.\n", PlainText, ("Upgrade", "websocket"), ("Sec-WebSocket-Version", "13"));
+                "426 Upgrade Required", "Nodes connect here with a WebSocket.\n",
+                PlainText, ("Upgrade", "websocket"), ("Sec-WebSocket-Version", "13"));
         }
 
         if (!IsAllowed(request))
@@ -55,13 +58,13 @@ internal sealed class RelayHttpService(string? accessToken, int? stunPort, Func<
         }
 
         var offeredProtocols = request.GetTokens("Sec-WebSocket-Protocol");
-        var protocol = offeredProtocols.Contains(ProtocolV2) ? ProtocolV2 : offeredProtocols.Contains(ProtocolV1) ? ProtocolV1 : null;
+        var protocol = ProtocolsByPreference.Intersect(offeredProtocols, StringComparer.Ordinal).FirstOrDefault();
         var key = request["Sec-WebSocket-Key"];
-        if (protocol is null || !Convert.TryFromBase64String(key, new byte[16], out var length) || length != 16)
-            return new RelayHttpResponse("400 Bad Request", $"A WebSocket key and the subprotocol {ProtocolV2} or {ProtocolV1} are required.\n", PlainText);
+        if (protocol is null || !Convert.TryFromBase64String(key, new byte[WebSocketKeyBytes], out var length) || length != WebSocketKeyBytes)
+            return new("400 Bad Request", $"A WebSocket key and the subprotocol {ProtocolV2} or {ProtocolV1} are required.\n", PlainText);
         return new RelayHttpResponse(
-            "101 Switching Protocols", null, ("Connection", "Upgrade"), ("Upgrade", "websocket"), ("Sec-WebSocket-Accept", ComputeWebSocketAccept(key)),
-            ("Sec-WebSocket-Protocol", protocol))
+            "101 Switching Protocols", Body: null, ("Connection", "Upgrade"), ("Upgrade", "websocket"),
+            ("Sec-WebSocket-Accept", ComputeWebSocketAccept(key)), ("Sec-WebSocket-Protocol", protocol))
         {
             Protocol = protocol,
         };

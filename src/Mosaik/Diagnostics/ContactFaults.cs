@@ -1,6 +1,6 @@
 namespace Mosaik.Diagnostics;
 
-/// <summary>Tracks a node's current <see cref="ContactFault"/>s for health checks and monitoring. Thread-safe.</summary>
+/// <summary>Tracks the faults (usually misconfigurations) that keep this node from contacting peers, for health checks. Thread-safe.</summary>
 /// <remarks>
 /// A fault is removed when a retry of the failed operation succeeds, or when the fault has not recurred for <see cref="Lifetime"/>.
 /// </remarks>

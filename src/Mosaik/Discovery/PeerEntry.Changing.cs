@@ -5,7 +5,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-// Operations that return a modified copy of the entry. Each change sets the version's update time to max(previous update time, now) + 1 ms.
+// A peer entry is the immutable record in which a node describes itself to the network. The operations in this file return a modified copy,
+// and set its version's update time to max(previous update time, now) + 1 ms.
 // They splice the encoded fields (protocol, network, version, address, tags, streams, groups, tickets), whose offsets are in _layout.
 public sealed partial class PeerEntry
 {
@@ -89,8 +90,7 @@ public sealed partial class PeerEntry
     /// <returns>The new entry, or this entry if it has no tickets of that class.</returns>
     public PeerEntry RemoveTicketsOf(DateTimeOffset now, TicketClass ticketClass)
     {
-        var remainingTickets =
-            Tickets.RemoveRange(TicketsOf(ticketClass).Select(static t => t.Id).ToArray());
+        var remainingTickets = Tickets.RemoveRange(TicketsOf(ticketClass).Select(static t => t.Id).ToArray());
         return remainingTickets.Count == Tickets.Count ? this : WithTickets(remainingTickets, now);
     }
 
@@ -121,6 +121,8 @@ public sealed partial class PeerEntry
         }
         if (changes is null)
             return this;
+
+        // An encoded list is a count followed by sorted ids. Write the new version and count, and copy the bytes between the changed ids.
         var writer = new PostcardWriter(stackalloc byte[1024]);
         writer.WriteRaw(bytes[.._layout.VersionStart]);
         GetNextVersion(now).Write(ref writer);
@@ -148,7 +150,8 @@ public sealed partial class PeerEntry
         var writer = new PostcardWriter(stackalloc byte[1024]);
         writer.WriteRaw(bytes[.._layout.VersionStart]);
         GetNextVersion(now).Write(ref writer);
-        writer.WriteRaw(bytes[_layout.AddressStart..(_layout.Groups.Start + (_layout.Groups.Count * UniqueId.Length))]);
+        var ticketsStart = _layout.Groups.Start + (_layout.Groups.Count * UniqueId.Length);
+        writer.WriteRaw(bytes[_layout.AddressStart..ticketsStart]);
         WriteTickets(ref writer, tickets);
         return FromCanonicalBytes(writer.ToArrayAndDispose());
     }

@@ -11,12 +11,26 @@ public sealed class JobStatus
 
     internal JobStatus(JobState state, string group, StoredJob job, string? node, string? error)
     {
-        (State, ConsumerGroup, Number, Node, _body, _error, _time) = (state, group, job.Number, node, job.Body, error, job.DueAt);
+        State = state;
+        ConsumerGroup = group;
+        Number = job.Number;
+        Node = node;
+        _body = job.Body;
+        _error = error;
+        _time = job.DueAt;
         Attempts = job.CountFailedAttempts() + (state == JobState.Running ? 1 : 0);
     }
 
-    internal JobStatus(IdEntry entry) =>
-        (State, Number, Attempts, _body, _error, _time) = (entry.Outcome, entry.Number, entry.Attempts, JobBody.Encode([], entry.Id), entry.Error, entry.FinishedAt);
+    // For a job that has left the queue, of which only the entry in the table of job ids remains.
+    internal JobStatus(IdEntry entry)
+    {
+        State = entry.Outcome;
+        Number = entry.Number;
+        Attempts = entry.Attempts;
+        _body = JobBody.Encode(payload: [], entry.Id);
+        _error = entry.Error;
+        _time = entry.FinishedAt;
+    }
 
     /// <summary>Gets the state of the job.</summary>
     public JobState State { get; }

@@ -18,8 +18,9 @@ public sealed partial class NetworkStreams
 {
     private static readonly StreamId EmptyNameId = "";
 
-    // This lock guards both the producer table and the stream list in the node's peer entry. They change together, so a stream that is
-    // concurrently closed and recreated stays advertised. Lock order: this lock, then a producer's lock.
+    // A driver runs one produced stream, and each Producer<T> is a handle to it. The node advertises its streams in its gossiped peer entry.
+    // This lock guards both the driver table and that advertised list, so a stream that is concurrently closed and recreated stays
+    // advertised. Lock order: this lock, then a driver's lock.
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
     private readonly Dictionary<StreamId, ProducerDriver> _producers = [];
@@ -111,7 +112,11 @@ public sealed partial class NetworkStreams
 
         // The format can change the stream id, so that only nodes with the same format connect.
         if (options.Codec is null && StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat) is { Codec: not null } format)
-            (id, options) = (format.Id, options with { Codec = format.Codec, Format = null });
+        {
+            id = format.Id;
+            options = options with { Codec = format.Codec, Format = null };
+        }
+
         lock (_lock)
         {
             if (_context.IsStopping)
@@ -167,7 +172,8 @@ public sealed partial class NetworkStreams
             if (options.Codec is null)
             {
                 var format = StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat);
-                (id, options) = (format.Id, options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch });
+                id = format.Id;
+                options = options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch };
             }
 
             var driver = new ConsumerDriver<T>(_context, id, GetRustAlias<T>(id), options, RemoveConsumer);
@@ -266,7 +272,7 @@ public sealed partial class NetworkStreams
     {
         IConsumerWorker[] consumers;
         Task[] closing;
-        // A lingering broadcast stays open so that peers that are still connecting receive its recent messages.
+        // A closed broadcast normally lingers, so that peers that are still connecting receive its recent messages. Do not wait for that.
         foreach (var broadcast in GetBroadcasts())
             broadcast.StopLingering();
         lock (_lock)

@@ -81,6 +81,8 @@ internal sealed partial class MosaikHybridCache
         if (request.ReadableL2 is null && !mayRunFactory && _generations.IsKnownAbsent(request.KeyId))
             return new Payload<T>(default!); // a key without a generation has no shared value
         ulong[] ids = [request.KeyId, .. request.TagIds];
+
+        // Look for an existing value. Repeat the search if a concurrent SetAsync has given the key a new generation.
         for (var attempt = 1; ; attempt++)
         {
             // A value read from L2 depends on one more generation, which changes when the L2 entry is replaced or removed.
@@ -92,7 +94,7 @@ internal sealed partial class MosaikHybridCache
             var existing = FindLocal<T>(request.Key, settings) ?? await FindRemoteAsync(load, request).ConfigureAwait(false);
             if (existing is not null)
                 return existing;
-            if (attempt == MaxAttempts || !WasSetSince(load.Dependencies[0]))
+            if (attempt == MaxAttempts || !WasSetSince(keyGeneration: load.Dependencies[0]))
                 break;
         }
 
@@ -102,30 +104,37 @@ internal sealed partial class MosaikHybridCache
         // Run the factory. Its value depends only on the key and the requested tags.
         var dependencies = load.Dependencies[..ids.Length];
         load.Dependencies = dependencies;
-        // An L2 entry is valid only if each of its tags has an older mark (last removal time) in L2, so restore missing marks first.
+        var keyGeneration = dependencies[0];
+
+        // For each tag, L2 stores a mark: the time of the tag's last removal. An L2 entry is valid only if all its tags have a mark that is
+        // older than the entry, so missing marks must be restored before the entry gets its timestamp.
         if (request.WritableL2 is not null)
             _ = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations: dependencies[1..]).ConfigureAwait(false);
         var createdAt = GetNextTimestamp();
         var value = await factory(load.Token).ConfigureAwait(false);
-        if (Payload<T>.IsImmutable && request.WritableL2 is null && !settings.IsFlagClear(DisableLocalCacheWrite))
+        var writesLocalCache = settings.IsFlagClear(DisableLocalCacheWrite);
+        if (Payload<T>.IsImmutable && request.WritableL2 is null && !writesLocalCache)
             return new Payload<T>(value); // the value is neither cached nor copied, so skip the serialization
 
+        // Store the value in memory and in the second-level (L2) cache.
         var payload = Serialize(value, out var bytes);
         StoreLocal(request, new LocalEntry<T>(payload, dependencies), bytes, settings.LocalExpiration);
         if (request.WritableL2 is { } secondLevel && FitsSecondLevel(bytes) && _generations.AreCurrent(dependencies))
         {
             var entry = new StoredEntry(createdAt, NowTicks + settings.Expiration.Ticks, request.Tags, bytes);
-            _ = RunBackgroundWriteAsync(() => WriteSecondLevelAsync(secondLevel, request.Key, entry, dependencies[0], isReplacement: false));
+            _ = RunBackgroundWriteAsync(() => WriteSecondLevelAsync(secondLevel, request.Key, entry, keyGeneration, isReplacement: false));
         }
 
         // A call that disables cache reads but not writes is a forced refresh. Remove the shared value of an earlier SetAsync, or it would
         // be served again after the refreshed value expires.
-        if (!request.CanReadSharedValues && settings.IsFlagClear(request.L2 is null ? DisableLocalCacheWrite : DisableDistributedCacheWrite))
-            await WarnIfNodeStoppedAsync(_sharedValues.RemoveAsync(dependencies[0])).ConfigureAwait(false);
+        var writesCache = request.L2 is null ? writesLocalCache : settings.IsFlagClear(DisableDistributedCacheWrite);
+        if (!request.CanReadSharedValues && writesCache)
+            await WarnIfNodeStoppedAsync(_sharedValues.RemoveAsync(keyGeneration)).ConfigureAwait(false);
         return payload;
     }
 
-    private bool WasSetSince(Dependency keyGeneration) => _generations.Find(keyGeneration.Id) is { MayHaveValue: true } current && current != keyGeneration;
+    private bool WasSetSince(Dependency keyGeneration) =>
+        _generations.Find(keyGeneration.Id) is { MayHaveValue: true } current && current != keyGeneration;
 
     /// <summary>Returns the L2 entry or the shared value, whichever is newer. A value that cannot be deserialized causes a miss.</summary>
     private async Task<Payload<T>?> FindRemoteAsync<T>(SharedLoad<T> load, Request request)

@@ -3,7 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <content>
-/// <para>Applies incoming messages, and detects the writes that this node has missed.</para>
+/// <para>Every node holds a copy of the cache, and sends its writes to the others. This part applies incoming messages, detects missed writes,
+/// and handles <i>lookups</i> (queries for one key after a miss) and <i>refills</i> (page-by-page copies of another node's whole cache).</para>
 /// <para>A <i>writer</i> is the cache on one node. It numbers its writes, and a <i>watermark</i> is a position in that sequence. A
 /// <i>member</i> is a remote writer with which messages flow in both directions.</para>
 /// <para>Suppose that a message shows that writer A has made 7 writes (the <i>announced</i> watermark), but this node has processed only 5
@@ -99,7 +100,7 @@ internal sealed partial class CacheCore
         if (!sender.IsMember)
             return false;
 
-        if (!sender.IsRefillChecked && message.ValueCount > Table.ValidValueCount)
+        if (!sender.IsRefillChecked && message.ValueCount > Table.ValidValueCount) // the sender has values that this node lacks
             _refill.Schedule();
         sender.IsRefillChecked = true;
         sender.WasEverMember = true;
@@ -144,7 +145,6 @@ internal sealed partial class CacheCore
         _lookups.OnEntry(entry, incoming.Now); // the renewal may revive an entry that seemed expired
     }
 
-    /// <summary>Handles the responses to this node's lookups (queries after a local miss), and the pages of entries for its refill.</summary>
     private void HandleResponses(RemoteWriter sender, ReceivedMessage incoming)
     {
         foreach (var response in incoming.Message.LookupResponses)

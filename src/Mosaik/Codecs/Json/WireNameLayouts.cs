@@ -61,6 +61,7 @@ internal static class WireNameLayouts
         return [.. parts, names[start..]];
     }
 
+    // A layout is a flat list with one node per type. Appends the type arguments' nodes and then the type's own node, and returns its index.
     private static int? AddNode(string name, List<LayoutNode> nodes, int depth)
     {
         if (SimpleTypes.TryGetValue(name, out var simpleType))
@@ -78,7 +79,8 @@ internal static class WireNameLayouts
             return null;
 
         // Outside of a record there are no nullability annotations, so list elements and dictionary values may be null strings.
-        if (kind is NodeKind.Sequence or NodeKind.Map && LayoutDecoder.IsScalar(nodes[^1], "string"))
+        // The last node describes the element or value type. For a string node, the Size field stores the nullability.
+        if (kind is (NodeKind.Sequence or NodeKind.Map) && LayoutDecoder.IsScalar(nodes[^1], "string"))
             nodes[^1] = nodes[^1] with { Size = BuiltInLayouts.NullableString };
         nodes.Add(new LayoutNode(kind, "", [.. arguments.Select(static type => new LayoutMember("", type.GetValueOrDefault()))]));
         return nodes.Count - 1;

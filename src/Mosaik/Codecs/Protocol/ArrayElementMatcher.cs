@@ -48,12 +48,15 @@ internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] 
         foreach (var storedGroup in _unmatchedStored.ToLookup(i => keySelector(storedElements[i]), StringComparer.Ordinal))
         {
             // Elements with the same key are paired in order. If their number has changed, those that kept their index are paired first.
-            int[] storedIndexes = [.. storedGroup], updatedIndexes = [.. candidates[storedGroup.Key]];
+            int[] storedIndexes = [.. storedGroup];
+            int[] updatedIndexes = [.. candidates[storedGroup.Key]];
             var hasCountChanged = storedIndexes.Length != updatedIndexes.Length;
             int[] unmovedIndexes = hasCountChanged ? [.. storedIndexes.Intersect(updatedIndexes)] : [];
             if (hasCountChanged && IsAmbiguous(storedIndexes, updatedIndexes.Length, unmovedIndexes.Length))
                 return false;
-            foreach (var (i, j) in unmovedIndexes.Union(storedIndexes).Zip(unmovedIndexes.Union(updatedIndexes)))
+            var storedInPairingOrder = unmovedIndexes.Union(storedIndexes);
+            var updatedInPairingOrder = unmovedIndexes.Union(updatedIndexes);
+            foreach (var (i, j) in storedInPairingOrder.Zip(updatedInPairingOrder))
                 Pair(i, j);
         }
 

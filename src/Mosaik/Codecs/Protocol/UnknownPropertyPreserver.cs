@@ -9,6 +9,8 @@ namespace Mosaik.Codecs.Protocol;
 /// Preserves <i>unknown properties</i> when a JSON value is updated. Another version of the application wrote them, and this version drops
 /// them when it deserializes the value. The class first finds the <i>origin</i> of each node of the replacement, which is the stored node
 /// that it was derived from. It then writes the replacement, and adds to each object the unknown properties of the object's origin.
+/// For example, replacing <c>{Price:1, Note:"x"}</c> with <c>{Price:2}</c> yields <c>{Price:2, Note:"x"}</c> if the class has no <c>Note</c>.
+/// A <see cref="JsonView"/> is a JSON node with its serializer metadata (<c>TypeInfo</c>), which is null inside a custom converter's output.
 /// </summary>
 /// <param name="includesCustomConverters">Whether to also copy properties inside the JSON that custom converters have written.</param>
 internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
@@ -31,8 +33,11 @@ internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
     }
 
     // Whether an object has a "$id" that is serializer metadata, as opposed to a declared property.
-    private static bool HasReferenceId(JsonView node) => node.TypeInfo is { } type && type.HasProperties() && type.FindProperty("$id") is null
-        && node.Json.ValueKind == JsonValueKind.Object && node.Json.TryGetProperty("$id", out _);
+    private static bool HasReferenceId(JsonView node)
+    {
+        var mayHaveMetadata = node.TypeInfo is { } type && type.HasProperties() && type.FindProperty("$id") is null;
+        return mayHaveMetadata && node.Json.ValueKind == JsonValueKind.Object && node.Json.TryGetProperty("$id", out _);
+    }
 
     private static IEnumerable<JsonView> DescendantsAndSelf(JsonView value) => value.Children.SelectMany(DescendantsAndSelf).Prepend(value);
 
@@ -48,14 +53,17 @@ internal sealed class UnknownPropertyPreserver(bool includesCustomConverters)
     private static InvalidDataException CreateCannotPreserveException(JsonView stored, string reason)
     {
         var owner = DescendantsAndSelf(stored).First(static node => node.UnknownProperties.Length > 0);
+        var name = JsonEncodedText.Encode(owner.UnknownProperties[0].Name);
         return new InvalidDataException(
-            $"Another release has stored the property \"{JsonEncodedText.Encode(owner.UnknownProperties[0].Name)}\" in {owner.TypeInfo?.Type.Name ?? "the value"}. The update cannot keep it, "
+            $"Another release has stored the property \"{name}\" in {owner.TypeInfo?.Type.Name ?? "the value"}. The update cannot keep it, "
             + $"because {reason}. Retry on a release that declares the property, or replace the value with SetAsync to discard it.");
     }
 
     private void Match(JsonView? stored, JsonView replacement)
     {
-        if (stored is null || !stored.HasSameType(replacement) || (stored.TypeInfo is null && !includesCustomConverters))
+        if (stored is null || !stored.HasSameType(replacement))
+            return;
+        if (stored.TypeInfo is null && !includesCustomConverters)
             return;
         _origins[replacement] = stored;
         foreach (var (name, member) in replacement.KnownProperties)

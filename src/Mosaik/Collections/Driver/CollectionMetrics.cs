@@ -10,6 +10,8 @@ namespace Mosaik.Collections.Driver;
 /// <summary>Records the <c>mosaik.collections.*</c> metrics of one collection, and logs its snapshot transfers.</summary>
 internal sealed class CollectionMetrics : ISnapshotSyncObserver
 {
+    private const int GroupLabelIndex = 1;
+
     private readonly GuardedGauge _size;
     private readonly GuardedCounter _offeredSnapshots;
     private readonly GuardedCounter _syncSessions;
@@ -23,15 +25,14 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
 
     public CollectionMetrics(Meter meter, ILogger logger, NetworkId network, GroupId group, string kind, string? name = null)
     {
-        (_logger, _group) = (logger, group);
+        _logger = logger;
+        _group = group;
         _labels = new TagList { { "network", network.ToString("S", null) }, { "group", group.ToString("S", null) }, { "name", name ?? "" } };
-        _size = meter.CreateGauge<long>(
-            $"mosaik.collections.{(kind == "depq" ? "priority_queue" : kind)}.size", null, "Number of items in the collection."); // depq: double-ended priority queue
+        var kindName = kind == "depq" ? "priority_queue" : kind; // depq: double-ended priority queue
+        _size = meter.CreateGauge<long>($"mosaik.collections.{kindName}.size", unit: null, "Number of items in the collection.");
         _offeredSnapshots = meter.CreateCounter<long>("mosaik.collections.syncs.started", null, "Snapshots offered to other members.");
-        _syncSessions = meter.CreateCounter<long>(
-            "mosaik.collections.sync.sessions", null, "Times this node fell behind and requested a snapshot.");
-        _syncBytes = meter.CreateCounter<long>(
-            "mosaik.collections.sync.bytes", "By", "Size of the items received in snapshots.");
+        _syncSessions = meter.CreateCounter<long>("mosaik.collections.sync.sessions", null, "Times this node fell behind and requested a snapshot.");
+        _syncBytes = meter.CreateCounter<long>("mosaik.collections.sync.bytes", "By", "Size of the items received in snapshots.");
         _mergedChanges = meter.CreateCounter<long>(
             "mosaik.collections.merged", null, "Changes from this side of a network partition that were merged.");
         _mergeConflicts = meter.CreateCounter<long>(
@@ -48,13 +49,13 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
         return amount => counter.Add(amount, _labels);
     }
 
-    /// <summary>
-    /// Updates the group label. The group id can change after opening if the node joins an existing group with a different id.
-    /// </summary>
+    /// <summary>Updates the group label. The group id can change after opening if the node joins an existing group with a different id.</summary>
     public void UpdateGroupId(GroupId group)
     {
-        if (group != _group)
-            (_group, _labels[1]) = (group, new("group", group.ToString("S", null)));
+        if (group == _group)
+            return;
+        _group = group;
+        _labels[GroupLabelIndex] = new("group", group.ToString("S", null));
     }
 
     public void RecordSize(int items) => _size.Record(items, _labels);

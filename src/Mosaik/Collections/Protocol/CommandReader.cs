@@ -7,9 +7,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Parses a collection command or the items of a snapshot. An item consists of length-prefixed parts, such as a key and a value. Keys are
-/// canonicalized, and values are returned as written. After the first error, all reads return empty results and <see cref="ShouldApply"/>
-/// is false.
+/// Parses a command of a replicated collection, or the items of a snapshot. An item consists of length-prefixed parts, such as a key and a
+/// value. Keys are canonicalized (re-encoded so that equal keys have equal bytes), and values are returned as written. The caller notes
+/// <see cref="Position"/>, reads the parts, and passes both to <see cref="CreateItem"/>, which reuses the command's bytes if possible.
+/// After the first error, all reads return empty results and <see cref="ShouldApply"/> is false.
 /// </summary>
 internal ref struct CommandReader
 {
@@ -87,7 +88,7 @@ internal ref struct CommandReader
 
     public ulong ReadVarint() => IsValid && _reader.TryReadUInt64(out var number) ? number : 0;
 
-    public int ReadCount() => IsValid && _reader.TryReadCount(1, out var count) ? count : 0;
+    public int ReadCount() => IsValid && _reader.TryReadCount(minimumElementSize: 1, out var count) ? count : 0;
 
     public SnapshotRequest? ReadSnapshotRequest()
     {
@@ -124,7 +125,8 @@ internal ref struct CommandReader
     {
         var length = GetLengthPrefixedSize(first) + (partCount > 1 ? GetLengthPrefixedSize(second) : 0);
         // A SmallItem stores its bytes inline. Its size limit is higher for bytes that must be copied anyway.
-        if (length <= (CanShareBuffer(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength) && CanStoreVerbatim(start, length))
+        var maxInlineLength = CanShareBuffer(length) ? SmallItem.MaxLength : SmallItem.MaxCopiedLength;
+        if (length <= maxInlineLength && CanStoreVerbatim(start, length))
             return SmallItem.Create(_bytes.Slice(start, length));
         var bytes = RetainBytes(start, partCount, first, second);
         return length <= SmallItem.MaxLength ? SmallItem.Create(bytes) : new ArrayItem(bytes);
@@ -138,7 +140,9 @@ internal ref struct CommandReader
     public readonly ArraySegment<byte> RetainBytes(
         int start, int partCount, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second = default, ReadOnlySpan<byte> third = default)
     {
-        var length = GetLengthPrefixedSize(first) + (partCount > 1 ? GetLengthPrefixedSize(second) : 0) + (partCount > 2 ? GetLengthPrefixedSize(third) : 0);
+        var length = GetLengthPrefixedSize(first)
+            + (partCount > 1 ? GetLengthPrefixedSize(second) : 0)
+            + (partCount > 2 ? GetLengthPrefixedSize(third) : 0);
         if (CanStoreVerbatim(start, length))
             return CanShareBuffer(length) ? _command.Slice(start, length) : Copy(start, length);
 
@@ -163,6 +167,7 @@ internal ref struct CommandReader
 
     private readonly bool CanStoreVerbatim(int start, int length) => !_wasCanonicalized && Position - start == length;
 
+    // The length prefix is a varint with 7 bits per byte.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int GetLengthPrefixedSize(ReadOnlySpan<byte> part) => part.Length + 1 + (int.Log2(part.Length) / 7);
 }

@@ -45,7 +45,8 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
             wasIsolated = IsIsolated;
             var addresses = Discovery.Options.IsObserver ? [] : DhtAddressCodec.SelectForPublishing(Node.Address);
             if (!addresses.SequenceEqual(publishedAddresses))
-                nextPublishAt = Min(nextPublishAt, earliestRepublishAt);
+                nextPublishAt = Min(nextPublishAt, earliestRepublishAt); // publish changed addresses as soon as allowed
+
             if (Node.Now >= nextPollAt)
             {
                 var (entries, hasFoundPeer) = await PollAsync(dht).ConfigureAwait(false);
@@ -62,11 +63,12 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
                 publishedAddresses = addresses;
                 var hasSucceeded = await PublishAsync(dht, addresses).ConfigureAwait(false);
                 var interval = Discovery.Options.DhtPublishInterval;
-                nextPublishAt = Node.Now + DhtPollBackoff.AddJitter(hasSucceeded ? interval : Min(interval, FailureRetryDelay), Options.Random.NextDouble);
+                var publishDelay = hasSucceeded ? interval : Min(interval, FailureRetryDelay);
+                nextPublishAt = Node.Now + DhtPollBackoff.AddJitter(publishDelay, Options.Random.NextDouble);
             }
 
-            var delay = Min(nextPollAt, addresses.Length > 0 ? nextPublishAt : nextPollAt) - Node.Now;
-            await PauseAsync(Min(delay, MaxSleep)).ConfigureAwait(false);
+            var wakeAt = addresses.Length > 0 ? Min(nextPollAt, nextPublishAt) : nextPollAt;
+            await PauseAsync(Min(wakeAt - Node.Now, MaxSleep)).ConfigureAwait(false);
         }
     }
 
@@ -98,9 +100,8 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
                 return true; // so only about LargeNetworkPeerCount nodes publish, however large the network is
 
             // The record's size is limited, so Add chooses how many of the addresses to list, and may evict other entries.
-            var mergedEntries = _record.Add(
-                otherEntries, count => RecordEntry.Create(Node.Id, TimeToLiveSeconds, peerCount, addresses.Take(count)), addresses.Length, Options.Random,
-                out var evictedEntries);
+            RecordEntry CreateLocalEntry(int addressCount) => RecordEntry.Create(Node.Id, TimeToLiveSeconds, peerCount, addresses.Take(addressCount));
+            var mergedEntries = _record.Add(otherEntries, CreateLocalEntry, addresses.Length, Options.Random, out var evictedEntries);
             ContactPeers(evictedEntries);
             var item = MutableItem.Sign(_record.Key.ExportSeed(), _record.Write(mergedEntries), sequence);
             var result = await dht.PutAsync(item, storedItem?.Sequence, ShutdownToken).ConfigureAwait(false);
@@ -113,6 +114,11 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
         return false;
     }
 
-    private bool ContactPeers(IEnumerable<RecordEntry> entries) =>
-        entries.Aggregate(false, (hasNewPeer, entry) => ContactPeer(new EndpointAddress(entry.Peer, entry.Addresses)) || hasNewPeer);
+    private bool ContactPeers(IEnumerable<RecordEntry> entries)
+    {
+        var hasNewPeer = false;
+        foreach (var entry in entries)
+            hasNewPeer |= ContactPeer(new EndpointAddress(entry.Peer, entry.Addresses));
+        return hasNewPeer;
+    }
 }

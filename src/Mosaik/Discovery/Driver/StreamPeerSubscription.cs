@@ -59,8 +59,10 @@ internal sealed class StreamPeerSubscription(
         var isProducer = AdvertisesStream(change.NewEntry);
         if (isProducer)
         {
-            var hasRestarted = wasProducer && change.NewEntry!.Version.Start > change.OldEntry!.Version.Start; // not null: both entries advertise the stream
-            Add(new StreamPeerDelta(StreamPeerDeltaKind.AddedOrUpdated, change.Id, change.NewEntry, change.ContentChanged || !wasProducer, hasRestarted));
+            // Version.Start is the peer's start time. An entry that advertises the stream is not null.
+            var hasRestarted = wasProducer && change.NewEntry!.Version.Start > change.OldEntry!.Version.Start;
+            var hasContentChanged = change.ContentChanged || !wasProducer;
+            Add(new StreamPeerDelta(StreamPeerDeltaKind.AddedOrUpdated, change.Id, change.NewEntry, hasContentChanged, hasRestarted));
         }
         else if (wasProducer)
         {

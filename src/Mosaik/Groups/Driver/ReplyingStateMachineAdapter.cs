@@ -35,14 +35,15 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
         _lastDeliveredIndex = lastIndex;
     }
 
-    private protected override void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context)
+    private protected override void Apply(
+        ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context)
     {
         EnsureCapacity(offset + commands.Length);
         var replies = _currentBatchReplies.AsSpan(offset, commands.Length);
         if (AppliesInPlace)
             ((IInPlaceMachine<TReply>)Machine).ApplyInPlace(entries, replies, context);
         else
-            ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch(commands, replies, context); // the constructor accepts only this type
+            ((IStateMachine<TCommand, TQuery, TResult, TReply>)Machine).ApplyBatch(commands, replies, context);
     }
 
     private protected override object? GetReply(int offset) => _currentBatchReplies[offset];
@@ -51,7 +52,8 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     {
         EnsureCapacity(count);
         RetainAwaitedReplies(_currentBatchReplies.AsSpan(0, count), firstIndex, awaitedRange);
-        // A conditional write may be applied before this node recognizes it as its own, so keep its outcome for a later lookup.
+        // A collection replies with a bool: whether a conditional write succeeded. This node may learn only later that the write was its own,
+        // so keep the outcomes even if no caller awaits them yet.
         if (RecentReplies is { } recentReplies && _currentBatchReplies is bool[] outcomes)
             recentReplies.Add(firstIndex, outcomes.AsSpan(0, count));
         Array.Clear(_currentBatchReplies, 0, count);
@@ -67,7 +69,9 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     {
         // Keep the replies from earlier batches only if the awaited range directly follows them. This happens when a call's commands span
         // several batches.
-        if (awaitedRange is not { } range || range.Start.Value != _firstRetainedIndex + (ulong)_retainedReplies.Count)
+        var indexAfterRetained = _firstRetainedIndex + (ulong)_retainedReplies.Count;
+        var continuesRetained = awaitedRange is { } range && range.Start.Value == indexAfterRetained;
+        if (!continuesRetained)
         {
             _retainedReplies.Clear();
             _lastDeliveredIndex = 0;

@@ -2,11 +2,11 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The fields that feature level 2, the newer command format, adds (docs/protocol/jobs.md#feature-level-2).</summary>
-/// <param name="Origin">The origin of all jobs of the command.</param>
+/// <summary>The fields that version 2 ("feature level 2") adds to a work queue's Raft command (docs/protocol/jobs.md#feature-level-2).</summary>
+/// <param name="Origin">The kind of caller that enqueued the command's jobs.</param>
 /// <param name="Details">One item for each job of the command.</param>
 /// <param name="Controls">The administrative requests.</param>
-/// <param name="Subscriptions">The subscriptions of the sender's workers, or null if they are unchanged.</param>
+/// <param name="Subscriptions">The settings that the sender's workers request for their consumer groups, or null if unchanged.</param>
 internal sealed record CommandExtension(JobOrigin Origin, JobDetails[] Details, JobControl[] Controls, Subscription[]? Subscriptions)
 {
     /// <summary>
@@ -14,17 +14,25 @@ internal sealed record CommandExtension(JobOrigin Origin, JobDetails[] Details, 
     /// </summary>
     public static ReadOnlySpan<byte> Marker => [0x80, 0x00];
 
-    public bool IsValid(int jobCount) => Origin <= JobOrigin.OwnHandler
-        && Details.Length == jobCount && Array.TrueForAll(Details, static details => details.IsValid())
-        && Controls.Length <= JobLimits.MaxBatchItems && Array.TrueForAll(Controls, static control => control.IsValid())
-        && (Subscriptions is null || (Subscriptions.Length <= JobLimits.MaxGroups && Array.TrueForAll(Subscriptions, static item => item.IsValid())));
+    public bool IsValid(int jobCount)
+    {
+        if (Origin > JobOrigin.OwnHandler) // not a defined value
+            return false;
+        if (Details.Length != jobCount || !Array.TrueForAll(Details, static details => details.IsValid()))
+            return false;
+        if (Controls.Length > JobLimits.MaxBatchItems || !Array.TrueForAll(Controls, static control => control.IsValid()))
+            return false;
+        return Subscriptions is null
+            || (Subscriptions.Length <= JobLimits.MaxGroups && Array.TrueForAll(Subscriptions, static item => item.IsValid()));
+    }
 }
 
 /// <summary>How a new job is deduplicated and routed. A job without a type goes to every consumer group.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct JobDetails(JobConflict IfExists, string? Type)
 {
-    public bool IsValid() => IfExists is >= JobConflict.Ignore and <= JobConflict.ReplaceIfFinished && Type is null or { Length: <= JobLimits.MaxTextLength };
+    public bool IsValid() => IfExists is >= JobConflict.Ignore and <= JobConflict.ReplaceIfFinished
+        && Type is null or { Length: <= JobLimits.MaxTextLength };
 }
 
 /// <summary>The kind of caller that enqueues a job. Each successive value may use more of the queue's reserved capacity.</summary>

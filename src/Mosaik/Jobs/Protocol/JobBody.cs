@@ -20,9 +20,13 @@ internal readonly ref struct JobBody
     public JobBody(byte[] bytes)
     {
         var reader = new PostcardReader(bytes);
-        _isValid = (!HasCustomHeaders(bytes) || (reader.TryReadRaw(CustomHeadersMarker.Length, out _) && reader.TryReadBytes(JobLimits.MaxCustomHeadersBytes, out _customHeaders)))
-            && reader.TryReadBytes(MaxHeaderBytes, out Id) && reader.TryReadBytes(MaxHeaderBytes, out Key)
-            && reader.TryReadBytes(MaxHeaderBytes, out TraceParent) && reader.TryReadBytes(MaxHeaderBytes, out TraceState);
+        var hasValidPrefix = !HasCustomHeaders(bytes)
+            || (reader.TryReadRaw(CustomHeadersMarker.Length, out _) && reader.TryReadBytes(JobLimits.MaxCustomHeadersBytes, out _customHeaders));
+        _isValid = hasValidPrefix
+            && reader.TryReadBytes(MaxHeaderBytes, out Id)
+            && reader.TryReadBytes(MaxHeaderBytes, out Key)
+            && reader.TryReadBytes(MaxHeaderBytes, out TraceParent)
+            && reader.TryReadBytes(MaxHeaderBytes, out TraceState);
         Payload = reader.Unread;
     }
 
@@ -51,7 +55,7 @@ internal readonly ref struct JobBody
         var writer = new PostcardWriter(stackalloc byte[256]);
         try
         {
-            if (headers?.Count > 0)
+            if (headers is { Count: > 0 })
             {
                 foreach (var (name, value) in headers.OrderBy(static header => header.Key, StringComparer.Ordinal))
                 {
@@ -59,7 +63,7 @@ internal readonly ref struct JobBody
                     writer.WriteString(value);
                 }
 
-                var pairs = writer.Written.ToArray();
+                var pairs = writer.Written.ToArray(); // written again below, now behind the marker and a length prefix
                 writer.Reset();
                 writer.WriteRaw(CustomHeadersMarker);
                 writer.WriteBytes(pairs);

@@ -35,8 +35,11 @@ internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
     {
         if (GetFeatureLevel(payload) == 1)
             return _levelOneCodec.TryDecode(payload, out datum) && datum.IsValid();
-        datum = _levelTwoCodec.TryDecode(payload[CommandExtension.Marker.Length..], out var extendedCommand) ? extendedCommand.Command with { Extension = extendedCommand.Extension } : null;
-        return datum is not null && datum.IsValid();
+        datum = null;
+        if (!_levelTwoCodec.TryDecode(payload[CommandExtension.Marker.Length..], out var extendedCommand))
+            return false;
+        datum = extendedCommand.Command with { Extension = extendedCommand.Extension };
+        return datum.IsValid();
     }
 }
 

@@ -4,7 +4,10 @@ using System.Text;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>Finds and lists a replica's jobs. A job has a number, an optional id, and one copy per consumer group that holds it.</summary>
+/// <summary>
+/// Finds and lists the jobs in the local replica of a work queue. A job has a sequence number, and each consumer group holds its own <i>copy</i>
+/// of the job. A job may also have a deduplication id. The table <c>replica.Ids</c> maps each id to its latest job, even after that job has finished.
+/// </summary>
 internal static class JobQueries
 {
     /// <summary>
@@ -16,11 +19,13 @@ internal static class JobQueries
         if (replica.Ids.Find(id) is not { } entry)
             return null;
         if (entry.CopyCount == 0)
-            return new JobStatus(entry);
+            return new JobStatus(entry); // the job has finished
 
-        // If the latest job has left the queue, a job that it has replaced is still running.
-        return FindCopies(replica, entry.Number).MaxBy(static copy => copy.State == JobState.DeadLetter ? -1 : (int)copy.State)
-            ?? replica.FindRunning(id).Select(attempt => CreateStatus(replica, attempt)).FirstOrDefault();
+        // The enum order is Delayed < Waiting < Running < DeadLetter, so only DeadLetter needs a different rank.
+        var status = FindCopies(replica, entry.Number).MaxBy(static copy => copy.State == JobState.DeadLetter ? -1 : (int)copy.State);
+
+        // If the latest job with this id has no copy left, the remaining copy belongs to an earlier job that is still running.
+        return status ?? replica.FindRunning(id).Select(attempt => CreateStatus(replica, attempt)).FirstOrDefault();
     }
 
     /// <summary>Returns the status of a job in each consumer group that still has the job.</summary>
@@ -39,14 +44,15 @@ internal static class JobQueries
     /// <summary>Returns the jobs after a continuation token. The token is a sort key, so changes between two calls do not shift the pages.</summary>
     public static JobPage GetPage(QueueReplicaCore replica, JobState state, string? group, int limit, string? continuationToken)
     {
-        var previousKey = continuationToken is null ? new SortKey(long.MinValue, 0, "") : SortKey.Parse(continuationToken);
+        var previousKey = continuationToken is null ? new SortKey(Time: long.MinValue, Number: 0, Name: "") : SortKey.Parse(continuationToken);
 
         // Each source is sorted already, so merging the first rows of each suffices. One extra row shows whether another page follows.
         var count = int.CreateSaturating(limit + 1L);
         var rows = GetSortedSources(replica, state, group, previousKey)
             .SelectMany(source => source.SkipWhile(row => SortKey.Comparer.Compare(row.Key, previousKey) <= 0).Take(count))
             .OrderBy(static row => row.Key, SortKey.Comparer).Take(count).ToList();
-        return new JobPage([.. rows.Take(limit).Select(static row => row.Status)], rows.Count > limit ? rows[limit - 1].Key.Format() : null);
+        var nextToken = rows.Count > limit ? rows[limit - 1].Key.Format() : null;
+        return new JobPage([.. rows.Take(limit).Select(static row => row.Status)], nextToken);
     }
 
     private static IEnumerable<IEnumerable<(SortKey Key, JobStatus Status)>> GetSortedSources(
@@ -54,11 +60,13 @@ internal static class JobQueries
     {
         if (state == JobState.Running)
         {
-            var attempts = replica.RunningJobs.Where(attempt => group is null || attempt.Group == group).OrderBy(static attempt => attempt.FencingToken);
+            // Running jobs sort by their fencing token, which takes the place of the time in the sort key.
+            var attempts = replica.RunningJobs.Where(attempt => group is null || attempt.Group == group)
+                .OrderBy(static attempt => attempt.FencingToken);
             return [attempts.Select(attempt => (new SortKey(attempt.FencingToken, Number: 0, Name: ""), CreateStatus(replica, attempt)))];
         }
 
-        // The states after DeadLetter are those of finished jobs, which remain only in the table of ids.
+        // The states after DeadLetter are those of finished jobs. They remain only in the table of ids, sorted by expiration time and id.
         if (state > JobState.DeadLetter)
         {
             var entryToSeek = new IdEntry(start.Name, CopyCount: 0, start.Time, Number: 0, state);
@@ -66,6 +74,7 @@ internal static class JobQueries
             return [entries.Select(static entry => (new SortKey(entry.WindowOrExpiresAt, Number: 0, entry.Id), new JobStatus(entry)))];
         }
 
+        // All other jobs are in the lists of their consumer group, sorted by due time and number.
         var jobToSeek = new StoredJob(start.Number, start.Time, Body: [], History: null);
         return
             from consumerGroup in replica.SelectGroups(@group)
@@ -84,23 +93,39 @@ internal static class JobQueries
             yield return item;
     }
 
-    private static JobStatus CreateStatus(QueueReplicaCore replica, Assignment attempt) =>
-        CreateStatus(replica, attempt.Group, attempt.Job with { DueAt = attempt.StartedAt }, JobState.Running, replica.FindProcess(attempt.Session)?.Heartbeat.Node);
+    private static JobStatus CreateStatus(QueueReplicaCore replica, Assignment attempt)
+    {
+        var job = attempt.Job with { DueAt = attempt.StartedAt }; // the status of a running job shows its start time
+        return CreateStatus(replica, attempt.Group, job, JobState.Running, replica.FindProcess(attempt.Session)?.Heartbeat.Node);
+    }
 
-    // Version 1 of the state machine does not store the error of a retry with the job, so the error then comes from the table of ids.
-    private static JobStatus CreateStatus(QueueReplicaCore replica, string group, StoredJob job, JobState state, string? node = null) =>
-        new(state, group, job, node, job.History is { Error: "", FailureCount: > 0 } ? replica.Ids.Find(job.ReadId())?.Error : job.History?.Error);
+    private static JobStatus CreateStatus(QueueReplicaCore replica, string group, StoredJob job, JobState state, string? node = null)
+    {
+        // Version 1 of the state machine does not store the error of a retry with the job, so the error then comes from the table of ids.
+        var error = job.History is { Error: "", FailureCount: > 0 } ? replica.Ids.Find(job.ReadId())?.Error : job.History?.Error;
+        return new JobStatus(state, group, job, node, error);
+    }
 
     private readonly record struct SortKey(long Time, long Number, string Name)
     {
         public static Comparer<SortKey> Comparer { get; } = Comparer<SortKey>.Create(static (left, right) =>
-            (left.Time, left.Number).CompareTo((right.Time, right.Number)) is not 0 and var order ? order : string.CompareOrdinal(left.Name, right.Name));
+        {
+            var order = (left.Time, left.Number).CompareTo((right.Time, right.Number));
+            return order != 0 ? order : string.CompareOrdinal(left.Name, right.Name);
+        });
 
-        public static SortKey Parse(string continuationToken) => continuationToken.Split('.') is [var first, var second, var name]
-            && long.TryParse(first, CultureInfo.InvariantCulture, out var time) && long.TryParse(second, CultureInfo.InvariantCulture, out var number) && Base64Url.IsValid(name)
-                ? new(time, number, Encoding.UTF8.GetString(Base64Url.DecodeFromChars(name)))
-                : throw new ArgumentException("The continuation token is malformed. Pass the token of the previous page, or null.", nameof(continuationToken));
+        public static SortKey Parse(string continuationToken)
+        {
+            if (continuationToken.Split('.') is [var timeText, var numberText, var encodedName]
+                && long.TryParse(timeText, CultureInfo.InvariantCulture, out var time)
+                && long.TryParse(numberText, CultureInfo.InvariantCulture, out var number)
+                && Base64Url.IsValid(encodedName))
+                return new SortKey(time, number, Encoding.UTF8.GetString(Base64Url.DecodeFromChars(encodedName)));
+            throw new ArgumentException(
+                "The continuation token is malformed. Pass the token of the previous page, or null.", nameof(continuationToken));
+        }
 
-        public string Format() => string.Create(CultureInfo.InvariantCulture, $"{Time}.{Number}.{Base64Url.EncodeToString(Encoding.UTF8.GetBytes(Name))}");
+        public string Format() =>
+            string.Create(CultureInfo.InvariantCulture, $"{Time}.{Number}.{Base64Url.EncodeToString(Encoding.UTF8.GetBytes(Name))}");
     }
 }

@@ -13,8 +13,8 @@ namespace Mosaik.Streams.Driver;
 
 /// <summary>The implementation of one consumer. It subscribes to each eligible producer and delivers the messages into one queue.</summary>
 /// <remarks>
-/// This file contains the queue, the channels (the state of each subscription), counters and shutdown. ConsumerDriver.Candidates.cs
-/// contains the loop that selects producers.
+/// A <i>channel</i> is the state of the subscription to one producer. The consumer is <i>online</i> while its channels meet the application's
+/// OnlineWhen condition. This file contains the queue, counters and shutdown. ConsumerDriver.Candidates.cs selects the producers.
 /// </remarks>
 internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposable
 {

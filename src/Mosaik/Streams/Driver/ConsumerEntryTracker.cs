@@ -6,8 +6,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// Propagates updates of the consumers' peer entries to a producer's channels, so that channel conditions evaluate current data.
-/// Thread-safe.
+/// Keeps a producer's view of its consumers current. A channel is one consumer's subscription, and caches the consumer's peer entry (its gossiped
+/// tags and addresses). This class copies entry updates into the channels, because the application's conditions read them there. Thread-safe.
 /// </summary>
 /// <param name="context">The node's stream context.</param>
 /// <param name="channels">The producer's channels.</param>
@@ -38,7 +38,8 @@ internal sealed class ConsumerEntryTracker(StreamContext context, ChannelSet cha
         var peer = channel.ConsumerId;
         lock (_lock)
         {
-            if (Array.FindAll(_channelsByPeer.GetValueOrDefault(peer, []), c => c != channel) is [_, ..] remainingChannels)
+            var remainingChannels = Array.FindAll(_channelsByPeer.GetValueOrDefault(peer, []), c => c != channel);
+            if (remainingChannels.Length > 0)
                 _channelsByPeer[peer] = remainingChannels;
             else if (_channelsByPeer.Remove(peer))
                 _peerFeed.Unsubscribe(peer);

@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// The serialization format of one stream or broadcast. Every format except postcard changes the stream id, so a consumer never receives
-/// bytes in another format. This also protects Rust nodes and older nodes, which do not negotiate formats.
+/// The serialization format of one stream. Every format except postcard (the default binary format) changes the stream id, so a consumer never
+/// receives bytes in another format. This also protects Rust nodes and older nodes, which do not negotiate formats.
 /// </summary>
 /// <param name="Id">The id on the wire.</param>
 /// <param name="Codec">The format's codec; null for postcard, and for a type that encodes itself.</param>
@@ -21,9 +21,11 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
     /// <param name="nodeFormat">The node's default format, which does not apply to a type that encodes itself.</param>
     public static StreamFormat<T> Resolve(StreamId stream, DatumFormat? explicitFormat, DatumFormat nodeFormat)
     {
-        var format = explicitFormat ?? (typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? DatumFormat.Postcard : nodeFormat);
+        var encodesItself = typeof(T).IsAssignableTo(typeof(IDatum<T>));
+        var format = explicitFormat ?? (encodesItself ? DatumFormat.Postcard : nodeFormat);
         var otherFormat = format.IsPostcard ? DatumFormat.Json() : DatumFormat.Postcard;
-        var mismatch = new FormatMismatch(DeriveWireId(stream, otherFormat), otherFormat.Name, format.Name, UsesNodeFormat: explicitFormat is null && format == nodeFormat);
+        var usesNodeFormat = explicitFormat is null && format == nodeFormat;
+        var mismatch = new FormatMismatch(DeriveWireId(stream, otherFormat), otherFormat.Name, format.Name, usesNodeFormat);
         return new(DeriveWireId(stream, format), format.IsPostcard ? null : format.GetCodec<T>(), mismatch);
     }
 
@@ -37,7 +39,7 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
             return stream;
         var id = StreamId.FromRaw([.. stream.AsSpan()[..^FormatHashBytes], .. UniqueId.From(name).AsSpan()[..FormatHashBytes]]);
         if (stream.Name is { } text)
-            RecentNames.Add(id, text);
+            RecentNames.Add(id, text); // lets logs show the stream's name for the derived id
         return id;
     }
 }

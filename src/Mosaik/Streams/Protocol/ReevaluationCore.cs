@@ -3,13 +3,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>Schedules the re-evaluation of access rules, so that each peer is evaluated only when its result may have changed.</summary>
+/// <summary>Schedules the re-evaluation of a stream's access rules, so that a peer is evaluated only when its result may have changed.</summary>
 /// <remarks>
-/// <para>A peer becomes due for re-evaluation in three cases. An update (<see cref="MarkDue"/>) makes it due immediately. A change of its
-/// round-trip time (<see cref="OnRttChanged"/>) makes it due at most once per second, provided that the rules read that time. A ticket's
-/// expiration makes it due at the time passed to <see cref="OnEvaluated"/>. A peer that was never evaluated is never due.</para> <para>The
-/// caller passes the current time and runs the rules. Call <see cref="TryTakeDue"/> until it returns false, call <see cref="OnEvaluated"/>
-/// after each evaluation, and then wait until <see cref="NextDueAt"/>. Each call costs O(log n).</para>
+/// <para>A peer becomes due in three cases. An update (<see cref="MarkDue"/>) makes it due immediately. A change of its round-trip time
+/// (<see cref="OnRttChanged"/>) makes it due at most once per second, provided that the rules read that time. Finally, the peer is due when its
+/// ticket (credential) expires. A peer that was never evaluated is never due.</para>
+/// <para>The caller runs the rules. Call <see cref="TryTakeDue"/> until it returns false, call <see cref="OnEvaluated"/> after each evaluation,
+/// and then wait until <see cref="NextDueAt"/>. Each call costs O(log n).</para>
 /// </remarks>
 internal sealed class ReevaluationCore<TKey>
     where TKey : IComparable<TKey>

@@ -9,17 +9,19 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Keeps the information that a collection needs to merge changes after a network partition under <c>Safety.Available</c>. When a partition
-/// heals, one side's log wins and replaces the other side's log. If the local log loses, this class finds the fork point (the last entry
-/// that both logs share), and creates a <see cref="Merge"/> that proposes the rolled-back changes again. It also holds back new writes that
-/// could overtake those changes (docs/protocol/collections.md#merging).
+/// Keeps a replicated collection from losing writes after a network partition (docs/protocol/collections.md#merging). Under
+/// <c>Safety.Available</c>, both sides accept writes, and afterwards one side's log replaces the other. Suppose that both logs share entries
+/// 1 to 10, and the local log, which ends at 14, loses. Entry 10 is then the <i>fork point</i>, entries 11 to 14 are rolled back, and this
+/// class creates a <see cref="Merge"/> that proposes their changes again. All collections but lists merge key by key (<see cref="KeyedMerge"/>).
 /// </summary>
 /// <remarks>
-/// <para><see cref="CausalHistory"/> summarizes the entries that the state reflects, so comparing two of them gives the fork point. That is
-/// unreliable once the group has had a Rust member (a "legacy peer"), so <see cref="Estimator"/> then estimates the fork point.
-/// <see cref="Checkpoints"/> retains past states and entries, from which a merge rebuilds the state at the fork point.</para>
-/// <para>The winning log arrives as a snapshot, optionally with a <i>suffix</i>: that log's entries after the fork point. The catch-up then
-/// calls <see cref="PrepareInstallation"/>, <see cref="OnSnapshotInstalling"/> and <see cref="OnSnapshotInstalled"/>, in this order.</para>
+/// <para>During normal operation, the class records what a merge would need. <see cref="CausalHistory"/> summarizes the applied entries, so
+/// comparing two members' histories gives the fork point. <see cref="Checkpoints"/> retains past states and entries, from which a merge rebuilds
+/// the state at the fork point. A state's revision is its log index, and <c>host</c> is the local Raft member.</para>
+/// <para>The winning log arrives as a snapshot, optionally with a <i>suffix</i>: that log's entries after the fork point. The caller then runs
+/// <see cref="PrepareInstallation"/>, <see cref="OnSnapshotInstalling"/> and <see cref="OnSnapshotInstalled"/>, in this order.</para>
+/// <para>A <i>legacy peer</i> runs the Rust implementation, in which two leaders can use the same term. Term and index then no longer identify
+/// an entry, so <see cref="Estimator"/> has to estimate the fork point.</para>
 /// </remarks>
 internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId localPeer, SnapshotSyncOptions options, Action<Merge> startMerge)
 {
@@ -88,6 +90,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         Checkpoints.RemoveExpired(host.Now);
     }
 
+    // A bond is the connection to another member.
     public void OnBondUp(ISyncHost host, BondView bond)
     {
         Checkpoints.OnReconnected(bond.Peer, host.Now);
@@ -99,7 +102,7 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         if (!bond.HasDeparted)
             Checkpoints.OnUnreachable(bond.Peer, host.Now);
         Estimator.OnBondDown(host, bond);
-        (_merge as KeyedMerge)?.OnLeaderLost(); // the lost connection (bond) may have been the one to the leader
+        (_merge as KeyedMerge)?.OnLeaderLost(); // the lost bond may have been the one to the leader
     }
 
     /// <summary>
@@ -146,9 +149,15 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
             return Checkpoints.GetSuffix(index.Value, lastIncluded.Value, host.Log);
         if (!host.IsLeader || host.HasHadLegacyPeer)
             return null;
-        return Checkpoints.GetStatesPinnedForOthers(requester, host.Now)
-            .Select(state => Checkpoints.GetSuffix(state.Revision, lastIncluded.Value, host.Log)?.WithUndo(createCore(), items, state.Items))
-            .FirstOrDefault(static suffix => suffix is not null);
+        foreach (var checkpoint in Checkpoints.GetStatesPinnedForOthers(requester, host.Now))
+        {
+            // Undo commands let the joining member compute the checkpoint from the snapshot.
+            var suffix = Checkpoints.GetSuffix(checkpoint.Revision, lastIncluded.Value, host.Log);
+            if (suffix?.WithUndo(createCore(), items, checkpoint.Items) is { } suffixWithUndo)
+                return suffixWithUndo;
+        }
+
+        return null;
     }
 
     /// <summary>
@@ -177,19 +186,22 @@ internal sealed class MergeHistory(Func<CollectionCore> createCore, PeerId local
         Merge? merge = null;
         if (rollbackIndex is not null || ActiveMerge is not null)
         {
-            var historyWithEntryIds = Estimator.AreEntriesUnique(host, CausalHistory, fork.Next) ? remoteHistory : null;
-            var scope = new MergeScope(CausalHistory, host.LineageToSend, historyWithEntryIds, remoteLineage, fork, ActiveMerge?.Scope)
+            // The remote history can tell which local entries the winning log has merged, but only if term and index identify each entry.
+            var comparableHistory = Estimator.AreEntriesUnique(host, CausalHistory, fork.Next) ? remoteHistory : null;
+            var scope = new MergeScope(CausalHistory, host.LineageToSend, comparableHistory, remoteLineage, fork, ActiveMerge?.Scope)
             {
                 HasRustMembers = host.HasHadLegacyPeer,
             };
-            var replay = new MergeReplay(createCore(), scope, Checkpoints.GetRetainedRanges(fork.Value, host.Log, _state), suffix ?? offer.Suffix);
+            var localRanges = Checkpoints.GetRetainedRanges(fork.Value, host.Log, _state);
+            var replay = new MergeReplay(createCore(), scope, localRanges, remoteSuffix: suffix ?? offer.Suffix);
             merge = Merge.Create(createCore(), localPeer, scope, replay);
             merge.Report.HasAllChanges = isExact || rollbackIndex is null;
             if (merge is KeyedMerge keyedMerge && fork < _lastValueMerge.SnapshotIndex)
                 keyedMerge.SupersededValues.UnionWith(_lastValueMerge.Superseded);
         }
 
-        return new PendingSnapshotInstall(items, merge?.ComputeChanges(_state, items, ActiveMerge) ?? [])
+        var mergeSteps = merge?.ComputeChanges(_state, items, ActiveMerge);
+        return new PendingSnapshotInstall(items, mergeSteps ?? [])
         {
             CausalHistory = remoteHistory ?? ForkEstimator.InferRustLeaderHistory(host, CausalHistory, forkUpperBound, offer.LastIncluded),
             ForkUpperBound = lastSharedEntry,

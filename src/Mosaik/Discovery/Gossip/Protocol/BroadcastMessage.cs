@@ -36,7 +36,8 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
     {
         var id = new MessageId(reader.ReadId());
         var content = reader.ReadBytes();
-        var scope = reader.ReadUInt32(ScopeVariantCount - 1) == SwarmVariant ? GossipScope.FromSwarmRound(reader.ReadUInt16()) : GossipScope.Neighbors;
+        var isSwarm = reader.ReadUInt32(max: ScopeVariantCount - 1) == SwarmVariant;
+        var scope = isSwarm ? GossipScope.FromSwarmRound(reader.ReadUInt16()) : GossipScope.Neighbors;
         var isKnown = VerifiedPayloadCache.Shared.TryGet(id, content, out var payload);
         return new BroadcastMessage(id, isKnown ? payload : content.ToArray(), scope) { IsIdVerified = isKnown };
     }

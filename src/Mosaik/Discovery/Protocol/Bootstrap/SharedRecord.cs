@@ -48,8 +48,9 @@ internal sealed class SharedRecord
     {
         var reader = new DnsReader(message);
         // The DNS header: id and flags (ignored), question count, answer count, and two more counts (ignored).
-        if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questionCount) || questionCount != 0
-            || !reader.TryReadUInt16(out var answerCount) || !reader.TryReadUInt32(out _))
+        if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questionCount) || questionCount != 0)
+            return null;
+        if (!reader.TryReadUInt16(out var answerCount) || !reader.TryReadUInt32(out _))
             return null;
         var entries = new List<RecordEntry>();
         for (var i = 0; i < answerCount; i++)
@@ -68,14 +69,15 @@ internal sealed class SharedRecord
     /// <summary>Encodes a record. If space allows, each node's first IPv4 address is repeated as an A record for other software.</summary>
     public byte[] Write(IReadOnlyList<RecordEntry> entries)
     {
-        var maxARecords = (MaxLength - Write(entries, 0).Length) / ARecordLength;
+        var maxARecords = (MaxLength - Write(entries, maxARecords: 0).Length) / ARecordLength;
         return Write(entries, Math.Max(0, maxARecords));
     }
 
     /// <summary>Returns the other nodes' unexpired entries, with their TTLs reduced by the time since the last write.</summary>
     public static List<RecordEntry> ReduceTimeToLive(IEnumerable<RecordEntry> entries, PeerId localId, long nowMicroseconds, long writtenAtMicroseconds)
     {
-        var elapsedSeconds = (uint)Math.Clamp((nowMicroseconds / 1e6) - (writtenAtMicroseconds / 1e6), 0, MaxAgingSeconds); // the timestamp is untrusted
+        // The write time is untrusted, so subtract in floating point, which cannot overflow.
+        var elapsedSeconds = (uint)Math.Clamp((nowMicroseconds / 1e6) - (writtenAtMicroseconds / 1e6), 0, MaxAgingSeconds);
         return
         [
             .. from entry in entries
@@ -115,19 +117,21 @@ internal sealed class SharedRecord
         return Merge(otherEntries, minimalEntry);
     }
 
-    private static RecordEntry[] Merge(List<RecordEntry> otherEntries, RecordEntry localEntry) => [.. otherEntries.Append(localEntry).OrderBy(static e => e.Peer)];
+    private static RecordEntry[] Merge(List<RecordEntry> otherEntries, RecordEntry localEntry) =>
+        [.. otherEntries.Append(localEntry).OrderBy(static e => e.Peer)];
+
+    private static byte[]? FindIpv4Address(RecordEntry entry) => entry.Addresses.OfType<TransportAddress.Ip>()
+        .Select(static ip => ip.Address.GetAddressBytes()).FirstOrDefault(static bytes => bytes.Length == 4);
 
     private bool Fits(List<RecordEntry> otherEntries, RecordEntry localEntry) =>
-        otherEntries.Count < MaxEntries && Write(Merge(otherEntries, localEntry), 0).Length <= MaxLength;
+        otherEntries.Count < MaxEntries && Write(Merge(otherEntries, localEntry), maxARecords: 0).Length <= MaxLength;
 
     private byte[] Write(IReadOnlyList<RecordEntry> entries, int maxARecords)
     {
-        var addresses = entries
-            .Select(static e => (Entry: e, First: e.Addresses.OfType<TransportAddress.Ip>().Select(static a => a.Address.GetAddressBytes())
-                .FirstOrDefault(static a => a.Length == 4)))
-            .Where(static a => a.First is not null).Take(maxARecords).ToList();
+        var addresses = entries.Select(static entry => (Entry: entry, Ipv4: FindIpv4Address(entry)))
+            .Where(static pair => pair.Ipv4 is not null).Take(maxARecords).ToList();
         var writer = new DnsWriter();
-        writer.WriteHeader(ResponseFlag, 0, entries.Count + addresses.Count, 0);
+        writer.WriteHeader(ResponseFlag, questionCount: 0, answerCount: entries.Count + addresses.Count, additionalCount: 0);
         foreach (var entry in entries)
             writer.WriteRecord(FormatRecordName(entry), DnsType.Txt, entry.TimeToLive, data => data.WriteBytes(entry.Data.Span));
         foreach (var (entry, firstAddress) in addresses)

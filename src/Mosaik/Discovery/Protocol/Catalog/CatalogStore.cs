@@ -8,8 +8,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
-/// The mutable store behind the peer catalog. It adds and updates peer entries, and removes them when peers leave or entries expire. Each
-/// peer has a slot, which holds either the entry that the peer signed or an unsigned entry that the local application inserted.
+/// The mutable store behind the catalog, this node's list of known peers. Each peer gossips a signed entry (its addresses, streams and groups),
+/// refreshes the entry as a keep-alive, and sends a departure message when it leaves. The store has one slot per peer, which holds either
+/// that signed entry or an unsigned entry that the local application inserted.
 /// </summary>
 /// <remarks>
 /// <para>The class reads no clock and never blocks. Every operation appends to <see cref="Changes"/>, and <see cref="Publish"/> creates an
@@ -111,6 +112,8 @@ internal sealed class CatalogStore
             OnStored(slot, _signedByReceiveTime, nowMs);
             return UpsertResult.Updated;
         }
+
+        // This is the peer's first signed entry. It replaces an unsigned entry, if there is one.
         if (_signedEntries.Count >= _maxEntries && !TryEvict(_signedByReceiveTime, nowMs))
             return UpsertResult.Full;
         if (slot is { Unsigned: { } unsigned })
@@ -123,7 +126,7 @@ internal sealed class CatalogStore
         }
         else
         {
-            Reindex(null, entry.Entry);
+            Reindex(oldEntry: null, entry.Entry);
             Changes.Add(PeerChange.Added(entry.Entry, entry));
         }
         slot ??= GetOrAddSlot(id);
@@ -151,9 +154,9 @@ internal sealed class CatalogStore
         _unsignedEntries[id] = slot.Unsigned = new UnsignedPeer(entry, nowMs);
         Reindex(oldEntry, entry);
         if (oldEntry is null)
-            Changes.Add(PeerChange.Added(entry, null));
+            Changes.Add(PeerChange.Added(entry, signedEntry: null));
         else if (!oldEntry.Equals(entry))
-            Changes.Add(PeerChange.Updated(oldEntry, entry, null));
+            Changes.Add(PeerChange.Updated(oldEntry, entry, signedEntry: null));
         OnStored(slot, _unsignedByReceiveTime, nowMs);
         return true;
     }
@@ -227,12 +230,12 @@ internal sealed class CatalogStore
         if (rtt <= TimeSpan.Zero || !Contains(id))
             return false;
         var sample = rtt.Ticks * TimeSpan.NanosecondsPerTick;
-        var existing = _rtts.TryGetValue(id, out var oldEstimate);
-        var newEstimate = existing ? oldEstimate.WithSample(sample) : RttEstimate.FromFirstSample(sample);
+        var hadEstimate = _rtts.TryGetValue(id, out var oldEstimate);
+        var newEstimate = hadEstimate ? oldEstimate.WithSample(sample) : RttEstimate.FromFirstSample(sample);
         _rtts[id] = newEstimate;
         UpdateSlowPeers(id);
         _isDirty = true;
-        return !existing || newEstimate.Smoothed != oldEstimate.Smoothed;
+        return !hadEstimate || newEstimate.Smoothed != oldEstimate.Smoothed;
     }
 
     /// <summary>Updates <see cref="State"/> with a new snapshot. Returns false if nothing has changed since the last snapshot.</summary>
@@ -284,10 +287,10 @@ internal sealed class CatalogStore
     }
 
     private UpsertResult? Precheck(CatalogSlot? slot, SignedPeerEntry entry, long nowMs) => UpsertRules.Precheck(
-        entry.NetworkId == State.Network,
-        entry.Id == State.LocalId,
-        entry.Version,
-        slot?.Signed?.Version,
+        isSameNetwork: entry.NetworkId == State.Network,
+        isSelf: entry.Id == State.LocalId,
+        newVersion: entry.Version,
+        storedVersion: slot?.Signed?.Version,
         _tombstones.Find(entry.Id, nowMs),
         State.GetTimeLimits(nowMs, entry.Entry.IsRustPeer));
 

@@ -4,8 +4,9 @@ using Mosaik.Groups.Protocol.Histories;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Checks on a follower that sampled committed writes appear in this node's backup store. The check detects a leader that has no backup
-/// setting, runs an earlier release, or writes to a directory that only the leader can see.
+/// Only the Raft leader writes the backup, so followers audit it. A follower samples a committed write, waits a minute, and then polls its own
+/// backup store until the write appears. This detects a leader that has no backup setting, runs an earlier release, or writes to a directory
+/// that only the leader can see. Independently, a <i>probe</i> tests that the store is readable at all.
 /// </summary>
 internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 {

@@ -6,9 +6,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Selects the groups that a catalog update must wake on a node with many groups. Every new group changes the peer entries of its members,
-/// so waking all groups would make startup quadratic. The other groups process the update in their next step. Not thread-safe.
+/// Selects the Raft groups whose event loops must wake when the catalog (the entries that all peers gossip about themselves) changes. Every new
+/// group changes the entries of its members, so waking all groups would make startup quadratic. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// An entry lists the ids of the peer's groups, and carries <i>tickets</i>: credentials and other metadata. One ticket holds the definitions
+/// (settings) of those groups. A <i>family</i> is all definitions with the same group name. If only ids and definitions have changed, the
+/// unaffected groups keep sleeping, and see the change when they next run. Any other change wakes all groups.
+/// </remarks>
 internal sealed class CatalogWakeFilter(GroupsContext context)
 {
     // The entries as of the previous update. The catalog's size bounds this table.
@@ -22,20 +27,26 @@ internal sealed class CatalogWakeFilter(GroupsContext context)
             return groups;
         }
 
-        HashSet<GroupId> ids = [];
-        HashSet<ulong> families = [];
-        var affectsAll = !TryCollectChanges(context.LocalId, context.Discovery.Me.Entry, [], []);
+        // The local entry is checked only for changes that concern all groups, so its changed ids and families are discarded.
+        var affectsAll = !TryCollectChanges(context.LocalId, context.Discovery.Me.Entry, ids: [], families: []);
+        HashSet<GroupId> changedIds = [];
+        HashSet<ulong> changedFamilies = [];
         foreach (var peer in update.Added.Concat(update.Updated).Concat(update.Removed).Where(peer => peer != context.LocalId))
-            affectsAll |= !TryCollectChanges(peer, context.FindPeerEntry(peer)?.Entry, ids, families);
+            affectsAll |= !TryCollectChanges(peer, context.FindPeerEntry(peer)?.Entry, changedIds, changedFamilies);
+        if (affectsAll)
+            return groups;
 
-        // One group for each connected peer is always woken, because bonds deliver the local entry.
-        HashSet<PeerId> connectedPeers = [];
-        return affectsAll ? groups : Array.FindAll(groups, group =>
+        HashSet<PeerId> reachedPeers = [];
+        return Array.FindAll(groups, group =>
         {
-            var peerCount = connectedPeers.Count;
-            connectedPeers.UnionWith(group.Bonds.Select(static bond => bond.Peer.Id));
-            return connectedPeers.Count > peerCount || ids.Contains(group.GroupId) || group.Options.Tickets.Count > 0
-                || families.Contains(DefinitionCodec.GetFamilyKey(group.Context.Definition.Family));
+            // A woken group sends the local entry over its bonds (connections to members), so wake one group for each connected peer.
+            var previousCount = reachedPeers.Count;
+            reachedPeers.UnionWith(group.Bonds.Select(static bond => bond.Peer.Id));
+            var reachesNewPeer = reachedPeers.Count > previousCount;
+            var validatesCredentials = group.Options.Tickets.Count > 0;
+            if (reachesNewPeer || validatesCredentials)
+                return true;
+            return changedIds.Contains(group.GroupId) || changedFamilies.Contains(DefinitionCodec.GetFamilyKey(group.Context.Definition.Family));
         });
     }
 
@@ -50,17 +61,18 @@ internal sealed class CatalogWakeFilter(GroupsContext context)
     {
         _entries.Remove(peer, out var previous);
         if (entry is null)
-            return false;
+            return false; // the peer has left
         _entries[peer] = entry;
-        if (previous?.Version.Start != entry.Version.Start)
-            return false;
+        if (previous is null || previous.Version.Start != entry.Version.Start)
+            return false; // the peer is new or has restarted
         if (previous.ContentEquals(entry))
             return true;
         HashSet<GroupId> changedIds = [.. previous.Groups];
         changedIds.SymmetricExceptWith(entry.Groups);
         ids.UnionWith(changedIds);
-        return previous.Address.Equals(entry.Address) && previous.Tags.SetEquals(entry.Tags) && previous.Streams.SetEquals(entry.Streams)
-            && GetOtherTickets(previous).SequenceEqual(GetOtherTickets(entry))
+        if (!previous.Address.Equals(entry.Address) || !previous.Tags.SetEquals(entry.Tags) || !previous.Streams.SetEquals(entry.Streams))
+            return false;
+        return GetOtherTickets(previous).SequenceEqual(GetOtherTickets(entry))
             && DefinitionCodec.TryCollectChangedFamilies(GetDefinitions(previous), GetDefinitions(entry), families);
     }
 }

@@ -6,9 +6,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Protocol.Raft;
 
 // Applies committed entries to the state machine as soon as they commit, and runs queries against the current state.
-// In Available mode, every entry is a command. In Majority mode, an entry's first byte marks it as a command, a no-op or a configuration
-// entry, and only commands reach the state machine. A configuration entry changes the voter set, activates a feature level (a version of
-// the state machine's behavior), or seals the group (makes it read-only).
+// In Available mode (no fixed quorum), every entry is a command. In Majority mode (standard Raft), an entry's first byte marks it as a command,
+// a no-op or a configuration entry, and only commands reach the state machine. A configuration entry changes the voter set, activates a
+// feature level (a version of the state machine's behavior), or seals the group (makes it read-only). _step collects the outgoing messages
+// and events, and _pendingCalls holds the local callers that wait for their commands to commit.
 internal sealed partial class RaftLog
 {
     private const int MaxApplyBatchSize = 4096;
@@ -77,9 +78,8 @@ internal sealed partial class RaftLog
 
     public void ExecuteQuery(BondView sender, ulong requestId, ReadOnlyMemory<byte> query)
     {
-        // A query that the state machine rejects gets no response, so its caller times out.
-        if (_machine.TryQuery(query, out var result, out _)
-            && result.Length <= RaftWire.MaxPayload - RaftWire.Overhead)
+        // Answers a query that another member has forwarded. A rejected query gets no response, so its caller times out.
+        if (_machine.TryQuery(query, out var result, out _) && result.Length <= RaftWire.MaxPayload - RaftWire.Overhead)
             _step.Send(sender, RaftFrames.EncodeForwardQueryResponse(requestId, result.Span, Committed.Index));
     }
 

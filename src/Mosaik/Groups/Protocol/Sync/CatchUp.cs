@@ -5,9 +5,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
-/// One attempt by a follower to catch up with its leader. A subclass fetches the missing entries or a snapshot. Meanwhile this class
+/// One attempt by a Raft follower to catch up with its leader. A subclass fetches the missing entries or a snapshot. Meanwhile this class
 /// buffers the leader's new entries, which are appended at the end. The attempt is discarded when the term, the leader or the connection to
-/// the leader changes.
+/// the leader changes. A <i>bond</i> is the connection to another member, and the <i>host</i> is the follower that runs the attempt.
 /// </summary>
 internal abstract class CatchUp
 {
@@ -17,8 +17,9 @@ internal abstract class CatchUp
         Leader = leader;
         LeaderLineage = first.Tail.Lineage;
 
-        // The heap limit is not applied under a Rust leader, because that leader never resends entries that were dropped from the buffer.
-        MessageBuffer = new CatchUpBuffer(leader.SupportsExtensions ? Math.Min(maxBufferedBytes, host.Settings.Heap.MaxBufferBytes) : maxBufferedBytes);
+        // A leader without protocol extensions (the Rust implementation) never resends dropped entries, so the heap limit must not apply.
+        var bufferLimit = leader.SupportsExtensions ? Math.Min(maxBufferedBytes, host.Settings.Heap.MaxBufferBytes) : maxBufferedBytes;
+        MessageBuffer = new CatchUpBuffer(bufferLimit);
         MessageBuffer.Add(first);
     }
 
@@ -34,7 +35,7 @@ internal abstract class CatchUp
 
     protected BondView Leader { get; }
 
-    /// <summary>The id of the bootstrap that started the leader's log, as sent in the leader's latest message.</summary>
+    /// <summary>The id of the leader's log, from the leader's latest message. Logs that were bootstrapped separately have different ids.</summary>
     protected UniqueId? LeaderLineage { get; private set; }
 
     /// <summary>Whether the catch-up has completed, or the group cannot continue. No further requests are sent.</summary>

@@ -7,27 +7,38 @@ using Mosaik.Networking.Driver;
 namespace Mosaik.Monitoring.Driver.Operations;
 
 /// <summary>
-/// Serves the requests of <c>mosaik backup restore</c> (docs/protocol/cluster.md#point-in-time-restore). A plan with the time 0 means that
-/// there is no snapshot to restore.
+/// Serves <c>mosaik backup restore</c> for one Raft group (docs/protocol/cluster.md#point-in-time-restore). Every request first creates a plan,
+/// which holds either the point in the backup to restore, or the reason why the group is excluded. A Restore request then rolls the group back
+/// to that point. Any other request only verifies the point and returns the plan. A refusal is the error message for the operator.
 /// </summary>
 internal static class RestoreRequestHandler
 {
+    private const long NoSnapshotTime = 0; // the time that a plan reports if there is no snapshot to restore
+
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>Runs a request. A download can outlast the client's timeout, so the client receives progress messages meanwhile.</summary>
     public static async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> HandleAsync(Link link, ClusterRequest request, GroupDriver group)
     {
         if (group.Backup is not { } backup)
-            return GroupBackup.GetExclusionReason(group.Context) is { } exclusionReason ? ([new ClusterReply.RestorePlan(0, exclusionReason)], null) : ([], RollbackPlan.NotConfiguredMessage);
+        {
+            if (GroupBackup.GetExclusionReason(group.Context) is { } exclusionReason)
+                return ([new ClusterReply.RestorePlan(NoSnapshotTime, exclusionReason)], Refusal: null);
+            return ([], Refusal: RollbackPlan.NotConfiguredMessage);
+        }
+
+        var time = group.Context.TimeProvider;
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(backup.StopToken);
         var requestTask = RunAsync(request, group, backup.Rollback, cancellation.Token);
         try
         {
             while (!requestTask.IsCompleted)
             {
-                using var deadline = new Deadline(group.Context.TimeProvider, ClusterHandler.ReplyTimeout, "Answering an operator", link.RemoteId, null, cancellation.Token);
+                using var deadline = new Deadline(
+                    time, ClusterHandler.ReplyTimeout, "Answering an operator", link.RemoteId, stallTimeout: null, cancellation.Token);
                 await link.SendRawAsync(new ClusterReply.Progress().Encode(), deadline).ConfigureAwait(false);
-                await ((Task)requestTask).WaitAsync(ProgressInterval, group.Context.TimeProvider, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                var doneOrProgressDue = ((Task)requestTask).WaitAsync(ProgressInterval, time, CancellationToken.None);
+                await doneOrProgressDue.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             return await requestTask.ConfigureAwait(false);
@@ -38,20 +49,29 @@ internal static class RestoreRequestHandler
         }
     }
 
-    private static async Task<(IEnumerable<ClusterReply>, string?)> RunAsync(ClusterRequest request, GroupDriver group, GroupRollback rollback, CancellationToken cancellation)
+    private static async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> RunAsync(
+        ClusterRequest request, GroupDriver group, GroupRollback rollback, CancellationToken cancellation)
     {
         try
         {
-            var plan = await rollback.PlanAsync(group.Status.Current.Core, DateTimeOffset.FromUnixTimeMilliseconds(request.RestoreTime), cancellation).ConfigureAwait(false);
+            var requestedTime = DateTimeOffset.FromUnixTimeMilliseconds(request.RestoreTime);
+            var plan = await rollback.PlanAsync(group.Status.Current.Core, requestedTime, cancellation).ConfigureAwait(false);
             if (request.Operation == ClusterOperation.Restore)
-                return ([], plan.Point is null ? plan.ExclusionReason : await group.RollBackAsync(rollback, plan.Point, request.ExpectedHistoryId, cancellation).ConfigureAwait(false));
+            {
+                if (plan.Point is null)
+                    return ([], Refusal: plan.ExclusionReason);
+                var refusal = await group.RollBackAsync(rollback, plan.Point, request.ExpectedHistoryId, cancellation).ConfigureAwait(false);
+                return ([], refusal);
+            }
+
             if (plan.Point is not null)
                 await rollback.VerifyAsync(plan.Point, cancellation).ConfigureAwait(false);
-            return ([new ClusterReply.RestorePlan(plan.Point?.Snapshot is null ? 0 : plan.Point.Time, plan.ExclusionReason)], null);
+            var pointTime = plan.Point?.Snapshot is null ? NoSnapshotTime : plan.Point.Time;
+            return ([new ClusterReply.RestorePlan(pointTime, plan.ExclusionReason)], Refusal: null);
         }
         catch (BackupException error)
         {
-            return ([], error.Message);
+            return ([], Refusal: error.Message);
         }
     }
 }

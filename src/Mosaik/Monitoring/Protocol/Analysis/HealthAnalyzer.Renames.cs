@@ -29,9 +29,12 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindRenamedStreams()
     {
-        var streams = _overview.Streams.Where(stream => IsNamedAfterClass(stream) && !HasReportedProblem(stream.Id))
-            .Select(stream => (View: stream, Nodes: stream.Producers.Union(stream.Consumers.Select(static c => c.Node)).Where(IsUp).ToList()))
-            .Where(static stream => stream.Nodes.Count > 0).OrderBy(static stream => stream.Nodes.Count).Take(MaxRenameCandidates).ToList();
+        var streams = _overview.Streams
+            .Where(stream => IsNamedAfterClass(stream) && !HasReportedProblem(stream.Id))
+            .Select(stream => (View: stream, Nodes: GetRunningNodes(stream)))
+            .Where(static stream => stream.Nodes.Count > 0)
+            .OrderBy(static stream => stream.Nodes.Count)
+            .Take(MaxRenameCandidates).ToList();
         var pairs =
             from index in Enumerable.Range(0, streams.Count)
             let first = streams[index]
@@ -39,16 +42,19 @@ internal sealed partial class HealthAnalyzer
             where IsHub(first.View) == IsHub(second.View) && !first.Nodes.Intersect(second.Nodes).Any()
             where AreComplementary(first.View, second.View) || AreComplementary(second.View, first.View) || AreReplicas(first.View, second.View)
             select (first, second);
-        foreach (var (first, second) in pairs.Take(1))
+        foreach (var (first, second) in pairs.Take(1)) // reports only the first matching pair
         {
             _problems.Add(new Problem(
                 Level.Healthy,
                 $"{first.View.Name} and {second.View.Name} may be one {(IsHub(first.View) ? "hub" : "message type")} under two names.",
-                $"The first is open only on {FormatNames(first.Nodes)}, and the second only on {FormatNames(second.Nodes)}. Both are named after a class.",
+                $"The first is open only on {FormatNames(first.Nodes)}, and the second only on {FormatNames(second.Nodes)}. "
+                + "Both are named after a class.",
                 "If a release has renamed or moved that class, these nodes do not receive each other's messages.",
                 "Give the renamed class its previous name, as in [WireName(\"Shop::Order\")], or update all nodes.")
             { Nodes = [.. first.Nodes, .. second.Nodes] });
         }
+
+        List<PeerId> GetRunningNodes(StreamView view) => [.. view.Producers.Union(view.Consumers.Select(static c => c.Node)).Where(IsUp)];
 
         static bool AreComplementary(StreamView consumed, StreamView produced) => consumed.Producers.Count == 0 && produced.Consumers.Count == 0;
     }

@@ -22,7 +22,10 @@ internal enum BroadcastFrameKind : byte
     Departure = 3,
 }
 
-/// <summary>The header of each broadcast frame (docs/protocol/streams.md#broadcasts).</summary>
+/// <summary>
+/// The header of each broadcast frame (docs/protocol/streams.md#broadcasts). A sender replays its recent messages to each listener that connects.
+/// The fields are little-endian: kind (1 byte), sequence (8), and, depending on the kind, age in milliseconds (4) and session (8).
+/// </summary>
 /// <param name="Kind">The kind of frame.</param>
 /// <param name="Sequence">The message's sequence number. Each sender starts at 1.</param>
 /// <param name="Age">For Opening and Replay: the time since the message with this sequence number was sent.</param>
@@ -39,13 +42,18 @@ internal readonly record struct BroadcastHeader(BroadcastFrameKind Kind, ulong S
 
     private int Length => GetHeaderLength(Kind);
 
+    private uint AgeInMilliseconds => (uint)Math.Min(Age.Ticks / TimeSpan.TicksPerMillisecond, uint.MaxValue);
+
     /// <summary>Parses a header and advances <paramref name="message"/> past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> message, out BroadcastHeader header)
     {
         header = default;
-        if (message is not [<= (byte)BroadcastFrameKind.Departure and var kind, ..] || message.Length < GetHeaderLength((BroadcastFrameKind)kind))
+        if (message.IsEmpty)
             return false;
-        header = new((BroadcastFrameKind)kind, BinaryPrimitives.ReadUInt64LittleEndian(message[1..]));
+        var kind = (BroadcastFrameKind)message[0];
+        if (kind > BroadcastFrameKind.Departure || message.Length < GetHeaderLength(kind))
+            return false;
+        header = new(kind, BinaryPrimitives.ReadUInt64LittleEndian(message[1..]));
         if (header.Length >= ReplayHeaderLength)
             header = header with { Age = TimeSpan.FromMilliseconds(BinaryPrimitives.ReadUInt32LittleEndian(message[MessageHeaderLength..])) };
         if (header.Length == OpeningHeaderLength)
@@ -59,7 +67,7 @@ internal readonly record struct BroadcastHeader(BroadcastFrameKind Kind, ulong S
         message[0] = (byte)Kind;
         BinaryPrimitives.WriteUInt64LittleEndian(message[1..], Sequence);
         if (Length >= ReplayHeaderLength)
-            BinaryPrimitives.WriteUInt32LittleEndian(message[MessageHeaderLength..], (uint)Math.Min(Age.Ticks / TimeSpan.TicksPerMillisecond, uint.MaxValue));
+            BinaryPrimitives.WriteUInt32LittleEndian(message[MessageHeaderLength..], AgeInMilliseconds);
         if (Length == OpeningHeaderLength)
             BinaryPrimitives.WriteUInt64LittleEndian(message[ReplayHeaderLength..], Session);
     }

@@ -1,7 +1,8 @@
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Chooses the target voter count in Majority mode from the members' configured counts (docs/protocol/groups.md#changing-the-voter-count).
+/// Lets the Raft leader choose the number of voters from the counts that the members are configured with
+/// (docs/protocol/groups.md#changing-the-voter-count). Voters and standbys (members that are ready to become voters) take part.
 /// Growing needs a majority and shrinking needs unanimity. A single misconfigured member therefore has no effect, and the count cannot
 /// oscillate during a rolling restart.
 /// </summary>
@@ -14,11 +15,12 @@ internal sealed class VoterCountAgreement(RaftSettings settings, BondTable bonds
     public int GetTargetCount(int current)
     {
         // Boyer-Moore majority vote: only the count that survives this pass can have a majority. A bond is the connection to a member.
-        var (leadingCount, margin) = (settings.DesiredVoters, 1);
+        var leadingCount = settings.DesiredVoters;
+        var margin = 1; // this node's own vote
         foreach (var bond in bonds)
         {
             if (bond.Profile.DesiredVoters is not { } desiredCount)
-                return current;
+                return current; // this member does not support resizing
             if (!bond.IsVoterOrStandby)
                 continue;
             if (margin == 0)
@@ -28,7 +30,10 @@ internal sealed class VoterCountAgreement(RaftSettings settings, BondTable bonds
 
         if (leadingCount == current)
             return current;
-        var (totalCount, agreeingCount) = (1, settings.DesiredVoters == leadingCount ? 1 : 0);
+
+        // Count the members that agree with the surviving count, starting with this node.
+        var totalCount = 1;
+        var agreeingCount = settings.DesiredVoters == leadingCount ? 1 : 0;
         foreach (var bond in bonds)
         {
             totalCount += bond.IsVoterOrStandby ? 1 : 0;

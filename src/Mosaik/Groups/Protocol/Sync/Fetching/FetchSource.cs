@@ -35,7 +35,8 @@ internal sealed class FetchSource(FetchLimits limits)
     public void OnResponse(int requestedCount, int count, int bytes, TimeSpan elapsed, TimeSpan now)
     {
         _failureCount = 0;
-        (RespondedAt, BackoffUntil) = (now, TimeSpan.Zero);
+        RespondedAt = now;
+        BackoffUntil = TimeSpan.Zero;
         Window = elapsed <= FastResponseTime ? Math.Min(Window + 1, limits.MaxWindow) : Math.Max(Window - 1, MinWindow);
         if (elapsed > limits.Timeout / 2 && bytes > SmallResponseBytes)
             BatchSize = Math.Max(1, count / 2);
