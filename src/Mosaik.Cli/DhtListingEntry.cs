@@ -29,9 +29,10 @@ internal sealed record DhtListingEntry
         var record = new SharedRecord(network);
         if (await ReadAsync(dht, record.Key, cancellation) is not { } item)
             return [];
-        return record.Read(item.Value.Span) is { } entries
-            ? [.. entries.Select(e => new DhtListingEntry { Node = new EndpointAddress(e.Peer, e.Addresses), WrittenAt = GetWriteTime(item), PeerCount = e.PeerCount })]
-            : [new DhtListingEntry { Problem = "malformed record", WrittenAt = GetWriteTime(item) }];
+        var row = new DhtListingEntry { WrittenAt = GetWriteTime(item) };
+        if (record.Read(item.Value.Span) is not { } nodes)
+            return [row with { Problem = "malformed record" }];
+        return [.. nodes.Select(node => row with { Node = new EndpointAddress(node.Peer, node.Addresses), PeerCount = node.PeerCount })];
     }
 
     /// <summary>Reads the Rust-compatible format, which consists of 16 DHT items (slots) with one node each.</summary>
@@ -40,14 +41,10 @@ internal sealed record DhtListingEntry
         {
             if (await ReadAsync(dht, slot.Key, cancellation) is not { } item)
                 return new DhtListingEntry();
-            var node = slot.Read(item.Value.Span);
-            var hasId = item.Value.Span.IndexOf("\u0003_id"u8) >= 0; // the first DNS label of the id record
-            return new DhtListingEntry
-            {
-                Node = node,
-                Problem = node is not null ? null : hasId ? "malformed peer id" : "missing _id",
-                WrittenAt = GetWriteTime(item),
-            };
+            if (slot.Read(item.Value.Span) is { } node)
+                return new DhtListingEntry { Node = node, WrittenAt = GetWriteTime(item) };
+            var hasId = item.Value.Span.IndexOf("\u0003_id"u8) >= 0; // a slot is a DNS message; look for the length-prefixed label "_id"
+            return new DhtListingEntry { Problem = hasId ? "malformed peer id" : "missing _id", WrittenAt = GetWriteTime(item) };
         }));
 
     private static async Task<MutableItem?> ReadAsync(DhtNode dht, SecretKey key, CancellationToken cancellation) =>

@@ -25,7 +25,10 @@ public sealed class IdentityProvider : IAsyncDisposable
 
     private IdentityProvider(KeyFetcher fetcher, string issuer, JwtKey[] keys, IdentityProviderOptions options)
     {
-        (_fetcher, Issuer, _keys, _options) = (fetcher, issuer, keys, options);
+        _fetcher = fetcher;
+        Issuer = issuer;
+        _keys = keys;
+        _options = options;
         _logger = options.LoggerFactory is { } loggers ? new GuardedLogger(loggers.CreateLogger("Mosaik.Tickets")) : NullLogger.Instance;
         _refreshRequested = new Signal(timeProvider: options.TimeProvider);
         _loop = TaskScheduler.Default.StartApplicationCode(RunAsync);

@@ -13,6 +13,8 @@ namespace Mosaik.Waiting;
 /// current version. Success, cancellation and timeout can race, so the owner uses that lock to ensure that only one of them completes the
 /// wait. The awaiter calls GetResult once, which increments the version and makes the source reusable. A cancellation callback can arrive
 /// after the source has been reused. Such a callback is ignored unless the new wait uses the same token.
+/// <para>The <c>Succeed</c> methods differ only in where the awaiter resumes. To avoid a thread switch, several of them try to add it to the
+/// <see cref="ContinuationChain"/>: the continuations that the current thread runs after its current work.</para>
 /// </remarks>
 internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSource<T>, IValueTaskSource, IChainableContinuation
 {
@@ -62,7 +64,7 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
 
     /// <summary>
     /// Completes the wait with a result. The owner must complete or <see cref="Fail"/> each wait exactly once. The awaiter is queued,
-    /// unless it is internal work and this thread has offered to run it next (<see cref="ContinuationChain.BeginHandOff"/>).
+    /// unless it is node work and this thread has offered to run it next (<see cref="ContinuationChain.BeginHandOff"/>).
     /// </summary>
     internal void Succeed(T result)
     {
@@ -147,8 +149,8 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
         _state = state;
         _isNodeWork = UsesThreadPool && NodeWork.IsCurrent;
 
-        // NodeWork.Block postpones the registration until all outer async methods have awaited. If the awaiter finished sooner, the
-        // runtime could queue those methods to a starved thread pool.
+        // When a thread blocks on async code (NodeWork.Block), register only after all outer async methods have reached their awaits. If
+        // the awaiter finished sooner, the runtime could queue those methods to a starved thread pool.
         if (_isNodeWork && NodeWork.CurrentDeferredRegistrations is { } deferredRegistrations)
             DeferRegistration(continuation, deferredRegistrations);
         else

@@ -58,23 +58,28 @@ internal static class ClusterCommands
     {
         var table = new TextTable([.. columns.Select(static column => (column.ToUpperInvariant(), 0))]);
         rows.ForEach(table.Add);
-        var json = rows.Select(row => $"{{{string.Join(',', columns.Zip(row, static (name, cell) => $"\"{name}\":{JsonText.Quote(cell)}"))}}}");
-        foreach (var line in parseResult.GetValue(NodeOptions.Json) ? json : table.RenderLines(int.MaxValue, rows.Count))
+        var lines = parseResult.GetValue(NodeOptions.Json) ? rows.Select(FormatJsonObject) : table.RenderLines(int.MaxValue, rows.Count);
+        foreach (var line in lines)
             parseResult.InvocationConfiguration.Output.WriteLine(line);
+
+        string FormatJsonObject(string[] row) => "{" + string.Join(',', columns.Zip(row, FormatJsonProperty)) + "}";
+        static string FormatJsonProperty(string name, string cell) => $"\"{name}\":{JsonText.Quote(cell)}";
     }
 
     /// <summary>Prints the risks and asks the operator to confirm, unless <c>--yes</c> was passed. Throws if the operator declines.</summary>
     public static async Task ConfirmAsync(ParseResult parseResult, IEnumerable<string> risks, CancellationToken cancellation)
     {
-        var (stderr, confirmationWord) = (parseResult.InvocationConfiguration.Error, parseResult.CommandResult.Command.Name);
+        var stderr = parseResult.InvocationConfiguration.Error;
+        var confirmationWord = parseResult.CommandResult.Command.Name;
         foreach (var risk in risks)
             await stderr.WriteLineAsync($"- {risk}");
         if (parseResult.GetValue(Yes))
             return;
         await stderr.WriteLineAsync($"To continue, type '{confirmationWord}':");
 
-        // Reading the console cannot be canceled.
-        if ((await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation))?.Trim() != confirmationWord)
+        // Reading the console cannot be canceled, so read on another thread and cancel only the wait.
+        var answer = await Task.Run(Console.In.ReadLine, cancellation).WaitAsync(cancellation);
+        if (answer?.Trim() != confirmationWord)
             throw new ToolException("the change was not confirmed, so nothing was changed; use --yes in scripts");
     }
 

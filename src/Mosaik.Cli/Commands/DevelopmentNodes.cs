@@ -16,14 +16,15 @@ internal static class DevelopmentNodes
     /// <exception cref="UsageException">Nodes of several networks are running, and the command does not name a network.</exception>
     public static string[] GetArguments(ParseResult parseResult, string directory)
     {
-        if (!parseResult.CommandResult.Command.Options.Contains(NodeOptions.Peers) || !Directory.Exists(directory)
-            || IsAnySpecified(NodeOptions.Peers, NodeOptions.Mdns, NodeOptions.Dht, NodeOptions.Relays, NodeOptions.Listen, NodeOptions.DataDirectory))
-        {
+        if (!parseResult.CommandResult.Command.Options.Contains(NodeOptions.Peers) || !Directory.Exists(directory))
             return [];
-        }
+        if (IsAnySpecified(NodeOptions.Peers, NodeOptions.Mdns, NodeOptions.Dht, NodeOptions.Relays, NodeOptions.Listen, NodeOptions.DataDirectory))
+            return []; // the user has chosen how to connect
 
         var name = parseResult.GetResult(NodeOptions.Network)?.Tokens is [var token] ? token.Value : null;
-        var nodes = Find(new DirectoryInfo(directory)).Where(node => name is null || node.Network == name).DistinctBy(static node => (node.Network, node.Key)).ToList();
+        var nodes = Find(new DirectoryInfo(directory))
+            .Where(node => name is null || node.Network == name)
+            .DistinctBy(static node => (node.Network, node.Key)).ToList();
         if (nodes.Count > 1)
         {
             throw new UsageException($"several development nodes are running ({string.Join(", ", nodes.Select(static node => node.Network))}); "
@@ -42,6 +43,7 @@ internal static class DevelopmentNodes
         bool IsAnySpecified(params Option[] options) => options.Any(option => parseResult.GetResult(option) is { Implicit: false });
     }
 
+    /// <summary>Searches the directory and its ancestors first, and then its subdirectories.</summary>
     private static IEnumerable<DevelopmentNodeFile> Find(DirectoryInfo start)
     {
         for (var directory = start; directory is not null; directory = directory.Parent)

@@ -58,7 +58,8 @@ internal static class InspectCommand
         if (parseResult.GetValue(Entries) is { } range)
             PrintEntries(group, range, output);
         if (checks.Find(static check => !check.IsIntact) is { } corruptedFile)
-            throw new ToolException($"'{corruptedFile.Name}' is corrupted. The node does not need this file to start, so no data is lost, but check the disk");
+            throw new ToolException(
+                $"'{corruptedFile.Name}' is corrupted. The node does not need this file to start, so no data is lost, but check the disk");
         return ExitCode.Success;
     }
 
@@ -82,8 +83,12 @@ internal static class InspectCommand
         if (group.HasVoterSet)
         {
             if (ConfigEntry.TryRead(entry, group.Safety.VoterCount, out var change) && change is not null)
-                return $"voters{(change.VoterSet.TargetSize is { } size ? $" (target {size})" : "")}: {string.Join(", ", change.VoterSet.Members)}"
-                    + (change.Level > 1 ? $"; feature level {change.Level}" : "");
+            {
+                var target = change.VoterSet.TargetSize is { } size ? $" (target {size})" : "";
+                var featureLevel = change.Level > 1 ? $"; feature level {change.Level}" : "";
+                return $"voters{target}: {string.Join(", ", change.VoterSet.Members)}{featureLevel}";
+            }
+
             if (entry.SequenceEqual(ConfigEntry.NoOp.Span))
                 return "no-op of a new leader";
             entry = entry[Math.Min(entry.Length, 1)..]; // skip the byte that holds the entry kind
@@ -103,7 +108,11 @@ internal static class InspectCommand
         result.AddError($"--entries must be an index or a range, such as 10, 10..20 or 10.., not '{text}'");
         return null;
 
-        static ulong? ParseBound(string digits, ulong defaultValue) =>
-            digits.Length == 0 ? defaultValue : ulong.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var index) ? index : null;
+        static ulong? ParseBound(string digits, ulong defaultValue)
+        {
+            if (digits.Length == 0)
+                return defaultValue;
+            return ulong.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var index) ? index : null;
+        }
     }
 }

@@ -14,13 +14,16 @@ internal static partial class JobsCommand
 {
     private const long AllJobs = 0; // the job number that selects all jobs in a state
 
-    private static readonly Argument<string> IdArgument = GroupCommands.CreateNonEmptyArgument("ID", "The id that the application has given the job.");
-    private static readonly Argument<string> ConcurrencyArgument = GroupCommands.CreateNonEmptyArgument("COUNT", "A positive number, or 'none' to remove the limit.");
+    private static readonly Argument<string> IdArgument =
+        GroupCommands.CreateNonEmptyArgument("ID", "The id that the application has given the job.");
+    private static readonly Argument<string> ConcurrencyArgument =
+        GroupCommands.CreateNonEmptyArgument("COUNT", "A positive number, or 'none' to remove the limit.");
     private static readonly Option<string?> IdOption = new("--id") { HelpName = "ID", Description = "Selects the job with this id." };
-    private static readonly Option<string?> PageTokenOption = new("--after") { HelpName = "TOKEN", Description = "The token that was printed after the previous page." };
-
-    private static readonly Argument<string> StateArgument = new Argument<string>("STATE") { Description = "The state of the jobs. Finished jobs are kept only if they have an id." }
-        .AcceptOnlyFromAmong(Array.ConvertAll(Enum.GetValues<JobState>(), JobsText.FormatState));
+    private static readonly Option<string?> PageTokenOption =
+        new("--after") { HelpName = "TOKEN", Description = "The token that was printed after the previous page." };
+    private static readonly Argument<string> StateArgument =
+        new Argument<string>("STATE") { Description = "The state of the jobs. Finished jobs are kept only if they have an id." }
+            .AcceptOnlyFromAmong(Array.ConvertAll(Enum.GetValues<JobState>(), JobsText.FormatState));
 
     private static JobState ParseState(string name) => Array.Find(Enum.GetValues<JobState>(), state => JobsText.FormatState(state) == name);
 
@@ -59,19 +62,22 @@ internal static partial class JobsCommand
         var counts = await Task.WhenAll(numbers.Select(number => verb == Verb.Requeue
             ? queue.RequeueAsync(state, consumerGroup, number, cancellation).AsTask()
             : queue.RemoveAsync(state, consumerGroup, number, cancellation).AsTask()));
+
         var action = verb == Verb.Requeue ? "requeued" : "removed";
         var total = (long)counts.Sum();
         var summary = context.IsJsonOutput ? JsonLine.Format((action, total)) : $"{action} {total} {noun}{(total == 1 ? "" : "s")}";
         await WriteLinesAsync(context, [summary], emptyMessage: "");
         var missingNumbers = numbers.Where((number, i) => number != AllJobs && counts[i] == 0).ToList();
         if (missingNumbers.Count > 0)
-            throw new ToolException($"no {noun} has the number {string.Join(" or ", missingNumbers)}; see 'mosaik jobs show', and select another state with --state");
+            throw new ToolException(
+                $"no {noun} has the number {string.Join(" or ", missingNumbers)}; see 'mosaik jobs show', and select another state with --state");
     }
 
     // The replica has just caught up with the leader, so a local read is current. Querying the leader instead would raise the state machine
     // version (feature level) that all members of the queue must support.
     private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(replica => JobQueries.FindStatus(replica, id))
-        ?? throw new ToolException($"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
+        ?? throw new ToolException(
+            $"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
 
     private static async Task PrintPageAsync(CommandContext context, JobDriver queue)
     {
@@ -80,7 +86,8 @@ internal static partial class JobsCommand
         JobPage page;
         try
         {
-            page = queue.GetJobs(ParseState(state), consumerGroup, context.ParseResult.GetValue(Limit) ?? 100, context.ParseResult.GetValue(PageTokenOption));
+            var pageSize = context.ParseResult.GetValue(Limit) ?? 100;
+            page = queue.GetJobs(ParseState(state), consumerGroup, pageSize, context.ParseResult.GetValue(PageTokenOption));
         }
         catch (ArgumentException)
         {

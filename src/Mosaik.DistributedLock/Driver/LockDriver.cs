@@ -21,7 +21,8 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     public LockDriver(Network network, GroupKey key, GroupOptions options, TimeSpan lease, ILogger logger)
         : base(network.Groups.Context)
     {
-        (LeaseDuration, Logger) = (lease, logger);
+        LeaseDuration = lease;
+        Logger = logger;
         _session = new LockSessionCore(network.Random.NextUInt64(), lease);
         var group = network.Groups.Join(key, new Machine(this), options);
         group.ExcludeFromPointInTimeRestore(); // restoring a backup must not roll back the locks
@@ -172,7 +173,8 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
     /// <summary>Adapts the lock table to the state machine interfaces. A query returns the number of requests in the table.</summary>
     [WireName("mosaik::locks")]
-    private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>, IKeepAliveClassifier<LockCommand>
+    private sealed class Machine(LockDriver driver)
+        : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>, IKeepAliveClassifier<LockCommand>
     {
         private readonly LockTableCore _table = new(driver._session);
 

@@ -14,7 +14,8 @@ internal sealed class NetworkHealthCheck(IServiceProvider provider, NodeRegistra
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
-        var network = await provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey).StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        var starter = provider.GetRequiredKeyedService<NodeStarter>(registration.ServiceKey);
+        var network = await starter.StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             var watcher = network.Monitor.SharedWatcher.GetOrStart();
@@ -23,12 +24,20 @@ internal sealed class NetworkHealthCheck(IServiceProvider provider, NodeRegistra
             if (health.Problems is [var worstProblem, ..])
             {
                 data["code"] = worstProblem.Code;
-                foreach (var (name, text) in new[] { ("problem.cause", worstProblem.Cause), ("problem.impact", worstProblem.Impact), ("problem.fix", worstProblem.Fix) })
-                    Array.ForEach(FormerNames.GetPropertyNames(name), key => data[key] = text);
+                AddUnderCurrentAndFormerName("problem.cause", worstProblem.Cause);
+                AddUnderCurrentAndFormerName("problem.impact", worstProblem.Impact);
+                AddUnderCurrentAndFormerName("problem.fix", worstProblem.Fix);
             }
 
-            var status = health.Level switch { Level.Healthy => HealthStatus.Healthy, Level.Degraded => HealthStatus.Degraded, _ => context.Registration.FailureStatus };
+            var status = health.Level switch
+            {
+                Level.Healthy => HealthStatus.Healthy,
+                Level.Degraded => HealthStatus.Degraded,
+                _ => context.Registration.FailureStatus,
+            };
             return new HealthCheckResult(status, health.Headline, data: data);
+
+            void AddUnderCurrentAndFormerName(string name, string text) => Array.ForEach(FormerNames.GetPropertyNames(name), key => data[key] = text);
         }
         catch (NetworkClosedException)
         {

@@ -31,7 +31,8 @@ internal readonly record struct DhtContact(NodeId Id, IPEndPoint EndPoint)
         if (bytes is not { Length: 6 } compact)
             return null;
         var port = BinaryPrimitives.ReadUInt16BigEndian(compact.Span[4..]);
-        return port == 0 || compact.Span[0] is 0 or >= 224 ? null : new IPEndPoint(new IPAddress(compact.Span[..4]), port);
+        var isUnicast = compact.Span[0] is > 0 and < 224; // multicast addresses start at 224.0.0.0
+        return isUnicast && port != 0 ? new IPEndPoint(new IPAddress(compact.Span[..4]), port) : null;
     }
 
     /// <summary>Encodes an address and port in 6 bytes.</summary>

@@ -39,12 +39,14 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
     /// </remarks>
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
+        var siloStopping = services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, siloStopping);
         var snapshot = await WaitForLatestSnapshotAsync(stop.Token).TranslateErrorsAsync().ConfigureAwait(false);
         var rows = begin < end ? GetRange(begin, end) : GetRange(begin, uint.MaxValue).Concat(GetRange(afterHash: -1, end));
         return new(rows.Select(ToEntry));
 
-        IEnumerable<TableRow<Key, Schedule>> GetRange(long afterHash, long lastHash) => snapshot.Range((afterHash + 1, "", "", ""), (lastHash + 1, "", "", ""));
+        IEnumerable<TableRow<Key, Schedule>> GetRange(long afterHash, long lastHash) => snapshot.Range(KeyAfter(afterHash), KeyAfter(lastHash));
+        static Key KeyAfter(long hash) => (hash + 1, "", "", ""); // the smallest key with a greater hash
     }
 
     public async Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName) =>
@@ -53,14 +55,24 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
     public async Task<string?> UpsertRow(ReminderEntry entry)
     {
         var start = entry.StartAt.Kind == DateTimeKind.Local ? entry.StartAt.ToUniversalTime() : entry.StartAt;
-        return (await _table.SetAsync(CreateKey(entry.GrainId, entry.ReminderName), (start.Ticks, entry.Period.Ticks)).TranslateErrorsAsync().ConfigureAwait(false)).ToString();
+        var key = CreateKey(entry.GrainId, entry.ReminderName);
+        var revision = await _table.SetAsync(key, (start.Ticks, entry.Period.Ticks)).TranslateErrorsAsync().ConfigureAwait(false);
+        return revision.ToString(); // the ETag
     }
 
-    public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag) => !string.IsNullOrEmpty(eTag)
-        && await _table.CompareAndRemoveAsync(CreateKey(grainId, reminderName), SiloTables.ParseETag(eTag)).TranslateErrorsAsync().ConfigureAwait(false);
+    public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag)
+    {
+        if (string.IsNullOrEmpty(eTag))
+            return false;
+        var key = CreateKey(grainId, reminderName);
+        return await _table.CompareAndRemoveAsync(key, SiloTables.ParseETag(eTag)).TranslateErrorsAsync().ConfigureAwait(false);
+    }
 
-    public async Task TestOnlyClearTable() =>
-        await Task.WhenAll((await GetLatestSnapshotAsync().ConfigureAwait(false)).Select(row => _table.RemoveAsync(row.Key).TranslateErrorsAsync())).ConfigureAwait(false);
+    public async Task TestOnlyClearTable()
+    {
+        var snapshot = await GetLatestSnapshotAsync().ConfigureAwait(false);
+        await Task.WhenAll(snapshot.Select(row => _table.RemoveAsync(row.Key).TranslateErrorsAsync())).ConfigureAwait(false);
+    }
 
     public ValueTask DisposeAsync() => _table.DisposeAsync();
 

@@ -25,7 +25,8 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         if (typeShape.AttributeProvider.GetCustomAttribute<PostcardConverterAttribute>(inherit: false) is { } attribute)
         {
             return Activator.CreateInstance(attribute.ConverterType) as PostcardConverter<T>
-                ?? throw CreateUnsupportedError<T>($"its converter {attribute.ConverterType} does not derive from PostcardConverter<{typeof(T).GetDisplayName()}>");
+                ?? throw CreateUnsupportedError<T>(
+                    $"its converter {attribute.ConverterType} does not derive from PostcardConverter<{typeof(T).GetDisplayName()}>");
         }
 
         return BuiltInConverters.Find(typeof(T)) ?? typeShape.Accept(this);
@@ -53,7 +54,8 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
         foreach (var unionCase in unionShape.UnionCases)
         {
             if (unionCase.Tag is < 0 or > MaxUnionTag || !tags.Add(unionCase.Tag))
-                throw CreateUnsupportedError<TUnion>($"the tag {unionCase.Tag} of {unionCase.Name} is a duplicate or is outside the range 0 to {MaxUnionTag}");
+                throw CreateUnsupportedError<TUnion>(
+                    $"the tag {unionCase.Tag} of {unionCase.Name} is a duplicate or is outside the range 0 to {MaxUnionTag}");
             cases[unionCase.Index] = (UnionCase<TUnion>)unionCase.Accept(this)!; // VisitUnionCase returns a case
         }
 

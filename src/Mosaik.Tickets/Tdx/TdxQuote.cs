@@ -29,7 +29,14 @@ public sealed class TdxQuote
         AttestationKey = signatureData.Slice(SignatureBytes, KeyBytes);
         CertificationType = BinaryPrimitives.ReadUInt16LittleEndian(signatureData.Span[(SignatureBytes + KeyBytes)..]);
         Certification = signatureData.Slice(CertificationOffset, certificationBytes);
-        Measurements = new TdxMeasurements { Mrtd = ReadRegister(MrtdOffset), Rtmr0 = ReadRtmr(0), Rtmr1 = ReadRtmr(1), Rtmr2 = ReadRtmr(2), Rtmr3 = ReadRtmr(3) };
+        Measurements = new TdxMeasurements
+        {
+            Mrtd = ReadRegister(MrtdOffset), // the build-time measurement
+            Rtmr0 = ReadRtmr(0), // the runtime measurement registers
+            Rtmr1 = ReadRtmr(1),
+            Rtmr2 = ReadRtmr(2),
+            Rtmr3 = ReadRtmr(3),
+        };
 
         string ReadRtmr(int index) => ReadRegister(RtmrOffset + (index * TdxMeasurements.RegisterLength));
         string ReadRegister(int offset) => Convert.ToHexStringLower(_body.Span.Slice(offset, TdxMeasurements.RegisterLength));

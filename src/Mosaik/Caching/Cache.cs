@@ -243,10 +243,14 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <summary>Returns a lower bound on the serialized size, so that oversized input can be rejected before it is serialized.</summary>
     private static int GetMinEncodedSize<T>(T keyOrValue) => keyOrValue switch { string text => text.Length, byte[] bytes => bytes.Length, _ => 0 };
 
-    private static TimeSpan ClampLifetime(TimeSpan lifetime, string paramName) =>
-        lifetime == Timeout.InfiniteTimeSpan || lifetime > CacheSettings.InfiniteLifetime ? CacheSettings.InfiniteLifetime
-        : lifetime > TimeSpan.Zero ? lifetime
-        : throw new ArgumentOutOfRangeException(paramName, lifetime, "The lifetime must be positive or infinite.");
+    private static TimeSpan ClampLifetime(TimeSpan lifetime, string paramName)
+    {
+        if (lifetime == Timeout.InfiniteTimeSpan || lifetime > CacheSettings.InfiniteLifetime)
+            return CacheSettings.InfiniteLifetime;
+        if (lifetime <= TimeSpan.Zero)
+            throw new ArgumentOutOfRangeException(paramName, lifetime, "The lifetime must be positive or infinite.");
+        return lifetime;
+    }
 
     private IEnumerable<KeyValuePair<TKey, TValue>> Decode(IEnumerable<CacheEntry> entries)
     {
@@ -285,10 +289,11 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         if (GetMinEncodedSize(key) > CacheSettings.MaxKeyBytes)
             return default;
-        var bytes = _keyConverter.Encode(in key);
-        return bytes.Length <= CacheSettings.MaxKeyBytes && await _driver.FetchAsync(bytes, cancellationToken).ConfigureAwait(false) is { } value
-            ? new Optional<TValue>(_valueCodec.Decode(value))
-            : default;
+        var keyBytes = _keyConverter.Encode(in key);
+        if (keyBytes.Length > CacheSettings.MaxKeyBytes)
+            return default;
+        var valueBytes = await _driver.FetchAsync(keyBytes, cancellationToken).ConfigureAwait(false);
+        return valueBytes is { } value ? new Optional<TValue>(_valueCodec.Decode(value)) : default;
     }
 
     private async ValueTask<TValue> FetchOrComputeAsync(

@@ -62,10 +62,7 @@ public class SetReader<T> : CollectionReader, IReadOnlySet<T>
     public async IAsyncEnumerable<SetUpdate<T>> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         await foreach (var (before, after) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
-        {
-            yield return new SetUpdate<T>(
-                before is null ? null : GetSnapshot(before), GetSnapshot(after));
-        }
+            yield return new SetUpdate<T>(before is null ? null : GetSnapshot(before), GetSnapshot(after));
     }
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>

@@ -73,13 +73,14 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
 
     /// <summary>Creates a condition on an observed value. <paramref name="getFailure"/> returns an error once it can no longer be met.</summary>
     internal static GroupCondition Create<T>(ObservedValue<T> value, Func<T, bool> predicate, Func<T, Exception?>? getFailure = null)
-        where T : class => new(
-        () => predicate(value.Current),
-        async (isInverted, token) =>
-            // Wait for the predicate to be true, or false if inverted. Only a wait that is not inverted can fail as unreachable.
-            await value.WaitAsync(v => predicate(v) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false),
-        isInverted: false,
-        value.Clock);
+        where T : class
+    {
+        return new(() => predicate(value.Current), WaitForPredicateAsync, isInverted: false, value.Clock);
+
+        // Waits for the predicate to be true, or false if inverted. Only a wait that is not inverted can fail as unreachable.
+        async ValueTask WaitForPredicateAsync(bool isInverted, CancellationToken token) =>
+            await value.WaitAsync(v => predicate(v) != isInverted || (!isInverted && ThrowIfUnreachable(getFailure, v)), token).ConfigureAwait(false);
+    }
 
     /// <summary>Throws if an unmet condition can no longer be met, and otherwise returns false.</summary>
     internal static bool ThrowIfUnreachable<T>(Func<T, Exception?>? getFailure, T value) => getFailure?.Invoke(value) is { } error ? throw error : false;

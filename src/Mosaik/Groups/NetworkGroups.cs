@@ -178,7 +178,7 @@ public sealed class NetworkGroups
     }
 
     /// <summary>
-    /// Hands this node's voter roles over to standby members before the node stops. The .NET host uses this method when it allows more time
+    /// Lets other members replace this node as a Raft voter before the node stops. The .NET host uses this method when it allows more time
     /// for shutdown than the node's own shutdown timeout.
     /// </summary>
     internal async Task HandOverVotesAsync(TimeSpan timeout)
@@ -236,7 +236,7 @@ public sealed class NetworkGroups
         var originalKey = key;
         if (options.Secret is not null || options.Collection is not null)
         {
-            // In these cases key.Secret holds only a name, from which the real key is derived.
+            // For a collection, or a group with a separate secret, the given key is only a name. Derive the real key from name and secret.
             options = options with { KeyName = (StoreId)key.Secret };
             key = GroupKey.FromName(key.Secret, options.Secret);
         }
@@ -283,13 +283,15 @@ public sealed class NetworkGroups
     }
 
     /// <summary>
-    /// Computes the group's id and its family. Changing a setting such as the safety mode changes the id, but not the family. Two ids in one
-    /// family therefore reveal conflicting configurations of the same logical group.
+    /// Computes the group's id and its family id. The group id hashes all settings that members must share, so two nodes with different
+    /// safety modes get different groups. The family id omits such settings, so these nodes can recognize that they meant the same group.
+    /// <paramref name="originalKey"/> is the caller's key, and <paramref name="key"/> also includes <c>options.Secret</c>.
     /// </summary>
     private static GroupDefinition CreateDefinition<TCommand, TQuery, TResult>(
         GroupKey key, GroupKey originalKey, IStateMachine<TCommand, TQuery, TResult> machine,
         StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync)
     {
+        // The signature is the state machine's version id. Deduplication and timestamps must match on all members, so they are hashed in.
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
@@ -314,7 +316,7 @@ public sealed class NetworkGroups
     {
         if (options.Collection is not null) // one family per collection name and secret
             return GroupDefinition.GetCollectionFamily(GroupKey.FromName(key.Secret, options.Secret));
-        if (options.IsHosted) // registered with the .NET host: one family per key and signature (the state machine's version id)
+        if (options.IsHosted) // registered with the .NET host: one family per key and signature
             return key.Secret.Hashed().Derive("hosted").Derive(signature);
         return idWithoutMachineName.Derive("group"); // ignores the safety mode, the secret, the format and the state machine's class name
     }
@@ -392,6 +394,7 @@ public sealed class NetworkGroups
         GroupKey key, OpenGroupRegistration registration, IStateMachine<TCommand, TQuery, TResult> machine,
         StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync)
     {
+        // The context holds the identity and settings that all components of the group share.
         var id = registration.Definition.Id;
         var typeName = machine.GetType().Name.Split('`')[0];
         var displayName = options.Collection is { } collection ? collection.Name : options.Name ?? typeName;
@@ -402,7 +405,7 @@ public sealed class NetworkGroups
             RequiresPeerExtensions = machine.RequiresExtendedPeers,
             Label = GetLabel(adapter, options),
 
-            // This id detects that a changed key would leave existing data behind. A stateless group has no data to lose.
+            // Identifies a group of the .NET host regardless of its key, to detect that a changed key would abandon the group's data.
             HostedId = options is { IsHosted: true, Name: { } hostedName } && machine is not NoOp ? machine.Signature.Derive(hostedName) : null,
         };
         var layouts = options.Layouts ?? GroupLayouts.Create(adapter.CommandCodec, adapter.QueryCodec, adapter.ResultCodec);
@@ -421,6 +424,8 @@ public sealed class NetworkGroups
         adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.DeduplicationCapacity, context.Loop) : null;
         context.ClockSampler = options.AgreesOnTime ? new ClockSampler(context, machine as IWallClockStateMachine) : null;
         adapter.Time = context.ClockSampler?.Time;
+
+        // The driver runs Raft on the group's event loop, and calls the application's state machine through the adapter.
         var log = options.LogStore ?? new InMemoryLogStore();
         var dataDirectory = IsPersisted(options) ? Context.DataDirectory : null;
         var isDurable = dataDirectory is not null && context.RequiresQuorum;
@@ -432,7 +437,8 @@ public sealed class NetworkGroups
 
     private static RaftSettings CreateRaftSettings(GroupContext context, LogReplaySync? replay)
     {
-        var (options, consensus) = (context.Options, context.Options.Consensus);
+        var options = context.Options;
+        var consensus = options.Consensus;
         var settings = new RaftSettings
         {
             LocalId = context.LocalId,

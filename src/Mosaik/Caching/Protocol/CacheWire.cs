@@ -6,7 +6,15 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Caching.Protocol;
 
-/// <summary>Encodes and decodes cache messages (docs/protocol/cache.md). A watermark is a position in a node's sequence of writes.</summary>
+/// <summary>Encodes and decodes the one message type that the nodes of a distributed cache exchange (docs/protocol/cache.md).</summary>
+/// <remarks>
+/// Each node (a writer) numbers its own writes, and a watermark is a position in that sequence. A message has three parts:
+/// <list type="number">
+/// <item>A header with three watermarks: the last write that can no longer be resent, and the positions before and after this message.</item>
+/// <item>Lists of writes, lookups and other items, and an optional page of entries for a node that is copying the whole cache.</item>
+/// <item>An extension that older nodes ignore. It includes invalidations (removals by key prefix or hash) and a chunk of a large value.</item>
+/// </list>
+/// </remarks>
 internal static class CacheWire
 {
     /// <summary>The limit on the length of one list in a message. Senders stay far below it.</summary>
@@ -90,7 +98,8 @@ internal static class CacheWire
     /// Decodes a message. Trailing bytes are ignored, for forward compatibility. Values that <paramref name="valueCodec"/> rejects (all
     /// values, if it is null) are omitted from their records and counted in <paramref name="rejectedValueCount"/>.
     /// </summary>
-    public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec? valueCodec, [NotNullWhen(true)] out CacheMessage? message, out int rejectedValueCount)
+    public static bool TryDecode(
+        ReadOnlySpan<byte> bytes, ValueCodec? valueCodec, [NotNullWhen(true)] out CacheMessage? message, out int rejectedValueCount)
     {
         var input = new CacheFieldReader(bytes, valueCodec);
         message = new CacheMessage
@@ -103,15 +112,23 @@ internal static class CacheWire
             WatermarkBeforeWrites = input.ReadWatermark(),
             WatermarkAfterWrites = input.ReadWatermark(),
         };
-        input.ReadList(message.WriterStatuses, static (ref i) => new WriterStatus(i.ReadId(), i.ReadWatermark(), i.ReadFlag()), RemoteWriterSet.MaxWriters);
+        input.ReadList(
+            message.WriterStatuses,
+            static (ref i) => new WriterStatus(i.ReadId(), i.ReadWatermark(), IsReceiving: i.ReadFlag()),
+            RemoteWriterSet.MaxWriters);
         input.ReadList(message.Writes, static (ref i) => i.ReadRecord());
         input.ReadList(message.Renewals, static (ref i) => new CacheRenewal(i.ReadKey(), i.ReadVersion()));
         input.ReadList(message.LookupRequests, static (ref i) => new LookupRequest(i.ReadNumber(), i.ReadKey(), i.ReadTimestamp()));
-        input.ReadList(message.LookupResponses, static (ref i) => new LookupResponse(i.ReadId(), i.ReadNumber(), i.ReadFlag(), i.ReadFlag() ? i.ReadRecord() : null));
-        input.ReadList(message.Requests, static (ref i) => new CacheRequest(i.ReadId(), i.ReadFlag(), i.ReadNumber()), RemoteWriterSet.MaxWriters + 1);
+        input.ReadList(
+            message.LookupResponses,
+            static (ref i) => new LookupResponse(i.ReadId(), i.ReadNumber(), IsBusy: i.ReadFlag(), Record: i.ReadFlag() ? i.ReadRecord() : null));
+        input.ReadList(
+            message.Requests,
+            static (ref i) => new CacheRequest(i.ReadId(), IsForPage: i.ReadFlag(), i.ReadNumber()),
+            RemoteWriterSet.MaxWriters + 1);
         if (input.ReadFlag())
         {
-            message.Page = new CachePage(input.ReadId(), input.ReadNumber(), input.ReadFlag(), []);
+            message.Page = new CachePage(input.ReadId(), input.ReadNumber(), IsLast: input.ReadFlag(), Records: []);
             input.ReadList(message.Page.Records, static (ref i) => i.ReadRecord());
         }
 
@@ -129,7 +146,7 @@ internal static class CacheWire
     {
         output.WriteFlag(message.OmitsWatermarks);
         output.WriteFlag(message.IsTransferring);
-        output.WriteFlag(message.RecipientId != 0);
+        output.WriteFlag(message.RecipientId != 0); // 0 for a broadcast
         if (message.RecipientId != 0)
         {
             output.WriteId(message.RecipientId);
@@ -171,8 +188,11 @@ internal static class CacheWire
             (message.DiscardedWatermark, message.WatermarkBeforeWrites) = (input.ReadWatermark(), input.ReadWatermark());
         if (!input.ReadFlag())
             return;
-        var chunk = message.Chunk = new CacheChunk(
-            input.ReadRecord(isChunk: true), (int)input.ReadNumber(CacheSettings.MaxValueBytes), (int)input.ReadNumber(CacheSettings.MaxValueBytes));
+        var chunk = new CacheChunk(
+            input.ReadRecord(isChunk: true),
+            Offset: (int)input.ReadNumber(CacheSettings.MaxValueBytes),
+            TotalLength: (int)input.ReadNumber(CacheSettings.MaxValueBytes));
+        message.Chunk = chunk;
         input.Validate(chunk.Offset + (chunk.Record.Value?.Length ?? 0) <= chunk.TotalLength);
     }
 
@@ -255,7 +275,8 @@ internal static class CacheWire
 
         public ulong ReadId() => Validate(_reader.TryReadRaw(sizeof(ulong), out var id)) ? BinaryPrimitives.ReadUInt64LittleEndian(id) : 0;
 
-        public long ReadNumber(long max = CacheClock.MaxTimestamp) => Validate(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
+        public long ReadNumber(long max = CacheClock.MaxTimestamp) =>
+            Validate(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
 
         public bool ReadFlag() => Validate(_reader.TryReadBool(out var flag)) && flag;
 
@@ -289,7 +310,11 @@ internal static class CacheWire
                 items.Add(read(ref this));
         }
 
-        public bool Validate(bool isValid) => !(HasFailed |= !isValid);
+        public bool Validate(bool isValid)
+        {
+            HasFailed |= !isValid;
+            return !HasFailed;
+        }
 
         private TimeSpan ReadDuration() => TimeSpan.FromTicks(ReadNumber(CacheSettings.InfiniteLifetime.Ticks));
     }

@@ -6,9 +6,12 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Codecs.Json;
 
 /// <summary>
-/// Converts JSON to one postcard value, using a layout (schema) instead of a .NET type. It is the inverse of <see cref="LayoutDecoder"/>.
+/// Converts JSON to the binary postcard format, using a layout (schema) instead of a .NET type. The inverse of <see cref="LayoutDecoder"/>.
 /// </summary>
-/// <param name="layout">The layout, which is untrusted. A type index is a position in its list of nodes.</param>
+/// <param name="layout">
+/// The untrusted layout: a list of nodes, one per type, which refer to each other by index. A node's members are a record's fields, an
+/// enum's or union's tagged cases, a map's key and value, or a collection's element.
+/// </param>
 /// <param name="allowsRemovedMembers">
 /// Whether to accept enum members and union cases that the application has removed, which only its other releases can read.
 /// </param>
@@ -40,8 +43,10 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
     private static LayoutMember GetMember(LayoutNode node, string name) =>
         node.Members.FirstOrDefault(member => member.Name == name)
         ?? node.Members.FirstOrDefault(member => member.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
-        ?? throw new FormatException($"{node.Name} has no member '{name}'; it has {string.Join(", ", node.Members.Select(static member => member.Name))}");
+        ?? throw new FormatException(
+            $"{node.Name} has no member '{name}'; it has {string.Join(", ", node.Members.Select(static member => member.Name))}");
 
+    /// <summary>Parses a number, a member name or, for flags, comma-separated names.</summary>
     private static ulong ParseEnumValue(LayoutNode node, string text)
     {
         if (!long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
@@ -60,19 +65,22 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
 
     private static void EncodeInteger(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
-        // An integer node's Size is its width in bits. The shifts check that the number fits.
-        if (node.Kind == NodeKind.Signed && ScalarText.TryParseInteger(json, out Int128 signed)
-            && (signed < 0 ? ~signed : signed) >> (node.Size - 1) == 0)
+        var bitWidth = node.Size;
+        if (node.Kind == NodeKind.Signed && ScalarText.TryParseInteger(json, out Int128 signed) && FitsSigned(signed))
             writer.WriteInt128(signed);
-        else if (node.Kind == NodeKind.Unsigned && ScalarText.TryParseInteger(json, out UInt128 unsigned) && unsigned >> (node.Size - 1) <= 1)
+        else if (node.Kind == NodeKind.Unsigned && ScalarText.TryParseInteger(json, out UInt128 unsigned) && FitsUnsigned(unsigned))
             writer.WriteUInt128(unsigned);
         else
             throw CreateInvalidValueException(node.Name, json);
+
+        bool FitsSigned(Int128 value) => (value < 0 ? ~value : value) >> (bitWidth - 1) == 0;
+        bool FitsUnsigned(UInt128 value) => value >> (bitWidth - 1) <= 1; // a shift by the full 128 bits would wrap around to no shift
     }
 
     private static void EncodeScalar(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
-        var scalar = JsonScalarConverter.Find(node) ?? throw new FormatException($"{node.Name} has a custom converter, so the whole value must be given in Base64");
+        var scalar = JsonScalarConverter.Find(node)
+            ?? throw new FormatException($"{node.Name} has a custom converter, so the whole value must be given in Base64");
         try
         {
             scalar.Encode(json, ref writer);
@@ -138,7 +146,9 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
 
     private void EncodeElement(JsonElement json, int typeIndex, ref PostcardWriter writer)
     {
-        if (json.ValueKind == JsonValueKind.Null && layout.Nodes[typeIndex] is { Kind: NodeKind.Scalar, Name: "string", Size: BuiltInLayouts.NullableString })
+        // A null string in a collection has a special encoding. A scalar's Size is not a size, but selects a variant of the type.
+        if (json.ValueKind == JsonValueKind.Null
+            && layout.Nodes[typeIndex] is { Kind: NodeKind.Scalar, Name: "string", Size: BuiltInLayouts.NullableString })
             writer.WriteRaw(LayoutDecoder.NullString);
         else
             Encode(json, typeIndex, ref writer);
@@ -152,7 +162,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
         if (isByteArray && (json.ValueKind != JsonValueKind.String || !json.TryGetBytesFromBase64(out bytes)))
             throw CreateInvalidValueException("Base64 string", json);
         var count = bytes?.Length ?? RequireKind(JsonValueKind.Array, json).GetArrayLength();
-        if (node.Kind != NodeKind.Array)
+        if (node.Kind != NodeKind.Array) // an array has a fixed length, which is not written
             writer.WriteCount(count);
         else if (count != node.Size)
             throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"expected {node.Size} elements, not {count}"));

@@ -55,7 +55,8 @@ internal class TreeNode(object? owner)
         long sum = packedItems is T items ? getWeight(items) : 0;
         for (var slotIndex = 0; slotIndex < Length; slotIndex++)
         {
-            if (packedItems is null || (packedItems.SlotMask & (1 << slotIndex)) == 0)
+            var isSlotPacked = packedItems is not null && (packedItems.SlotMask & (1 << slotIndex)) != 0;
+            if (!isSlotPacked)
                 sum += this is InnerNode inner ? inner.GetChild(slotIndex).ComputeWeight(getWeight) : getWeight((T)this[slotIndex]);
         }
 

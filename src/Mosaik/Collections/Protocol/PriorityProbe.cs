@@ -2,7 +2,11 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>A search key that finds a queue entry by priority, then by key. The tree first compares the 64-bit sort key <c>Rank</c>.</summary>
+/// <summary>A search key (probe) that finds an entry in a priority queue's B+tree, which is ordered by priority and then by key.</summary>
+/// <remarks>
+/// The tree first compares <c>Rank</c>, a 64-bit summary of that order, and calls <c>CompareTo</c> on a tie. A priority is compared by the
+/// first eight bytes of its encoding (the prefix), then by a tie-breaker. A key is compared by its own 64-bit rank, then by its bytes.
+/// </remarks>
 internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 {
     public ulong Rank => entry.Rank;
@@ -23,11 +27,14 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 
 /// <summary>A tree probe for the boundary before or after all entries of one priority. It never matches an entry.</summary>
 /// <param name="priorityPrefix">The first eight bytes of the priority's order-preserving encoding.</param>
-/// <param name="order">Orders priorities that have equal prefixes. Null if the prefix alone determines the order.</param>
+/// <param name="order">The tie-breaker for priorities that have equal prefixes. Null if the prefix alone determines the order.</param>
 /// <param name="isAfter">Whether the boundary is after the entries of this priority.</param>
 internal readonly struct PriorityBoundaryProbe(ulong priorityPrefix, object? order, bool isAfter) : ITreeProbe<StoredItem>
 {
-    public ulong Rank => order is null ? PriorityRank.Compute(priorityPrefix, isAfter ? ulong.MaxValue : 0) : priorityPrefix;
+    // Without a tie-breaker, a rank also includes the key's rank. The boundary then uses the highest or lowest possible key.
+    public ulong Rank => order is null ? PriorityRank.Compute(priorityPrefix, BoundaryKeyRank) : priorityPrefix;
+
+    private ulong BoundaryKeyRank => isAfter ? ulong.MaxValue : 0;
 
     public int CompareTo(StoredItem item)
     {
@@ -35,6 +42,8 @@ internal readonly struct PriorityBoundaryProbe(ulong priorityPrefix, object? ord
         var comparison = priorityPrefix.CompareTo(entry.PriorityPrefix);
         if (comparison == 0)
             comparison = PriorityOrdering.Compare(order, entry.TieBreaker);
-        return comparison != 0 ? comparison : isAfter ? 1 : -1;
+        if (comparison != 0)
+            return comparison;
+        return isAfter ? 1 : -1;
     }
 }

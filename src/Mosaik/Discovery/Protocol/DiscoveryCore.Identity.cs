@@ -4,7 +4,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol;
 
-// This part of the core detects duplicate nodes: other processes that use this node's id.
+// Detects duplicate nodes: other processes that use this node's id. A connection or a gossiped peer entry with that id raises the suspicion.
+// The entry may only be left over from an earlier run, so the core asks its driver (through Effects) to probe the addresses.
+// IdentityGuard schedules the probes, and decides from their results which process keeps the id.
 internal sealed partial class DiscoveryCore
 {
     private ImmutableArray<TransportAddress> _duplicateAddresses = [];
@@ -13,7 +15,7 @@ internal sealed partial class DiscoveryCore
     public void OnDuplicateSeen(TransportAddress probeTarget, DiscoveryTime now)
     {
         using var input = BeginInput(now);
-        RequestDuplicateProbe(null, [probeTarget], now);
+        RequestDuplicateProbe(foreignVersion: null, [probeTarget], now);
     }
 
     /// <summary>Handles the result of the probe that <see cref="DiscoveryEffects.DuplicateProbeAddresses"/> requested.</summary>
@@ -36,8 +38,8 @@ internal sealed partial class DiscoveryCore
     /// </summary>
     private void ProbeForDuplicateIfDue(DiscoveryTime now)
     {
-        if (!_hasLeft && now.Monotonic >= _identityGuard.NextProbeAt)
-            RequestDuplicateProbe(null, _duplicateAddresses, now);
+        if (!_hasLeft && _identityGuard.NextProbeAt is { } probeAt && now.Monotonic >= probeAt)
+            RequestDuplicateProbe(foreignVersion: null, _duplicateAddresses, now);
     }
 
     private void RequestDuplicateProbe(PeerVersion? foreignVersion, ImmutableArray<TransportAddress> probeTarget, DiscoveryTime now)

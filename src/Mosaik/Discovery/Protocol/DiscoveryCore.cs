@@ -22,7 +22,7 @@ namespace Mosaik.Discovery.Protocol;
 /// <see cref="HandleTimeout"/> no later than <see cref="GetNextTimeout"/>. Input methods open a scope with <see cref="BeginInput"/>, which
 /// stores the time in <c>_now</c> and collects the effects when it is disposed.</para>
 /// <para>The core does not verify, sign or send anything. The driver verifies entries, runs syncs and pings, and reports their results.
-/// This node's own entry is stored in <c>LocalEntry</c>.</para>
+/// A node without gossip neighbors is "isolated". A "Rust peer" runs the Rust implementation of this protocol.</para>
 /// </remarks>
 internal sealed partial class DiscoveryCore
 {
@@ -87,7 +87,7 @@ internal sealed partial class DiscoveryCore
             AddSyncCandidate(peer.Id, SyncReason.Bootstrap, now);
     }
 
-    /// <summary>Submits verified entries to the catalog, and returns one result per entry.</summary>
+    /// <summary>Adds verified entries to the catalog, and schedules the syncs and gossip that they call for. Returns one result per entry.</summary>
     public UpsertResult[] Offer(IReadOnlyList<SignedPeerEntry> entries, EntrySource source, DiscoveryTime now)
     {
         using var input = BeginInput(now);
@@ -101,22 +101,16 @@ internal sealed partial class DiscoveryCore
             if (results[i] == UpsertResult.Self)
                 OnEntryWithLocalId(entry, now);
         }
+
         // In a large network, only a random sample of peers is synced. The sampling rate depends on the catalog size, so update the size
         // before scheduling syncs.
         _syncs.CatalogSize = _catalog.SignedCount;
         for (var i = 0; i < entries.Count; i++)
         {
-            if (results[i] is not (UpsertResult.New or UpsertResult.Updated))
-                continue;
-            if (source.TriggersSync)
-                OnPeerLearned(entries[i].Id, now);
-            if (results[i] == UpsertResult.New)
-                _announceCore?.ReannounceIfPartitionsMerged(entries[i].Version.Start, _catalog.SignedCount, now);
-            if (!source.IsSync)
-                StopReconnectingIfReturned(entries[i].Id, isEntryFromPeerItself: false, now);
-            if (source == EntrySource.Gossip)
-                _announceCore?.OnAnnouncementReceived(entries[i].Id);
+            if (results[i] is UpsertResult.New or UpsertResult.Updated)
+                OnOfferedEntryAccepted(entries[i], isNewPeer: results[i] == UpsertResult.New, source, now);
         }
+
         if (_catalog.SignedCount > countBefore && source.IsSync)
             _syncs.OnNewPeersFound(source.OutboundSyncId);
         if (source.IsSync && _announceCore is { IsIsolated: false })
@@ -126,7 +120,7 @@ internal sealed partial class DiscoveryCore
         return results;
     }
 
-    /// <summary>Inserts an unsigned entry. Returns false if it is rejected.</summary>
+    /// <summary>Inserts an unsigned entry, which the local application has supplied for a peer. Returns false if it is rejected.</summary>
     public bool InsertUnsigned(PeerEntry entry, DiscoveryTime now)
     {
         using var input = BeginInput(now);
@@ -168,7 +162,7 @@ internal sealed partial class DiscoveryCore
             _rttProber.OnSample(id, now.Monotonic);
     }
 
-    /// <summary>Starts or restarts announcing and joining after the topic was subscribed.</summary>
+    /// <summary>Starts or restarts announcing and joining after the driver has subscribed to the gossip topic.</summary>
     public void OnSubscribed(DiscoveryTime now)
     {
         using var input = BeginInput(now);
@@ -360,6 +354,18 @@ internal sealed partial class DiscoveryCore
         _announceCore?.HandleTimeout(now, _getJoinablePeers);
     }
 
+    private void OnOfferedEntryAccepted(SignedPeerEntry entry, bool isNewPeer, EntrySource source, DiscoveryTime now)
+    {
+        if (source.TriggersSync)
+            OnPeerLearned(entry.Id, now);
+        if (isNewPeer)
+            _announceCore?.ReannounceIfPartitionsMerged(entry.Version.Start, _catalog.SignedCount, now);
+        if (!source.IsSync)
+            StopReconnectingIfReturned(entry.Id, isEntryFromPeerItself: false, now);
+        if (source == EntrySource.Gossip)
+            _announceCore?.OnAnnouncementReceived(entry.Id);
+    }
+
     /// <summary>
     /// Rebroadcasts entries that this node learned from a sync although gossip should have delivered them. This happens, for example, if
     /// they were announced during a network partition. The bytes are identical to the original announcement, so nodes that have already
@@ -411,5 +417,5 @@ internal sealed partial class DiscoveryCore
         _announceCore?.OnUnreachable(id);
     }
 
-    private static TimeSpan Min(TimeSpan? x, TimeSpan y) => x < y ? x.Value : y;
+    private static TimeSpan Min(TimeSpan? x, TimeSpan y) => x is { } value && value < y ? value : y;
 }

@@ -57,7 +57,9 @@ internal sealed partial class GroupDriver
         await _loop.RunAsync(() =>
         {
             // A suspended member is not connected to the other members, so it cannot determine whether a quorum exists.
-            if (Gate is { } gate && !_context.IsSuspended && !_shutdown.IsLeaving && _core.Status.IsAuthorized)
+            if (Gate is not { } gate || _context.IsSuspended)
+                return;
+            if (!_shutdown.IsLeaving && _core.Status.IsAuthorized)
                 refusalReason = command(gate);
         }).ConfigureAwait(false);
         return refusalReason;

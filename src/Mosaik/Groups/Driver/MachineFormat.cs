@@ -10,19 +10,28 @@ internal static class MachineFormat
     /// the configured format is unused. The result is then always Postcard (the default), so that the node's format setting does not affect
     /// the group id.
     /// </summary>
-    public static DatumFormat GetEffectiveFormat<TCommand, TQuery, TResult>(IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format) =>
-        !format.IsPostcard && (NeedsDefaultCodec(machine.CommandCodec) || NeedsDefaultCodec(machine.QueryCodec) || NeedsDefaultCodec(machine.ResultCodec)) ? format : DatumFormat.Postcard;
+    public static DatumFormat GetEffectiveFormat<TCommand, TQuery, TResult>(IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format)
+    {
+        if (format.IsPostcard)
+            return DatumFormat.Postcard;
+        var usesFormat = NeedsDefaultCodec(machine.CommandCodec) || NeedsDefaultCodec(machine.QueryCodec) || NeedsDefaultCodec(machine.ResultCodec);
+        return usesFormat ? format : DatumFormat.Postcard;
+    }
 
     public static IDatumCodec<T> CreateDefaultCodec<T>(DatumFormat format) =>
         format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new RoundTripVerifyingCodec<T>(format.GetCodec<T>());
 
     /// <summary>
-    /// Returns the default codec for commands. The codec rejects a command whose properties can be deserialized only with
-    /// <see cref="JsonSetters"/>. Not all versions of this library deserialize such properties, so replicas that run different versions
-    /// would diverge.
+    /// Returns the default codec for commands. With JSON, it rejects a command that has data in properties without a public setter. Only some
+    /// versions of this library deserialize such properties, so replicas that run different versions would diverge.
     /// </summary>
-    public static IDatumCodec<T> CreateCommandCodec<T>(DatumFormat format) =>
-        CreateDefaultCodec<T>(format) is var codec && codec is RoundTripVerifyingCodec<T> { Inner: JsonDatumCodec<T> json } ? new RoundTripVerifyingCodec<T>(json.WithoutNonPublicSetters()) : codec;
+    public static IDatumCodec<T> CreateCommandCodec<T>(DatumFormat format)
+    {
+        var codec = CreateDefaultCodec<T>(format);
+        if (codec is RoundTripVerifyingCodec<T> { Inner: JsonDatumCodec<T> json })
+            return new RoundTripVerifyingCodec<T>(json.WithoutNonPublicSetters());
+        return codec;
+    }
 
     /// <summary>
     /// Returns a copy of <paramref name="sync"/> that identifies the state machine by <paramref name="machineName"/> instead of its class

@@ -65,10 +65,13 @@ internal sealed class FrameBatch
         _joinBuffer = null;
         foreach (var (_, frame) in CollectionsMarshal.AsSpan(_parts))
         {
+            if (frame is null)
+                continue;
+
             // Frames of one pool are returned together, to take its lock once. Frames of other pools are released individually.
-            if (_framesToReturn is [var first, ..] && first.Pool != frame?.Pool)
-                frame?.Release();
-            else if (frame?.RemoveReference() == true)
+            if (_framesToReturn is [var first, ..] && first.Pool != frame.Pool)
+                frame.Release();
+            else if (frame.RemoveReference()) // true for the last reference
                 _framesToReturn.Add(frame);
         }
 

@@ -9,6 +9,11 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Transport;
 
 /// <summary>The default transport: QUIC over UDP, with mutual authentication by raw public keys.</summary>
+/// <remarks>
+/// A peer can be reached directly or through a relay server; a node's home relay is the relay at which peers reach it. Connecting races
+/// all known paths. A migrator then moves each outbound connection to the best path, while NAT traversal tries to open direct paths.
+/// One traversal technique, port guessing, is negotiated on internal connections with their own ALPN.
+/// </remarks>
 public sealed partial class QuicTransport : ITransport
 {
     private const int MaxDirectAddresses = 32;
@@ -96,8 +101,12 @@ public sealed partial class QuicTransport : ITransport
     }
 
     /// <inheritdoc/>
-    public void SetAcceptedAlpn(IReadOnlyList<string> protocols) =>
-        _endpoint.SetAcceptedAlpn(protocols is { Count: > 0 } && _natTraverser?.Guesser is not null ? [.. protocols, PortGuesser.Alpn] : protocols);
+    public void SetAcceptedAlpn(IReadOnlyList<string> protocols)
+    {
+        if (protocols is { Count: > 0 } && _natTraverser?.Guesser is not null)
+            protocols = [.. protocols, PortGuesser.Alpn];
+        _endpoint.SetAcceptedAlpn(protocols);
+    }
 
     /// <inheritdoc/>
     public ValueTask<ITransportConnection> ConnectAsync(
@@ -162,7 +171,7 @@ public sealed partial class QuicTransport : ITransport
                 var connection = await _endpoint.AcceptAsync(cancellationToken).ConfigureAwait(false);
                 if (connection.Alpn != PortGuesser.Alpn || _natTraverser?.Guesser is not { } guesser)
                     return new QuicTransportConnection(connection);
-                guesser.Serve(connection, IsAdmitted); // port guessing (NAT traversal) is internal to the transport
+                guesser.Serve(connection, IsAdmitted);
             }
         }
         catch (QuicException e)
@@ -289,12 +298,11 @@ public sealed partial class QuicTransport : ITransport
     internal static IPEndPoint[] ExpandWildcards(IReadOnlyList<IPEndPoint> boundEndPoints, IReadOnlyList<IPAddress> addresses)
     {
         var isDualStack = boundEndPoints.All(static e => e.AddressFamily != AddressFamily.InterNetwork);
-        return
-        [
-            .. boundEndPoints.SelectMany(e => IsWildcard(e)
-                ? addresses.Where(a => isDualStack || a.AddressFamily == e.AddressFamily).Select(a => new IPEndPoint(a, e.Port))
-                : [e]).Distinct(),
-        ];
+        return [.. boundEndPoints.SelectMany(endPoint => IsWildcard(endPoint) ? Expand(endPoint) : [endPoint]).Distinct()];
+
+        IEnumerable<IPEndPoint> Expand(IPEndPoint wildcard) => addresses
+            .Where(address => isDualStack || address.AddressFamily == wildcard.AddressFamily)
+            .Select(address => new IPEndPoint(address, wildcard.Port));
     }
 
     private static bool IsWildcard(IPEndPoint endPoint) =>

@@ -12,9 +12,11 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>The state machine of a table: an ordered key-value store of opaque bytes, with transactions (docs/protocol/tables.md).</summary>
 /// <remarks>
-/// <para>Most commands are a batch of proposals from one client session. A proposal is one transaction: its writes are applied if the rows
-/// that it has read (its conditions) are unchanged. Each change gets the next revision. A removed row leaves a tombstone for the change feed.
-/// A transaction can also enqueue jobs, which stay in the outbox until their work queue acknowledges them.</para>
+/// <para>Each client process has a session, and sends numbered batches of transactions (called proposals on the wire). Concurrency is
+/// optimistic: a transaction's writes are applied only if the rows that it has read (its conditions) are unchanged. A transaction can also
+/// enqueue jobs, which stay in the outbox until their work queue acknowledges them.</para>
+/// <para>Each change gets the next revision number. The change feed lets readers resume from a revision, so a removed row leaves a
+/// tombstone. Revisions are grouped into epochs, one per Raft term, so that the feed can reject a position among writes that were lost.</para>
 /// <para>A row can have an expiration time or an owner; 0 means none. A row that a session owns is ephemeral. When the session's lease expires
 /// (Revoke), the row is suspended: it becomes a tombstone that keeps its value and owner, and the session's next batch restores it. A session
 /// that closes (Release) removes its rows permanently.</para>
@@ -31,7 +33,7 @@ internal sealed partial class TableCore(TableLimits limits)
     private readonly RowIndex _tombstonesByAge = new(static row => row.Revision);
     private readonly RowIndex _suspendedRows = new(GetOwner);
     private readonly SortedDictionary<ulong, ulong> _leases = [];
-    private ImmutableArray<Epoch> _epochs = [Epoch.First]; // an epoch is the range of revisions that were assigned in one Raft term
+    private ImmutableArray<Epoch> _epochs = [Epoch.First];
     private ulong _lastTrimmedRevision, _term;
     private long _tombstoneBytes;
 
@@ -64,7 +66,7 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <summary>Maps each session that owns ephemeral rows to the sequence number of its last batch.</summary>
     public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
 
-    /// <summary>An optional list that collects the contents of the written rows that the log should reference instead of keeping a copy.</summary>
+    /// <summary>If set, collects the contents of written rows, so that the Raft log can share these bytes instead of keeping a copy.</summary>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
 
     private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> TombstonesBySpan =>
@@ -74,8 +76,11 @@ internal sealed partial class TableCore(TableLimits limits)
     /// Reads one transaction's result from a batch reply: null if the transaction was rejected, 0 if it changed nothing, and otherwise its
     /// revision. The reply stores 0 for a rejection, and otherwise the result plus 1.
     /// </summary>
-    public static ulong? ReadOutcome(byte[] reply, int proposal) =>
-        BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong))) is > 0 and var outcome ? outcome - 1 : null;
+    public static ulong? ReadOutcome(byte[] reply, int proposal)
+    {
+        var encodedOutcome = BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong)));
+        return encodedOutcome == 0 ? null : encodedOutcome - 1;
+    }
 
     public TableItem? FindUnchangedRow(ReadCondition condition) =>
         _rows.Find(condition.From) is { } row && row.Revision == condition.Revision ? row : null;
@@ -87,7 +92,8 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <exception cref="InvalidDataException">The command is malformed.</exception>
     public void Apply(ReadOnlySpan<byte> command, ulong term, long time)
     {
-        (_term, Time) = (term, time);
+        _term = term;
+        Time = time;
         if (EncodedProposal.IsValidBatch(command))
             ApplyBatch(command);
         else
@@ -97,13 +103,12 @@ internal sealed partial class TableCore(TableLimits limits)
     }
 
     /// <summary>
-    /// Advances the revision past all revisions that the writes lost in a restore may have used. Rows keep their revisions
-    /// (docs/protocol/histories.md#skipped-numbers).
+    /// Skips revision numbers after a restore. Clients may have seen the revisions of writes that the restore has lost, so those numbers
+    /// must not be reused. Existing rows keep their revisions (docs/protocol/histories.md#skipped-numbers).
     /// </summary>
     public void SkipNumbers(NumberSkip skip)
     {
-        // End the current epoch (a range of consecutive revisions) before the gap, or the change feed would accept checkpoints of lost
-        // writes.
+        // End the current epoch before the gap. Otherwise the change feed would let a reader resume from the revision of a lost write.
         BeginEpoch(skip.RecoveryEntry.Term.Value, skip.StartedAt);
         Revision = skip.AdvanceCounter(Revision);
     }
@@ -156,7 +161,7 @@ internal sealed partial class TableCore(TableLimits limits)
     {
         var reader = EncodedProposal.OpenBatch(batch, out var number, out var proposalCount);
         if (!Sessions.IsNew(number))
-            return;
+            return; // a retry of a batch that was already applied
         var session = number.Session;
         if (_suspendedRows.Count > 0)
             UpdateRowsUpToLimit(() => _suspendedRows.FindFirstByRank(session), RestoreSuspendedRow);
@@ -205,7 +210,7 @@ internal sealed partial class TableCore(TableLimits limits)
     private void CopyRow(RowWrite write)
     {
         if (NextExpiry <= Time)
-            ExpireOverdueRows(ReadCondition.FromKey(write.SortKey, 0));
+            ExpireOverdueRows(ReadCondition.FromKey(write.SortKey, revision: 0));
         WriteRow(new EncodedWrite(write), session: 0, revision: null);
     }
 
@@ -237,12 +242,12 @@ internal sealed partial class TableCore(TableLimits limits)
         for (var reader = new PostcardReader(proposal.Conditions); !reader.IsAtEnd;)
             ExpireOverdueRows(new EncodedCondition(ref reader).Decode());
         for (var reader = new PostcardReader(proposal.Writes); !reader.IsAtEnd;)
-            ExpireOverdueRows(ReadCondition.FromKey(new EncodedWrite(ref reader).SortKey.ToArray(), 0));
+            ExpireOverdueRows(ReadCondition.FromKey(new EncodedWrite(ref reader).SortKey.ToArray(), revision: 0));
     }
 
     private void ExpireOverdueRows(ReadCondition keys) => _rows.Tree.Current.GetOverdueRows(keys, Time).ToList().ForEach(Expire);
 
-    /// <summary>Returns the row or tombstone that a write produces, or null if the write removes or touches a missing row.</summary>
+    /// <summary>Returns the row or tombstone that a write produces. Returns null if the write is not a Set and the row does not exist.</summary>
     private TableItem? CreateResultingRow(EncodedWrite write, ulong session, ulong revision)
     {
         var needsOldRow = write.Kind != WriteKind.Set || write.Lifetime == LifetimeKind.Unchanged;
@@ -250,10 +255,12 @@ internal sealed partial class TableCore(TableLimits limits)
         if (write.Kind == WriteKind.Remove)
         {
             // A suspended row that is removed must not be restored when its process reconnects.
-            oldRow ??= TombstonesBySpan.TryGetValue(write.SortKey, out var tombstone) && tombstone.Owner != 0 ? tombstone : null;
+            if (oldRow is null && TombstonesBySpan.TryGetValue(write.SortKey, out var tombstone) && tombstone.Owner != 0)
+                oldRow = tombstone;
             return oldRow is null ? null : CreateTombstone(oldRow, TableChangeKind.Removed, revision);
         }
 
+        // An expiration time is at least 1, because 0 means that the row never expires.
         var (expiresAt, owner) = write.Lifetime switch
         {
             LifetimeKind.Duration => (Math.Clamp(Time + write.LifetimeMilliseconds, 1, AgreedClock.MaxTimestamp), 0UL),
@@ -281,7 +288,6 @@ internal sealed partial class TableCore(TableLimits limits)
 
     private ulong AllocateRevision()
     {
-        // Each term starts a new change feed epoch.
         if (_epochs[^1].Term != _term)
             BeginEpoch(_term, Time);
         return ++Revision;

@@ -40,9 +40,14 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
     public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
         var count = 0;
-        // Windows has no per-call non-blocking flag, so check for available data first.
-        while (count < buffers.Length && ((canBlock && count == 0) || Socket.Available > 0) && TryReceive(buffers[count]))
-            count++;
+        for (; count < buffers.Length; count++)
+        {
+            // Only the first receive may block. Windows has no per-call non-blocking flag, so the others check for available data.
+            var mayReceive = (canBlock && count == 0) || Socket.Available > 0;
+            if (!mayReceive || !TryReceive(buffers[count]))
+                break;
+        }
+
         return count;
     }
 

@@ -35,19 +35,21 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
         _tasks.Start(() => RunAsync(merge));
     }
 
+    /// <summary>Logs if the collection comes online without other members, and ends the stream of reports when the group stops.</summary>
     private async Task WatchGroupAsync()
     {
         var group = instance.Group;
         try
         {
             await group.When.Online().WaitAsync().ConfigureAwait(false);
-            if (group.Bonds.Count == 0 && group.Options.Safety.Digest is null) // no connected member, and Safety.Available
+            var isAvailableMode = group.Options.Safety.Digest is null;
+            if (isAvailableMode && group.Bonds.Count == 0) // a bond is a connection to another member
                 CollectionsLog.BootstrappedAlone(logger, instance.StoreId);
-            await GroupCondition.Create(group.When.Status, static _ => false).WaitAsync().ConfigureAwait(false);
+            var neverMet = GroupCondition.Create(group.When.Status, static _ => false);
+            await neverMet.WaitAsync().ConfigureAwait(false); // throws when the group stops
         }
         catch (MosaikException)
         {
-            // The wait above exits only by throwing when the group stops. No further report follows.
             Reports.Complete();
         }
     }
@@ -56,7 +58,8 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
     {
         try
         {
-            if (!await new Submitter(merge, instance, context).RunAsync(instance.Group.Loop, context).ConfigureAwait(false))
+            var isCompleted = await new Submitter(merge, instance, context).RunAsync(instance.Group.Loop, context).ConfigureAwait(false);
+            if (!isCompleted) // the group has stopped
             {
                 if (merge is { HasPendingChanges: true, IsFinished: false })
                     CollectionsLog.ClosedWhileMerging(logger, instance.StoreId);
@@ -82,8 +85,12 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
 
         private int RankByPeerId => instance.Group.Bonds.Count(bond => bond.PeerId.CompareTo(context.LocalId) < 0);
 
-        protected override Task<BatchOutcome> TrySubmit() =>
-            instance.Group.IsOnline && merge.GetNextCommands(context.Now, RankByPeerId) is { Count: > 0 } commands ? ExecuteAsync(commands) : NotSubmitted;
+        protected override Task<BatchOutcome> TrySubmit()
+        {
+            if (!instance.Group.IsOnline)
+                return NotSubmitted;
+            return merge.GetNextCommands(context.Now, RankByPeerId) is { Count: > 0 } commands ? ExecuteAsync(commands) : NotSubmitted;
+        }
 
         protected override void OnBatchCompleted(BatchOutcome outcome)
         {
@@ -92,7 +99,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
             else if (outcome != BatchOutcome.NotSubmitted)
                 merge.OnProposalCompleted(outcome == BatchOutcome.Executed);
             else if (!instance.Group.IsOnline)
-                merge.PostponeTakeover();
+                merge.PostponeTakeover(); // otherwise all members would take over at once after the election
         }
 
         private async Task<BatchOutcome> ExecuteAsync(IEnumerable<byte[]> commands)
@@ -104,7 +111,8 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
             }
             catch (Exception e) when (e is MosaikException or ObjectDisposedException)
             {
-                return e is DatumTooLargeException or GroupOfflineException { Reason: OfflineReason.TooLarge } ? BatchOutcome.TooLarge : BatchOutcome.Failed;
+                var isTooLarge = e is DatumTooLargeException or GroupOfflineException { Reason: OfflineReason.TooLarge };
+                return isTooLarge ? BatchOutcome.TooLarge : BatchOutcome.Failed;
             }
         }
     }

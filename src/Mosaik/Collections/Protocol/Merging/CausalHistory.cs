@@ -6,11 +6,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Summarizes which log entries a collection's state reflects, and is sent and stored with each snapshot. When a network partition heals,
-/// one side's log wins, and a member of the other side merges its rolled-back entries into that log. The member announces this with
-/// <i>markers</i> (special log entries): Claim or Takeover when it starts, Versions before each batch, and Done at the end. A state therefore
-/// reflects its own log plus the merged entries. A <i>lineage</i> is an id that distinguishes logs that were bootstrapped separately.
+/// Summarizes which log entries a collection's state reflects, so that no entry is merged twice. It is sent and stored with each snapshot.
 /// </summary>
+/// <remarks>
+/// <para>When a network partition heals, one side's log wins, and a member of the other side merges its rolled-back entries into that log.
+/// A state therefore reflects its own log plus merged entries of other logs. The merging member writes <i>markers</i> (special log entries):
+/// Claim or Takeover when it starts, Versions before each batch, and Done at the end.</para>
+/// <para>A <see cref="VersionVector"/> describes a set of entries by the last index of each term. Logs that were bootstrapped separately all
+/// start with term 1, so each bootstrap has an id, the <i>lineage</i>, that tells their entries apart.</para>
+/// </remarks>
 internal sealed class CausalHistory(TermHistory terms)
 {
     private const int MaxEncodedLength = TermHistory.MaxLength + (2 * VersionVector.MaxEncodedLength) + 10;
@@ -34,10 +38,11 @@ internal sealed class CausalHistory(TermHistory terms)
     public static CausalHistory? Read(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
-        return TermHistory.Read(ref reader) is { } termHistory && VersionVector.Read(ref reader) is { } mergedEntries
-            && VersionVector.Read(ref reader) is { } claimedEntries && reader.TryReadUInt64(out var lastMarker)
-            ? new CausalHistory(termHistory) { MergedEntries = mergedEntries, ClaimedEntries = claimedEntries, LastMarkerIndex = lastMarker }
-            : null;
+        if (TermHistory.Read(ref reader) is not { } termHistory || VersionVector.Read(ref reader) is not { } mergedEntries)
+            return null;
+        if (VersionVector.Read(ref reader) is not { } claimedEntries || !reader.TryReadUInt64(out var lastMarker))
+            return null;
+        return new CausalHistory(termHistory) { MergedEntries = mergedEntries, ClaimedEntries = claimedEntries, LastMarkerIndex = lastMarker };
     }
 
     public void OnMarker(MergeMarker marker, ulong index)

@@ -45,7 +45,8 @@ internal sealed record LogSuffix(ulong ForkIndex, IReadOnlyList<LogEntry> Entrie
         Entries.All(e => core.IsWellFormed(e.Bytes.Span)) && (UndoCommands ?? []).All(c => core.IsWellFormed(c));
 
     /// <summary>Returns the entries after an index, or null if the suffix does not reach back to that index.</summary>
-    public LogSuffix? SliceAfter(ulong index) => index < ForkIndex ? null : new(index, [.. Entries.Where((_, i) => ForkIndex + (ulong)i >= index)]);
+    public LogSuffix? SliceAfter(ulong index) =>
+        index < ForkIndex ? null : new(index, [.. Entries.Where((_, offset) => ForkIndex + (ulong)offset >= index)]);
 
     /// <summary>
     /// Returns a copy that includes the <see cref="UndoCommands"/>. The state at index 0 is empty and needs no commands. Returns null if

@@ -10,10 +10,12 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// winning remote log made it [a, c], this class appends b again, which gives [a, c, b].
 /// </summary>
 /// <remarks>
-/// Appends are not idempotent, so only one member at a time, the <i>proposer</i>, submits them. Members acquire, seize and release that role
-/// with Claim, Takeover and Done <i>markers</i>, log entries that change no data. Every merging member crosses off its pending elements as
-/// it sees them committed. <c>Scope</c> says which entries need merging, and <c>Replay</c> rebuilds past states of both logs. Iterators of
-/// <c>int</c> yield the cost of each step, so that the work can run in slices.
+/// <para>Every member of the losing side runs this merge. The base class calls three steps: <see cref="FindChanges"/> queues the lost
+/// elements, <see cref="BuildNextBatch"/> turns them into commands, and <see cref="OnCommitted"/> crosses off those that were committed.</para>
+/// <para>Appends are not idempotent, so only one member at a time, the <i>proposer</i>, submits them. Members coordinate with <i>markers</i>,
+/// log entries that change no data: Claim acquires the role, Takeover replaces a stalled proposer, and Done releases the role.</para>
+/// <para>The inherited <c>Scope</c> says which log entries need merging, and <c>Replay</c> rebuilds past states of both logs. Iterators of
+/// <c>int</c> yield the cost of each step, so that the caller can pause the work between steps.</para>
 /// </remarks>
 internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
     : Merge(core, localPeer, scope, replay)
@@ -31,10 +33,17 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
 
     public override bool HasPendingChanges => _pendingCounts.Count > 0;
 
+    // Whether the proposer is this member, or a member that may have lost the same elements.
+    private bool MayProposerHaveLocalElements => MayOverlapOtherProposer || IsProposer;
+
     public override void OnMarker(MergeMarker marker, VersionVector mergedEntries)
     {
-        _needsBarrier |= marker.Kind == MergeMarkerKind.Takeover;
-        _mayReceiveLateBatch |= marker.Kind == MergeMarkerKind.Takeover && (MayOverlapOtherProposer || IsProposer);
+        if (marker.Kind == MergeMarkerKind.Takeover)
+        {
+            _needsBarrier = true;
+            _mayReceiveLateBatch |= MayProposerHaveLocalElements;
+        }
+
         base.OnMarker(marker, mergedEntries);
     }
 
@@ -47,7 +56,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
             yield return cost;
         var baseItems = Replay.BaseItems;
 
-        // Only appends can be merged. Report the local state if existing elements were changed or removed.
+        // Only appends can be merged. If existing elements were changed or removed, hand the local list to the application in the report.
         var firstAppendedIndex = FindFirstDifference(baseItems, local.Items);
         if (firstAppendedIndex < baseItems.Count || FindFirstDifference(Replay.ForkItems, baseItems) < Replay.ForkItems.Count)
             Report.UnmergeableVecState = local;
@@ -86,7 +95,8 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
 
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
-        var mayAppendLocalElements = MayOverlapOtherProposer || IsProposer || _mayReceiveLateBatch;
+        // Ignore other appends. An equal element that the application appends is a new element, not one of the lost ones.
+        var mayAppendLocalElements = MayProposerHaveLocalElements || _mayReceiveLateBatch;
         if (!mayBeFromMerge || !mayAppendLocalElements || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
             return;
         foreach (var element in entry.After.GetRange(entry.Before.Count, entry.After.Count - entry.Before.Count))
@@ -162,7 +172,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId localPeer, Merge
         {
             claim = entry.Marker?.Kind switch
             {
-                MergeMarkerKind.Claim => claim ?? entry.Marker,
+                MergeMarkerKind.Claim => claim ?? entry.Marker, // the first claim wins
                 MergeMarkerKind.Takeover => entry.Marker,
                 MergeMarkerKind.Done when entry.Marker.Sender == claim?.Sender => null,
                 _ => claim,

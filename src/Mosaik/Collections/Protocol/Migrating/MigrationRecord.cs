@@ -8,7 +8,7 @@ namespace Mosaik.Collections.Protocol.Migrating;
 /// </summary>
 /// <param name="IsComplete">Whether the target has all items.</param>
 /// <param name="Term">The term of the target's leader that wrote the record.</param>
-/// <param name="Digest">The digest of the converted items while copying, and of the source once complete; <see cref="NoDigest"/> before the first item.</param>
+/// <param name="Digest">A hash of the converted items while copying, and of the source once complete. Initially <see cref="NoDigest"/>.</param>
 /// <param name="SourceRevision">The source's revision when it was copied. Set once the copy is complete.</param>
 /// <param name="TargetRevision">The revision at which the target had all items, once complete.</param>
 internal sealed record MigrationRecord(bool IsComplete, ulong Term, string Digest, ulong SourceRevision = 0, ulong TargetRevision = 0)
@@ -21,16 +21,29 @@ internal sealed record MigrationRecord(bool IsComplete, ulong Term, string Diges
     /// </summary>
     public bool KeepsSourceSealed { get; init; }
 
-    /// <summary>Decodes a record. Later fields are ignored.</summary>
+    /// <summary>Parses <c>copying|complete TERM DIGEST SOURCE_REVISION TARGET_REVISION [sealed]</c>. Further fields are ignored.</summary>
     /// <exception cref="InvalidDataException">The text is not a valid record.</exception>
-    public static MigrationRecord Parse(string text) =>
-        text.Split(' ') is [("copying" or "complete") and var phase, var term, var digest, var source, var target, .. var extraFields]
-        && ulong.TryParse(term, CultureInfo.InvariantCulture, out var termValue)
-        && ulong.TryParse(source, CultureInfo.InvariantCulture, out var sourceRevision)
-        && ulong.TryParse(target, CultureInfo.InvariantCulture, out var targetRevision)
-            ? new MigrationRecord(phase == "complete", termValue, digest, sourceRevision, targetRevision) { KeepsSourceSealed = extraFields is ["sealed", ..] }
-            : throw new InvalidDataException("The register with the progress of the migration was overwritten.");
+    public static MigrationRecord Parse(string text)
+    {
+        const string Error = "The register with the progress of the migration was overwritten.";
+        if (text.Split(' ') is not [var phase, var term, var digest, var source, var target, .. var extraFields])
+            throw new InvalidDataException(Error);
+        if (phase is not ("copying" or "complete"))
+            throw new InvalidDataException(Error);
+        var termValue = ParseNumber(term);
+        var sourceRevision = ParseNumber(source);
+        var targetRevision = ParseNumber(target);
+        return new MigrationRecord(phase == "complete", termValue, digest, sourceRevision, targetRevision)
+        { KeepsSourceSealed = extraFields is ["sealed", ..] };
 
-    public string Encode() =>
-        FormattableString.Invariant($"{(IsComplete ? "complete" : "copying")} {Term} {Digest} {SourceRevision} {TargetRevision}{(KeepsSourceSealed ? " sealed" : "")}");
+        static ulong ParseNumber(string digits) =>
+            ulong.TryParse(digits, CultureInfo.InvariantCulture, out var number) ? number : throw new InvalidDataException(Error);
+    }
+
+    public string Encode()
+    {
+        var phase = IsComplete ? "complete" : "copying";
+        var suffix = KeepsSourceSealed ? " sealed" : "";
+        return FormattableString.Invariant($"{phase} {Term} {Digest} {SourceRevision} {TargetRevision}{suffix}");
+    }
 }

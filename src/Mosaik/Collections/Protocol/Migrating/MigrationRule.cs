@@ -39,6 +39,7 @@ internal enum MigrationStep
 }
 
 /// <summary>Determines the next step of a migration from the state that a node has observed.</summary>
+/// <remarks>An "unaware" replica runs a release that does not declare the migration: an older release, or a later one that dropped it.</remarks>
 internal sealed record MigrationRule
 {
     /// <summary>The local copy of the progress record, or null if there is none.</summary>
@@ -74,10 +75,8 @@ internal sealed record MigrationRule
 
     public bool IsTargetEmpty { get; init; }
 
-    /// <summary>Whether a replica that is not configured with the migration can write to the source.</summary>
     public bool HasUnawareSourceWriters { get; init; }
 
-    /// <summary>Whether a replica that is not configured with the migration can write to the target.</summary>
     public bool HasUnawareTargetWriters { get; init; }
 
     /// <summary>
@@ -98,13 +97,15 @@ internal sealed record MigrationRule
         if (Progress is { IsComplete: true })
             return GetStepAfterCopy(Progress);
 
-        // The target is in use, but the progress register has no quorum. This happens when a later release, which no longer declares the
-        // migration, is being rolled back to this release.
+        // During a rollback from a later release, unaware replicas already use the filled target. They do not open the progress register,
+        // so it has no quorum, and this node must not wait for it.
         var isTargetInUse = IsTargetUsedByUnawareReplicas && IsTargetOnline && !IsTargetEmpty;
         if (isTargetInUse && !IsProgressRegisterOnline)
             return MigrationStep.Open;
         if (Progress is null && IsRestoredWithoutSource && !IsTargetEmpty)
             return MigrationStep.Open;
+
+        // Otherwise the items have to be copied. Wait for each precondition in turn.
         if (!IsSourceOnline)
             return MigrationStep.AwaitSource;
         if (HasUnawareSourceWriters || HasUnawareTargetWriters)

@@ -53,15 +53,16 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
         if (_packedPartCount == 0)
             return core.ReadItem(ref reader, out var itemRank) is { } item && TryAdd(itemRank, ReuseExistingItem(item));
         var start = reader.Position;
-        var rank = reader.ReadParts(_keyCodec, _packedPartCount, out var first, out var second);
+        var rank = reader.ReadParts(_keyCodec, _packedPartCount, out var firstPart, out var secondPart);
         if (!reader.IsValid)
             return false;
 
-        // packedBytes is empty if the item is not packed. In a keyed collection, the first part is the key.
         var mayPack = shouldPack && core.Count < MinItemCountForReuse;
-        var packedBytes = mayPack ? reader.GetSmallItemBytes(start, _packedPartCount, first, second) : default;
-        var unpackedItem = packedBytes.IsEmpty ? ReuseExistingItem(reader.CreateItem(start, _packedPartCount, first, second)) : null;
-        if (!TryAddSlot(rank, first, unpackedItem))
+        var packedBytes = mayPack ? reader.GetSmallItemBytes(start, _packedPartCount, firstPart, secondPart) : default;
+        if (packedBytes.IsEmpty) // the item cannot be packed, so it needs an object
+            return TryAddSlot(rank, key: firstPart, ReuseExistingItem(reader.CreateItem(start, _packedPartCount, firstPart, secondPart)));
+
+        if (!TryAddSlot(rank, key: firstPart, item: null))
             return false;
         packedBytes.CopyTo(_block.AsSpan(_blockLength));
         _blockLength += packedBytes.Length;

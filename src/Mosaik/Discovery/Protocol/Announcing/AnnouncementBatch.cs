@@ -51,7 +51,7 @@ internal sealed class AnnouncementBatch
         _senders.Clear();
         foreach (var (entry, sender) in _fallbacks)
         {
-            if (invalidPeers?.Contains(entry.Id) != true)
+            if (invalidPeers is null || !invalidPeers.Contains(entry.Id))
                 continue;
             _entries.Add(entry);
             _senders.Add(sender);

@@ -47,10 +47,7 @@ internal sealed record CatalogState
     /// <summary>A lower bound for the expiry times of all entries.</summary>
     public long EarliestExpiryMs { get; init; } = long.MaxValue;
 
-    /// <param name="nowMs">The current time, in Unix milliseconds.</param>
-    /// <param name="isRustPeer">
-    /// Whether the limits are for a Rust peer's entry. Rust peers announce less often, so their maximum entry age may be higher.
-    /// </param>
+    /// <summary>Returns the limits for an entry's timestamp. Rust peers announce less often, so their entries may be older.</summary>
     public CatalogTimes GetTimeLimits(long nowMs, bool isRustPeer = false) =>
         new(nowMs, PeerExpiryPolicy.GetMaxAgeMs(Options, isRustPeer), Options.MaxTimeDriftMs);
 

@@ -49,7 +49,8 @@ internal sealed class SlotRecord
     /// </summary>
     public byte[] Write(EndpointAddress node)
     {
-        var addresses = DhtAddressCodec.SortByReachability(node).Where(static a => !a.ToString().Contains('=', StringComparison.Ordinal)).Take(MaxAddresses).ToArray();
+        var addresses = DhtAddressCodec.SortByReachability(node)
+            .Where(static address => !address.ToString().Contains('=', StringComparison.Ordinal)).Take(MaxAddresses).ToArray();
         for (var count = addresses.Length; ; count--)
         {
             var message = Write(node.Id, addresses.Take(count));
@@ -63,8 +64,9 @@ internal sealed class SlotRecord
     {
         var reader = new DnsReader(message);
         // The DNS header: id and flags (ignored), question count, answer count, and two more counts (ignored).
-        if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questionCount) || questionCount != 0
-            || !reader.TryReadUInt16(out var answerCount) || !reader.TryReadUInt32(out _))
+        if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var questionCount) || questionCount != 0)
+            return null;
+        if (!reader.TryReadUInt16(out var answerCount) || !reader.TryReadUInt32(out _))
             return null;
         PeerId? node = null;
         var addresses = new List<TransportAddress>();
@@ -80,24 +82,28 @@ internal sealed class SlotRecord
                 node ??= id;
             else if (record.Name == $"{RelayLabel}.{_zone}" && RelayUrl.IsCanonical(txtStrings[0]))
                 addresses.Add(new TransportAddress.Relay(txtStrings[0]));
-            else if (record.Name == $"{AddressLabel}.{_zone}" && IPEndPoint.TryParse(txtStrings[0], out var endPoint) && endPoint.Port != 0
-                && !txtStrings[0].Contains('%', StringComparison.Ordinal)) // an IPv6 scope id is meaningless on another host
+            else if (record.Name == $"{AddressLabel}.{_zone}" && ParseEndPoint(txtStrings[0]) is { } endPoint)
                 addresses.Add(new TransportAddress.Ip(endPoint));
         }
 
         return node is { } nodeId ? new EndpointAddress(nodeId, addresses) : null;
     }
 
+    // Rejects an IPv6 scope id ('%'), which is meaningless on another host.
+    private static IPEndPoint? ParseEndPoint(string text) =>
+        IPEndPoint.TryParse(text, out var endPoint) && endPoint.Port != 0 && !text.Contains('%', StringComparison.Ordinal) ? endPoint : null;
+
     private byte[] Write(PeerId node, IEnumerable<TransportAddress> addresses)
     {
-        (string Name, string Text)[] txtStrings =
-        [
-            (IdLabel, Base58.Encode(node.AsSpan())),
-            .. addresses.Select(static a => (a is TransportAddress.Relay ? RelayLabel : AddressLabel, string.Create(CultureInfo.InvariantCulture, $"{a}")))
-                .OrderBy(static t => t.Item1 == AddressLabel), // relays first
-        ];
+        List<(string Name, string Text)> txtStrings = [(IdLabel, Base58.Encode(node.AsSpan()))];
+        foreach (var address in addresses.OrderByDescending(static a => a is TransportAddress.Relay)) // relays first
+        {
+            var label = address is TransportAddress.Relay ? RelayLabel : AddressLabel;
+            txtStrings.Add((label, string.Create(CultureInfo.InvariantCulture, $"{address}")));
+        }
+
         var writer = new DnsWriter();
-        writer.WriteHeader(ResponseFlag, 0, txtStrings.Length, 0);
+        writer.WriteHeader(ResponseFlag, questionCount: 0, answerCount: txtStrings.Count, additionalCount: 0);
         foreach (var (name, text) in txtStrings)
             writer.WriteRecord($"{name}.{_zone}", DnsType.Txt, TimeToLiveSeconds, data => data.WriteTxtStrings([text]));
         return writer.ToArray();

@@ -105,7 +105,8 @@ internal sealed partial class SyncTable
         double initialBackoffSeconds = peer.IsRetriedWithoutEntry(now) ? 2 : 1;
         var backoffSeconds = Math.Min(60, initialBackoffSeconds * Math.Pow(2, Math.Min(peer.FailureCount, 6)));
         peer.FailureCount++;
-        Schedule(id, peer, now + TimeSpan.FromSeconds(backoffSeconds * (0.8 + (0.4 * random.NextDouble()))));
+        var jitterFactor = 0.8 + (0.4 * random.NextDouble()); // ±20%
+        Schedule(id, peer, now + TimeSpan.FromSeconds(backoffSeconds * jitterFactor));
     }
 
     /// <summary>Schedules a recheck. Even a successful sync can leave the peer out of the catalog, if clock skew invalidates its entry.</summary>
@@ -128,7 +129,7 @@ internal sealed partial class SyncTable
                 RecheckSynced(timer.Id, peer, now, hasUnexpiredEntry);
             else if (peer.Phase == SyncPhase.AwaitingGossip)
                 EnqueueOrSkip(timer.Id, peer, SyncReason.Neighbor, now, retryPeriod: TimeSpan.Zero);
-            else if (hasUnexpiredEntry(timer.Id) || peer.IsRetriedWithoutEntry(now))
+            else if (hasUnexpiredEntry(timer.Id) || peer.IsRetriedWithoutEntry(now)) // the backoff of a failed sync has elapsed
                 Enqueue(timer.Id, peer);
             else if (!peer.IsBootstrap)
                 _peers.Remove(timer.Id);

@@ -5,10 +5,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Reserves a place in the backup store (the destination) before a leader uploads, and deletes expired data. Two create-if-absent objects
-/// keep writers apart. The owner object assigns the whole store to one cluster. An epoch record assigns an epoch (a numbered section of a
-/// group's backup) to one history (the independent Raft log that a bootstrap, restore or recovery starts).
+/// Reserves a place in the backup store (the destination) before a group's leader uploads, and deletes expired data.
 /// </summary>
+/// <remarks>
+/// Each bootstrap, restore or recovery of a group starts an independent Raft log, called a <i>history</i>. Histories must not mix, so each
+/// is backed up to its own numbered section, an <i>epoch</i>. Two create-if-absent objects keep writers apart: the owner object assigns the
+/// destination to one cluster, and an epoch record assigns an epoch to one history. The index lists a group's epochs and snapshots.
+/// </remarks>
 internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 {
     private const int MaxDeletionsPerListing = 50_000;
@@ -25,17 +28,22 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         {
             var restoreDigest = group.NodeBackup.Settings.RestoreFrom?.Digest ?? UniqueId.Zero;
             var record = new EpochRecord(history, group.NodeBackup.UnixTimeMs, group.Name, group.Context.Definition.Description, restoreDigest);
-            var recordName = BackupNames.GetEpochRecordName(group.GroupDirectory, index.EpochNumbers.LastOrDefault(0UL) + 1);
+            var epochNumber = index.EpochNumbers.LastOrDefault(0UL) + 1;
+            var recordName = BackupNames.GetEpochRecordName(group.GroupDirectory, epochNumber);
+
             // An empty object lets readers find the directory by the group's name.
             await _metadataClient.WriteAsync(group.NamePrefix + group.GroupDirectory, body: default, stopToken).ConfigureAwait(false);
             await _metadataClient.CreateIfAbsentAsync(recordName, record.Encode(), stopToken).ConfigureAwait(false);
-            index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false);
+            index = await reader.ReadIndexAsync(group.GroupDirectory, stopToken).ConfigureAwait(false); // another writer may have won
         }
 
-        return (index, index.FindEpoch(history) ?? throw new BackupException(
-            BackupProblem.Conflict, "the destination holds another history of this group; resolve the split brain, or set Mosaik:Backup to an empty destination"));
+        var epoch = index.FindEpoch(history) ?? throw new BackupException(
+            BackupProblem.Conflict,
+            "the destination holds another history of this group; resolve the split brain, or set Mosaik:Backup to an empty destination");
+        return (index, epoch);
     }
 
+    /// <summary>Deletes everything before the snapshot that is needed to restore the start of the retention period.</summary>
     public async Task ApplyRetentionAsync(BackupIndex index, CancellationToken stopToken)
     {
         var cutoffTime = group.NodeBackup.UnixTimeMs - (long)group.NodeBackup.Settings.Retention.TotalMilliseconds;
@@ -50,11 +58,14 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         if (index is not { ExpiredObjects.Count: > 0, Snapshots: [var oldestSnapshot, ..] })
             return;
         var expiredNames = await _metadataClient.ListAsync(
-            BackupNames.GetDataPrefix(group.GroupDirectory), item => BackupNames.IsDataBefore(item.Name, oldestSnapshot) ? item.Name : null,
-            static (_, count) => count == MaxDeletionsPerListing, stopToken).ConfigureAwait(false);
+            BackupNames.GetDataPrefix(group.GroupDirectory),
+            parse: item => BackupNames.IsDataBefore(item.Name, oldestSnapshot) ? item.Name : null,
+            isLast: static (_, count) => count == MaxDeletionsPerListing,
+            stopToken).ConfigureAwait(false);
 
         // Delete the objects that make up the BackupIndex last, so that the next run still finds and resumes an incomplete deletion.
-        foreach (var name in expiredNames.Count < MaxDeletionsPerListing ? expiredNames.Concat(index.ExpiredObjects) : expiredNames)
+        var isListingComplete = expiredNames.Count < MaxDeletionsPerListing;
+        foreach (var name in isListingComplete ? expiredNames.Concat(index.ExpiredObjects) : expiredNames)
             await _metadataClient.DeleteAsync(name, stopToken).ConfigureAwait(false);
     }
 
@@ -74,10 +85,11 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
         }
 
         if (owner is null || !owner.Matches(network, ids))
-            throw new BackupException(BackupProblem.Conflict, "the destination holds the backup of another cluster; set Mosaik:Backup to an empty destination");
+            throw new BackupException(
+                BackupProblem.Conflict, "the destination holds the backup of another cluster; set Mosaik:Backup to an empty destination");
 
         // Also record the cluster ids that the owner object lacks, because a restore must accept each id as the ClusterId setting.
         foreach (var id in ids.Except(owner.ClusterIds))
-            await _metadataClient.WriteAsync($"{BackupNames.ClustersPrefix}{id}", default, stopToken).ConfigureAwait(false);
+            await _metadataClient.WriteAsync($"{BackupNames.ClustersPrefix}{id}", body: default, stopToken).ConfigureAwait(false);
     }
 }

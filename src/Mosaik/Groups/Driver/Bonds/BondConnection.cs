@@ -18,6 +18,8 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// <remarks>
 /// <para>The reader parses frames, answers pings and puts Raft messages into a bounded inbox. A full inbox pauses only this bond. The
 /// writer batches the queued frames into one write. A blocked write stops neither the reader nor the <see cref="IBondHeartbeat"/>.</para>
+/// <para>Members may run the Rust implementation. .NET members add an extension block to the handshake, which lists optional capabilities.
+/// One is the shared heartbeat: if the bonds of several groups share a connection, one heartbeat serves them all.</para>
 /// <para>The bond closes exactly once: on request from either side, or after a protocol violation, a heartbeat timeout or a queue overflow.
 /// Only the group's driver may read the inbox; everything else is thread-safe.</para>
 /// </remarks>
@@ -82,7 +84,7 @@ internal sealed partial class BondConnection
     /// <summary>The raw <see cref="TimeProvider"/> timestamp of the last read on this bond.</summary>
     public long LastReadTimestamp => _link.Receiver.LastReadAt;
 
-    /// <summary>When this node last received data on this bond or a shared heartbeat (one heartbeat for all groups on a connection).</summary>
+    /// <summary>When this node last received data on this bond, or a shared heartbeat.</summary>
     public TimeSpan LastReceivedAt =>
         TimeMath.Max(_context.NodeContext.ToElapsedTime(LastReadTimestamp), SharedHeartbeat?.LastReceivedAt ?? TimeSpan.MinValue);
 
@@ -173,7 +175,7 @@ internal sealed partial class BondConnection
     public void Enqueue(SharedFrame frame, FrameKind kind)
     {
         if (kind == FrameKind.RedundantResponse)
-            return;
+            return; // the frame only repeats a recent response
         _heartbeat.OnMessageQueued();
         switch (_sendQueue.Add(frame, kind))
         {
@@ -258,7 +260,8 @@ internal sealed partial class BondConnection
             // This must run even after a failure, because leaving the group waits for every bond to report that it is closed.
             FinalCloseCode = info.RemoteCode ?? _link.Receiver.State.LocalCloseCode ?? CloseCode.None;
             _departureAcknowledged.TrySetResult();
-            if (!await _owner.OnClosedAsync(this).ConfigureAwait(false))
+            var isHandledByOwner = await _owner.OnClosedAsync(this).ConfigureAwait(false);
+            if (!isHandledByOwner) // the group's loop has stopped
                 CloseCompletion.TrySetResult(FinalCloseCode);
         }
     }

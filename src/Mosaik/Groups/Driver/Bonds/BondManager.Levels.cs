@@ -27,7 +27,8 @@ internal sealed partial class BondManager
     /// <summary>Returns whether this node and the peer each support the other's active feature level. Logs the reason if they do not.</summary>
     private bool HasCompatibleFeatureLevel(PeerId peer, BondExtension? extension)
     {
-        var (local, remote) = (_observer.Profile, extension?.Profile ?? default);
+        var local = _observer.Profile;
+        var remote = extension?.Profile ?? default; // from the peer's handshake
         if ((remote.ActiveLevel <= local.MaxLevel && local.ActiveLevel <= remote.MaxLevel) || HasDifferentHistory(peer, extension))
             return true;
         if (remote.ActiveLevel > local.MaxLevel)
@@ -50,14 +51,15 @@ internal sealed partial class BondManager
     // Members whose Raft logs have different origins (histories) exchange no log entries, so their feature levels need not match. Rejecting
     // such a bond would hide a split brain. It would also prevent nodes with old data from learning that a restored backup supersedes their
     // data.
-    private bool HasDifferentHistory(PeerId peer, BondExtension? extension) =>
-        extension is { History: { } remoteHistory, Incarnation: { } incarnation } && _observer.History is { } local
-        && HistoryRule.Compare(local, new(_context.LocalId, _context.Incarnation), remoteHistory, new(peer, incarnation))
-            is not (HistoryRelation.Compatible or HistoryRelation.Same);
+    private bool HasDifferentHistory(PeerId peer, BondExtension? extension)
+    {
+        if (extension is not { History: { } remoteHistory, Incarnation: { } incarnation } || _observer.History is not { } localHistory)
+            return false;
+        var relation = HistoryRule.Compare(localHistory, new(_context.LocalId, _context.Incarnation), remoteHistory, new(peer, incarnation));
+        return relation is not (HistoryRelation.Compatible or HistoryRelation.Same);
+    }
 
-    /// <summary>
-    /// Closes existing bonds to peers that do not support the active feature level. Such bonds predate the activation of the level.
-    /// </summary>
+    /// <summary>Closes the bonds that became incompatible when a level was activated. Every member supports the initial level, 1.</summary>
     private void CloseBondsBelowActiveFeatureLevel()
     {
         foreach (var bond in _observer.Profile.ActiveLevel > 1 ? All : [])

@@ -7,12 +7,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Keeps a voter whose log has no voter set yet from bootstrapping a group that already exists elsewhere. Used only on the group's event loop.
+/// Keeps a voter with an empty log from bootstrapping (creating) a Raft group that already exists elsewhere, which would cause a split brain.
+/// Used only on the group's event loop.
 /// </summary>
 /// <remarks>
-/// <see cref="BootstrapCheck"/> first decides from what peers have announced in their peer entries (gossiped records, collected in the
-/// catalog). Gossip may be incomplete, so this class then delays a positive decision until it has heard from a quorum of the <i>anchor</i>:
-/// another group that already runs on the same replicas. Without an anchor, it waits for the configured peers.
+/// <para>Each node announces its groups in its peer entry, a gossiped record. The catalog holds the entries that this node has received.
+/// <see cref="Evaluate"/> discards the announcements of dead nodes, and lets <see cref="BootstrapCheck"/> decide from the rest.</para>
+/// <para>Gossip may be incomplete, so a positive decision is delayed until this node has exchanged catalogs with a quorum of the
+/// <i>anchor</i>: another group that already runs on the same replicas. Without an anchor, it waits for the configured peers.</para>
+/// <para>A new group starts empty, from a backup, or from a <i>seed</i>: the data that it stored while it used <c>Safety.Available</c>.</para>
 /// </remarks>
 internal sealed class BootstrapGuard(GroupContext context)
 {
@@ -40,9 +43,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     /// <summary>Decides whether this voter may bootstrap the group now.</summary>
     /// <param name="group">The group that the node has joined.</param>
     /// <param name="peerGroups">The groups of the same name that peers announce.</param>
-    /// <param name="formerMembers">
-    /// The last known members of a persisted <c>Safety.Available</c> group whose data would become this group's initial state (its seed).
-    /// </param>
+    /// <param name="formerMembers">The last known members of the group that wrote the seed.</param>
     /// <param name="bonds">The group's connections to other members.</param>
     /// <param name="backup">Whether to wait for or restore a backup, or null if the group may start empty.</param>
     public BootstrapDecision Evaluate(
@@ -56,6 +57,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         var liveGroups = peerGroups.FindAll(MayBeAlive);
         if (backup is not null && elapsed >= PeerEntryRenewalTimeout)
             liveGroups.RemoveAll(g => g.Peer is { } peer && !connectedVoters.Contains(peer) && IsPeerEntryOlderThanProcess(peer));
+        var awaitsFormerMembers = options.RejoinTimeout == Timeout.InfiniteTimeSpan || elapsed < options.RejoinTimeout;
         var decision = new BootstrapCheck
         {
             LocalId = context.LocalId,
@@ -64,17 +66,16 @@ internal sealed class BootstrapGuard(GroupContext context)
             PeerGroups = liveGroups,
             ConnectedVoters = connectedVoters,
             Backup = backup,
-            ConnectedVoterWithData = backup is null ? null
-                : Array.Find(bonds.All.ToArray(), static b => b.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId,
+            ConnectedVoterWithData = backup is null ? null : FindVoterWithData(bonds),
             IsClusterConfigured = context.NodeContext.ClusterId is not null,
             IsOutsideCluster = !context.NodeContext.Cluster.AllowsBootstrap(requiresQuorum: true),
-            AwaitedPeers = options.RejoinTimeout == Timeout.InfiniteTimeSpan || elapsed < options.RejoinTimeout ? formerMembers : [],
+            AwaitedPeers = awaitsFormerMembers ? formerMembers : [],
         }.Evaluate();
 
         // The group can start from a backup, empty, or from a seed. Each of the three may have to wait for more peers.
         if (decision.ShouldRestore && FindReasonToWait(peerGroups, bonds) is { } restoreWaitReason)
             decision = decision with { ShouldRestore = false, Reason = restoreWaitReason };
-        var mayStartEmpty = options.AllowBootstrap && decision.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous;
+        var mayStartEmpty = options.AllowBootstrap && decision.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
         if (mayStartEmpty && FindReasonToWait(peerGroups, bonds) is { } waitReason)
             decision = new BootstrapDecision(BootstrapPermit.Wait, waitReason);
         if (decision.ConvertsSeed && !MayConvertSeed(elapsed, bonds))
@@ -84,6 +85,9 @@ internal sealed class BootstrapGuard(GroupContext context)
         WarnIfStuck(decision);
         return decision;
     }
+
+    private static PeerId? FindVoterWithData(BondManager bonds) =>
+        Array.Find(bonds.All.ToArray(), static bond => bond.Extension is { Role: GroupRole.Voter, History.BelongsToHistory: true })?.PeerId;
 
     private bool MayConvertSeed(TimeSpan elapsed, BondManager bonds) =>
         context.Options.AllowBootstrap && (elapsed >= context.Options.Consensus.BootstrapDelay || bonds.AreAllMembersBonded());
@@ -119,6 +123,13 @@ internal sealed class BootstrapGuard(GroupContext context)
         // A fixed voter list (Strict), or the quorum of an anchor with other voters, already rules out a second group.
         if (context.Safety is Safety.StrictProfile || anchor?.Status.Current.Voters.Any(voter => voter.PeerId != context.LocalId) == true)
             return null;
+        return FindReasonToAwaitConfiguredPeers(peerGroups, bonds);
+    }
+
+    /// <summary>Returns a reason to wait until each configured peer has responded, or the startup timeout has expired.</summary>
+    private string? FindReasonToAwaitConfiguredPeers(List<DiscoveredGroup> peerGroups, BondManager bonds)
+    {
+        // A peer whose announcement was discarded as dead also counts as silent, unless it is connected.
         var configuredPeers = context.Discovery.Driver.Seeds;
         var silentPeers = configuredPeers.DescribeUnresponsivePeers(
             isUnconfirmed: peer => !bonds.TryGet(peer, out _) && peerGroups.Exists(g => g.Peer == peer && !MayBeAlive(g)));
@@ -155,8 +166,11 @@ internal sealed class BootstrapGuard(GroupContext context)
         var uncontactedVoters = status.Voters.Select(static voter => voter.PeerId)
             .Where(peer => peer != context.LocalId && !bonds.TryGet(peer, out _) && !HasSyncedWith(peer))
             .ToList();
-        if (2 * uncontactedVoters.Count < status.Voters.Count)
+        var hasContactedMajority = 2 * uncontactedVoters.Count < status.Voters.Count;
+        if (hasContactedMajority)
             return true;
+
+        // Start the exchanges that are due. A later poll sees their results.
         foreach (var peer in uncontactedVoters.Where(peer => _syncRetryTimes.GetValueOrDefault(peer, TimeSpan.Zero) <= context.Now))
         {
             _syncRetryTimes[peer] = TimeSpan.MaxValue;

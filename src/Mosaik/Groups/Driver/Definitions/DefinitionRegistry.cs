@@ -7,14 +7,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Tracks the groups that are open on this node, and announces their ids and definitions (name and configuration) in the node's peer entry.
-/// Groups with the same name form a family. Thread-safe.
+/// Tracks the Raft groups that are open on this node, and publishes them in the node's peer entry (the record that it gossips). Thread-safe.
 /// </summary>
 /// <remarks>
-/// The peer entry (the record that this node gossips) has two parts for groups, which are updated atomically. It <i>lists</i> the ids of the
-/// groups that the node is a member of. A ticket (a data attachment) <i>announces</i> each group's definition and state, so that peers do
-/// not bootstrap a group that already exists. A group's current id differs from its configured id if the node has joined an existing group
-/// of the same family instead.
+/// <para>A group's id is a hash of its <i>definition</i>: its name and configuration. Groups with the same name form a <i>family</i>. A node
+/// may join an existing group of the family instead of the one that it configured, so each group has a configured id and a current id.</para>
+/// <para>The peer entry has two parts for groups, which are updated atomically. It <i>lists</i> the current ids, so that other members
+/// connect to this node. A ticket (a data attachment) <i>announces</i> each group's definition and state, so that peers do not bootstrap a
+/// group that already exists.</para>
 /// </remarks>
 internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvider time)
 {
@@ -36,7 +36,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _closedGroups = [];
     private readonly SortedDictionary<GroupId, OpenGroupRegistration> _anchorCandidates = [];
     private readonly HashSet<GroupId> _previouslyOpenIds = [];
-    private readonly Queue<GroupId> _previouslyOpenIdQueue = [];
+    private readonly Queue<GroupId> _previouslyOpenIdQueue = []; // the same ids, oldest first, for eviction
     private (IReadOnlyList<Guid> Ids, bool IsConfirmed) _cluster = ([], false);
     private ITimer? _batchTimer;
     private Ticket? _definitionsTicket;
@@ -47,9 +47,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     public StartupPacing Pacing { get; } = new(discovery.Driver.Node.Id, time);
 
     /// <summary>
-    /// The anchor group: an existing group whose quorum must be reachable before this node bootstraps another group. Of the bootstrapped
-    /// groups whose voter count comes from the <c>Replicas</c> setting, this is the group with the smallest id. Null if there is no such
-    /// group.
+    /// The anchor: a running group whose quorum this node must reach before it bootstraps another group, so that the minority side of a
+    /// partition bootstraps nothing. It is the smallest-id group that is bootstrapped and sized by the <c>Replicas</c> setting, or null.
     /// </summary>
     public GroupDriver? Anchor
     {
@@ -148,7 +147,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             _byConfiguredId.Remove(registration.Definition.Id);
             _anchorCandidates.Remove(registration.Id);
             var family = _byFamily[registration.Definition.Family];
-            if (family.Remove(registration) && family.Count == 0)
+            family.Remove(registration);
+            if (family.Count == 0)
                 _byFamily.Remove(registration.Definition.Family);
             if (_previouslyOpenIds.Add(registration.Id))
                 _previouslyOpenIdQueue.Enqueue(registration.Id);
@@ -185,11 +185,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>Updates the peer entry.</summary>
-    /// <param name="registration">The open group.</param>
-    /// <param name="isListed">Whether to list the group's id, so that other members connect to this node.</param>
-    /// <param name="group">The local state of the group, or null to announce nothing.</param>
-    /// <param name="canBeAnchor">Whether the group may be the anchor, whose quorum must be reachable before another group bootstraps.</param>
+    /// <summary>Updates a group in the peer entry. <paramref name="group"/> is the state to announce, or null to announce nothing.</summary>
     public void Announce(OpenGroupRegistration registration, bool isListed, DiscoveredGroup? group, bool canBeAnchor)
     {
         lock (_lock)
@@ -204,7 +200,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <inheritdoc cref="ILocalGroups.IsOpen"/>
+    /// <summary>Whether another open group on this node has the id, as its current or its configured id.</summary>
     internal bool IsOpenByOther(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)
@@ -212,7 +208,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
                 || (_byConfiguredId.TryGetValue(id, out var configured) && configured != registration);
     }
 
-    /// <inheritdoc cref="ILocalGroups.WasOpen"/>
+    /// <summary>Whether another open group has the id, or a recently closed group had it.</summary>
     internal bool WasOpenByOther(OpenGroupRegistration registration, GroupId id)
     {
         lock (_lock)

@@ -7,12 +7,13 @@ namespace Mosaik.Groups.Persistence.Protocol;
 // because a snapshot received from another member has replaced the log (DependsOnUnsavedSnapshot). Saving has two steps:
 // 1. A SnapshotSaver writes the state to a temporary file. Meanwhile it collects the suffix: the log entries that follow the snapshot.
 // 2. A checkpoint job renames the file into place, and starts a new log file (segment) with the suffix.
+// _snapshotStore provides the state machine's snapshots, and is null if the state machine does not support them.
 internal sealed partial class JournalCore
 {
     private SnapshotSaver? _snapshotSaver;
     private SnapshotPoint _appliedPosition; // IsConsistent is false if the state machine has diverged or the group has stopped
     private LogCursor _lastSnapshot;
-    private (LogCursor At, int Checkpoints) _requestedCompaction; // the position of the last request, and the checkpoints still to write
+    private (LogCursor At, int Checkpoints) _requestedCompaction; // where RequestCompaction was last called, and the checkpoints left
     private TimeSpan _snapshotRetryAt;
     private Exception? _snapshotError;
 
@@ -31,8 +32,9 @@ internal sealed partial class JournalCore
     /// The log must have grown by the size of the last snapshot, which bounds write amplification. If the state machine does not support
     /// snapshots, compaction only removes the padding between batches, so it waits until at least half of the log is padding.
     /// </remarks>
-    private long CompactionThreshold =>
-        Math.Max(Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes), _snapshotStore is null ? 2 * _entryBytes : 0);
+    private long CompactionThreshold => Math.Max(
+        Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes),
+        _snapshotStore is null ? 2 * _entryBytes : 0);
 
     /// <summary>Returns and clears the error of the last failed snapshot attempt. The snapshot will be retried.</summary>
     public Exception? TakeSnapshotError()
@@ -60,6 +62,7 @@ internal sealed partial class JournalCore
 
     private void PlanSnapshot(TimeSpan now)
     {
+        // Finish a failed or canceled attempt once its temporary file has been deleted.
         if (_snapshotSaver is { IsAbandonedAndDeleted: true } abandonedSaver)
         {
             if (abandonedSaver.Error is { } error)
@@ -105,6 +108,8 @@ internal sealed partial class JournalCore
         if (_pendingLog.DependsOnUnsavedSnapshot)
             suffix.Truncate(LogIndex.One);
         suffix.StartAfterSnapshot(cursor);
+
+        // Record the active state machine version (feature level), which is 1 until a configuration entry raises it.
         suffix.AddFeatureLevelMarker(_appliedPosition.Configuration?.Entry.Level ?? 1);
         suffix.Append(_log, after: cursor.Index, _log.Last.Index);
         return _snapshotStore is null // if the state machine has no snapshots, the log entries themselves are saved as the snapshot

@@ -6,8 +6,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Traces;
 
 /// <summary>
-/// Encodes and decodes trace context records (docs/protocol/traces.md#the-message). Bytes after the known fields are ignored, so that later
-/// versions can add fields.
+/// Encodes and decodes trace records, each of which links a range of Raft log entries to the tracing span of the call that submitted them
+/// (docs/protocol/traces.md#the-message). Bytes after the known fields are ignored, so that later versions can add fields.
 /// </summary>
 internal static class TraceRecordCodec
 {
@@ -45,11 +45,17 @@ internal static class TraceRecordCodec
     private static bool TryRead(ref PostcardReader reader, out TraceRecord record)
     {
         record = default;
-        if (!reader.TryReadRaw(UniqueId.Length, out var group) || !reader.TryReadUInt64(out var term)
-            || !reader.TryReadUInt64(out var first) || !reader.TryReadUInt64(out var count)
-            || first == 0 || count == 0 || count - 1 > ulong.MaxValue - first
-            || !reader.TryReadRaw(TraceIdLength, out var trace) || !trace.ContainsAnyExcept((byte)0)
-            || !reader.TryReadRaw(SpanIdLength, out var span) || !span.ContainsAnyExcept((byte)0))
+        if (!reader.TryReadRaw(UniqueId.Length, out var group) || !reader.TryReadUInt64(out var term))
+            return false;
+        if (!reader.TryReadUInt64(out var first) || !reader.TryReadUInt64(out var count))
+            return false;
+        if (first == 0 || count == 0 || count - 1 > ulong.MaxValue - first)
+            return false; // log indexes start at 1, and the range must not be empty or overflow
+
+        // An all-zero trace id or span id is invalid.
+        if (!reader.TryReadRaw(TraceIdLength, out var trace) || !trace.ContainsAnyExcept((byte)0))
+            return false;
+        if (!reader.TryReadRaw(SpanIdLength, out var span) || !span.ContainsAnyExcept((byte)0))
             return false;
 
         // Peers send only the contexts of sampled calls.

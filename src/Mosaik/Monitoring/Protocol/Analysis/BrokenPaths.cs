@@ -43,8 +43,9 @@ internal sealed class BrokenPaths
         // Two nodes on the same side may never have probed each other. To group them anyway, visit the nodes breadth-first along the broken
         // paths, and add each node to the first side to which it has no broken path.
         var assignedNodes = new HashSet<PeerId>();
-        var unassignedNodes = unreachablePeers.Select(static entry => entry.Key).Order().Where(id => !assignedNodes.Contains(id)); // lazy
-        foreach (var node in unassignedNodes.SelectMany(first => TraverseBreadthFirst(first, unreachablePeers)))
+        var affectedNodes = unreachablePeers.Select(static entry => entry.Key).Order();
+        var startNodes = affectedNodes.Where(id => !assignedNodes.Contains(id)); // evaluated lazily, so it skips nodes that the loop assigns
+        foreach (var node in startNodes.SelectMany(start => TraverseBreadthFirst(start, unreachablePeers)))
         {
             if (assignedNodes.Contains(node))
                 continue;
@@ -62,8 +63,9 @@ internal sealed class BrokenPaths
         return sides.ConvertAll(static side => side.Order().ToList());
     }
 
-    private static ILookup<PeerId, PeerId> ToNeighbors(IEnumerable<(PeerId, PeerId)> undirectedEdges) => undirectedEdges
-        .SelectMany(static edge => new[] { edge, (edge.Item2, edge.Item1) }).ToLookup(static edge => edge.Item1, static edge => edge.Item2);
+    private static ILookup<PeerId, PeerId> ToNeighbors(IEnumerable<(PeerId From, PeerId To)> undirectedEdges) => undirectedEdges
+        .SelectMany(static edge => new[] { edge, (From: edge.To, To: edge.From) })
+        .ToLookup(static edge => edge.From, static edge => edge.To);
 
     private static (PeerId, PeerId) CreateOrderedPair(PeerId first, PeerId second) => first < second ? (first, second) : (second, first);
 

@@ -29,8 +29,9 @@ internal sealed partial class HealthAnalyzer
         var slowConsumers =
             from stream in _overview.Streams
             from consumer in stream.Consumers
-            let timeSinceLastMiss = _overview.At - consumer.LastMissPeriod?.Last // null, and filtered out, if nothing was ever missed
-            where timeSinceLastMiss < RecentWindow || (timeSinceLastMiss < MaxMissInterval && consumer.ReadRate < MinReadRatio * stream.Rate)
+            let timeSinceLastMiss = (_overview.At - consumer.LastMissPeriod?.Last) ?? TimeSpan.MaxValue
+            let isFallingBehind = consumer.ReadRate < MinReadRatio * stream.Rate // false if either rate is unknown
+            where timeSinceLastMiss < RecentWindow || (timeSinceLastMiss < MaxMissInterval && isFallingBehind)
             where _nodes.ContainsKey(consumer.Node) && !IsUnresponsive(consumer.Node) // other rules report outages and broken paths
             where !stream.Producers.Any(producer => _brokenPaths.IsBrokenBetween(producer, consumer.Node))
             group (Stream: stream, Consumer: consumer) by consumer.Node;

@@ -11,7 +11,7 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// <param name="Round">In the client's offer, the number of earlier attempts with this peer that have failed.</param>
 internal sealed record PortGuessOffer(NatObservation Observation, byte Round)
 {
-    public const int EncodedLength = 8;
+    public const int EncodedLength = 8; // NAT behavior (1), round (1), IPv4 address (4), big-endian port (2)
 
     /// <summary>The number of ports that the opening side opens.</summary>
     public const int OpenedPortCount = 256;
@@ -25,13 +25,15 @@ internal sealed record PortGuessOffer(NatObservation Observation, byte Round)
     public static PortGuessOffer? Decode(ReadOnlySpan<byte> bytes)
     {
         const byte Loopback = 127, FirstMulticast = 224;
-        if (bytes is not [>= (byte)NatBehavior.EndpointIndependent and <= (byte)NatBehavior.Symmetric, var round, not (0 or Loopback or >= FirstMulticast), _, _, _, _, _]
-            || BinaryPrimitives.ReadUInt16BigEndian(bytes[6..]) is not (> 0 and var port))
-        {
+        if (bytes.Length != EncodedLength)
             return null;
-        }
-
-        return new PortGuessOffer(new NatObservation(new IPEndPoint(new IPAddress(bytes[2..6]), port), (NatBehavior)bytes[0]), round);
+        var behavior = (NatBehavior)bytes[0];
+        var address = bytes[2..6];
+        var port = BinaryPrimitives.ReadUInt16BigEndian(bytes[6..]);
+        var isHostAddress = address[0] is not (0 or Loopback or >= FirstMulticast);
+        if (!Enum.IsDefined(behavior) || !isHostAddress || port == 0)
+            return null;
+        return new PortGuessOffer(new NatObservation(new IPEndPoint(new IPAddress(address), port), behavior), Round: bytes[1]);
     }
 
     /// <summary>
@@ -44,15 +46,26 @@ internal sealed record PortGuessOffer(NatObservation Observation, byte Round)
         var (clientBehavior, serverBehavior) = (client.Observation.Behavior, server.Observation.Behavior);
         if (client.Observation.Address.Address.Equals(server.Observation.Address.Address))
             return null;
-        return clientBehavior != serverBehavior ? clientBehavior > serverBehavior : clientBehavior == NatBehavior.Unknown ? client.Round % 2 == 0 : null;
+        if (clientBehavior != serverBehavior)
+            return clientBehavior > serverBehavior;
+        return clientBehavior == NatBehavior.Unknown ? client.Round % 2 == 0 : null;
     }
 
-    public byte[] Encode() => [(byte)Observation.Behavior, Round, .. Observation.Address.Address.GetAddressBytes(), (byte)(Observation.Address.Port >> 8), (byte)Observation.Address.Port];
+    public byte[] Encode()
+    {
+        var endPoint = Observation.Address;
+        return [(byte)Observation.Behavior, Round, .. endPoint.Address.GetAddressBytes(), (byte)(endPoint.Port >> 8), (byte)endPoint.Port];
+    }
 
     /// <summary>
     /// Returns the address to probe for the nth guess. The guessed ports are evenly spaced, starting from the port in this offer. If the
     /// NAT allocates ports randomly, this works as well as random guessing. If it allocates them sequentially, an early guess succeeds.
     /// </summary>
-    public IPEndPoint GetProbeAddress(int guessIndex) =>
-        new(Observation.Address.Address, FirstPort + ((Observation.Address.Port + PortRangeSize - FirstPort + ((guessIndex + 1) * (PortRangeSize / MaxGuesses))) % PortRangeSize));
+    public IPEndPoint GetProbeAddress(int guessIndex)
+    {
+        const int Stride = PortRangeSize / MaxGuesses;
+        var port = Observation.Address.Port + ((guessIndex + 1) * Stride);
+        var wrappedPort = FirstPort + ((port - FirstPort + PortRangeSize) % PortRangeSize);
+        return new(Observation.Address.Address, wrappedPort);
+    }
 }

@@ -7,9 +7,6 @@ namespace Mosaik.Networking.Transport.Relay;
 /// on demand and closed after a minute without use.
 /// </summary>
 /// <remarks>The caller passes the time. Not thread-safe: the owner must lock.</remarks>
-/// <param name="network">Opens connections.</param>
-/// <param name="identity">This node's identity key.</param>
-/// <param name="createListener">Creates the listener for a relay.</param>
 internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<string, IRelayListener> createListener)
 {
     /// <summary>

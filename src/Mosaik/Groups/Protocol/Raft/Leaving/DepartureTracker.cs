@@ -5,10 +5,11 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>Tracks graceful departures: which members are leaving, and when this node may stop (docs/protocol/groups.md#leaving).</summary>
 /// <remarks>
-/// A leaving member goes from phase None to Announced (it still votes) to Final (it may stop), and sends each phase on its bonds (connections).
-/// Normally the leader releases a leaving member (tells it to stop), because only the leader knows whether a membership change still needs
-/// that member. This class also lets a node stop without a release if there is no leader, if the leader runs an earlier version, or if the
-/// leader does not respond.
+/// <para>A leaving member goes from phase None to Announced (it still votes) to Final (it may stop), and sends each phase on its bonds
+/// (connections). Meanwhile the leader replaces it with a standby (a member that could become a voter), or shrinks the voter set.</para>
+/// <para>Only the leader knows when the leaving member's vote is no longer needed, so normally the leader <i>releases</i> the member, which
+/// makes it Final. <see cref="Evaluate"/> lets this node stop without a release if there is no leader, if the leader does not respond within
+/// a grace period, or if it is a legacy leader, which runs an earlier version that sends no releases.</para>
 /// </remarks>
 internal sealed class DepartureTracker(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, KnownMembers knownMembers)
 {
@@ -47,7 +48,7 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
 
     /// <summary>
     /// Whether leaving voters should stay longer to preserve the quorum (<see cref="RaftSettings.PreservesQuorumOnShutdown"/>). This
-    /// applies only while at least one voter or standby (a member that could replace a voter) is not leaving.
+    /// applies only while the voter set is large enough to accept writes, and at least one voter or standby is not leaving.
     /// </summary>
     public bool ShouldPreserveQuorum => settings.PreservesQuorumOnShutdown && !configs.IsBelowMajority
         && (Phase == DeparturePhase.None || bonds.Any(static bond => bond.IsStayingVoterOrStandby));
@@ -56,8 +57,12 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
 
     /// <summary>Returns the departure phase of this node or of a connected voter, or null if the member is not connected as a voter.</summary>
-    public DeparturePhase? GetPhase(GroupMember member) =>
-        member == settings.Member ? Phase : bonds.Find(member) is { IsVoterOrStandby: true } bond ? bond.Departure : null;
+    public DeparturePhase? GetPhase(GroupMember member)
+    {
+        if (member == settings.Member)
+            return Phase;
+        return bonds.Find(member) is { IsVoterOrStandby: true } bond ? bond.Departure : null;
+    }
 
     /// <summary>Whether a member is in the current voter set or in the last committed one.</summary>
     public bool HasVote(GroupMember member) => configs.Current?.Contains(member) == true || configs.Committed?.Contains(member) == true;
@@ -95,22 +100,31 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
     /// </summary>
     public void SendPhase(BondView bond)
     {
-        if (Phase != DeparturePhase.None && bond.AnnouncesDeparture)
+        if (Phase != DeparturePhase.None && bond.AnnouncesDeparture) // false if the peer does not support Leaving messages
             step.Send(bond, RaftFrames.EncodeLeaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced, _isUrgent));
     }
 
     /// <summary>Handles a Leaving message. Returns false if it is malformed.</summary>
     public bool TryReceive(BondView bond, ReadOnlySpan<byte> message)
     {
-        if (!bond.AnnouncesDeparture || message is not [_, <= (byte)LeavingStep.Released and var phase, ..])
+        // The bytes are the message kind, a LeavingStep and an optional urgent flag.
+        if (!bond.AnnouncesDeparture || message.Length < 2 || message[1] > (byte)LeavingStep.Released)
             return false;
-        bond.IsDepartureUrgent |= message is [_, _, 1, ..]; // the bytes are the message kind, the phase and an optional urgent flag
-        if ((LeavingStep)phase == LeavingStep.Final)
-            bond.Departure = DeparturePhase.Final;
-        else if ((LeavingStep)phase == LeavingStep.Announced && bond.Departure == DeparturePhase.None)
-            (bond.Departure, bond.DepartureAnnouncedAt) = (DeparturePhase.Announced, step.Now);
-        else if ((LeavingStep)phase == LeavingStep.Released && Phase == DeparturePhase.Announced)
-            MarkFinal();
+        bond.IsDepartureUrgent |= message.Length > 2 && message[2] == 1;
+        switch ((LeavingStep)message[1])
+        {
+            case LeavingStep.Announced when bond.Departure == DeparturePhase.None:
+                bond.Departure = DeparturePhase.Announced;
+                bond.DepartureAnnouncedAt = step.Now;
+                break;
+            case LeavingStep.Final:
+                bond.Departure = DeparturePhase.Final;
+                break;
+            case LeavingStep.Released when Phase == DeparturePhase.Announced:
+                MarkFinal();
+                break;
+        }
+
         return true;
     }
 
@@ -129,16 +143,16 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
         }
 
         var isLocalVoteNeeded = voterSet is not null && IsLocalVoteNeeded(voterSet);
-        var isLegacyLeader = leader is { } leaderMember && bonds.Find(leaderMember) is { AnnouncesDeparture: false }; // never sends a release
+        var isLegacyLeader = leader is { } leaderMember && bonds.Find(leaderMember) is { AnnouncesDeparture: false };
         var canLeaderRelease = leader is not null && !isLegacyLeader;
         if (awaitsSuccessor)
-            _graceDeadline = null;
+            _graceDeadline = null; // stay for the election
         else if (!isLocalVoteNeeded && !canLeaderRelease)
             MarkFinal();
         else if (!isLocalVoteNeeded || (isLegacyLeader && IsNextToLeave(voterSet!))) // a needed vote implies a voter set
             MarkFinalAfterGracePeriod();
         else
-            _graceDeadline = null;
+            _graceDeadline = null; // stay while the vote is needed
     }
 
     private void AdvanceTo(DeparturePhase phase)
@@ -157,7 +171,8 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             MarkFinal();
     }
 
-    private int CountPresentNonFinalVoters(VoterSet voterSet) => voterSet.Members.Count(member => GetPhase(member) < DeparturePhase.Final);
+    private int CountPresentNonFinalVoters(VoterSet voterSet) =>
+        voterSet.Members.Count(member => GetPhase(member) is { } phase && phase < DeparturePhase.Final);
 
     private bool IsMembershipChanging(VoterSet voterSet) => voterSet != configs.Committed || voterSet.Count > settings.GetTargetSize(voterSet);
 
@@ -168,8 +183,9 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
             return false;
         if (IsMembershipChanging(voterSet) || ShouldPreserveQuorum)
             return true;
-        return bonds.Any(this, static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond))
-            || Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null;
+        if (bonds.Any(this, static (self, bond) => self.IsStandby(bond) || self.DependsOnRelease(bond)))
+            return true;
+        return Selection.ExpectsReplacement(settings.Member) || Selection.FindVoterToDrop(voterSet) is not null;
     }
 
     // Whether a staying voter could permanently lose its quorum if this node stopped without a release.
@@ -178,8 +194,9 @@ internal sealed class DepartureTracker(RaftSettings settings, StepContext step, 
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoterOrStandby && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 
-    // A leader that runs an earlier version replaces a voter only after the voter has stopped. Leaving voters therefore stop one at a time,
-    // in id order. Each waits until the remaining voters plus one standby can commit the entry that adds the standby.
-    private bool IsNextToLeave(VoterSet voterSet) => !IsMembershipChanging(voterSet) && CountPresentNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
+    // A legacy leader replaces a voter only after the voter has stopped. Leaving voters therefore stop one at a time, in id order. Each
+    // waits until the remaining voters plus one standby can commit the entry that adds the standby.
+    private bool IsNextToLeave(VoterSet voterSet) => !IsMembershipChanging(voterSet)
+        && CountPresentNonFinalVoters(voterSet) > (voterSet.Count + 1) / 2
         && !voterSet.Members.Any(member => member < settings.Member && GetPhase(member) == DeparturePhase.Announced);
 }

@@ -7,6 +7,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
 /// <summary>Serializes each Raft message once, into a frame that can be sent on any number of connections.</summary>
+/// <remarks>A <see cref="MessageTail"/> holds the optional extension fields that follow a message's standard fields.</remarks>
 internal static class RaftFrames
 {
     private const int MaxVarintBytes = 10;
@@ -48,7 +49,8 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
-    // The lineage (the id of the bootstrap that started the log) is sent only with the candidate's side of a network partition.
+    // The extension fields can describe the candidate's side of a network partition. Only then do they include its lineage, an id that
+    // distinguishes logs that were bootstrapped separately.
     public static SharedFrame EncodeRequestVote(
         Term term, PeerId candidate, LogCursor last, bool isLeadershipTransfer = false, PartitionSide? side = null, UniqueId? lineage = null)
     {
@@ -57,7 +59,9 @@ internal static class RaftFrames
         term.Write(ref writer);
         writer.WriteRaw(candidate.AsSpan());
         last.Write(ref writer);
-        new MessageTail(side is null ? null : lineage, null) { Successor = isLeadershipTransfer ? candidate : null, Side = side }.Write(ref writer);
+        var sentLineage = side is null ? null : lineage;
+        var extensionFields = new MessageTail(sentLineage, Round: null) { Successor = isLeadershipTransfer ? candidate : null, Side = side };
+        extensionFields.Write(ref writer);
         return EndMessage(frame, ref writer);
     }
 

@@ -28,20 +28,28 @@ internal static class RaftWire
 
     /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
     /// <param name="message">A Raft message, without the bond tag.</param>
-    /// <param name="retainsSyncMessages">Whether the catch-up protocol keeps its messages. If false, large entries are copied too.</param>
-    public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages) => message.Length > 0 && (RaftMessageKind)message[0] switch
+    /// <param name="retainsSyncMessages">
+    /// Whether the group's catch-up protocol keeps its messages. False for the replicated collections, which copy the data that they need.
+    /// </param>
+    public static bool IsRetained(ReadOnlySpan<byte> message, bool retainsSyncMessages)
     {
-        RaftMessageKind.AppendEntries => ReadEntryCount(message) is > 0 and var count && (retainsSyncMessages || !CopiesEntries(message.Length, count)),
-        RaftMessageKind.Forward => message.Length > 1 && message[1] != (byte)ForwardMessage.Kind.CommandAck,
-        RaftMessageKind.StateSync => retainsSyncMessages,
-        _ => false,
-    };
+        if (message.IsEmpty)
+            return false;
+        var kind = (RaftMessageKind)message[0];
+        if (kind == RaftMessageKind.AppendEntries)
+        {
+            var entryCount = ReadEntryCount(message);
+            return entryCount > 0 && (retainsSyncMessages || !CopiesEntries(message.Length, entryCount));
+        }
+
+        if (kind == RaftMessageKind.Forward)
+            return message.Length > 1 && message[1] != (byte)ForwardMessage.Kind.CommandAck;
+        return kind == RaftMessageKind.StateSync && retainsSyncMessages;
+    }
 
     /// <summary>
-    /// Whether a follower copies each entry of an AppendEntries message into a separate array instead of retaining the message. A
-    /// collection can then keep a large entry without a further copy, and without keeping the other entries alive. The rule applies only to
-    /// collections, for which <see cref="Sync.ISyncScheme.RetainsMessages"/> is false. Other state machines decode their commands and would
-    /// gain nothing.
+    /// Whether a collection's follower copies each entry of an AppendEntries message into its own array. A collection stores entry bytes as
+    /// its data, so one stored slice would keep the whole message alive. Other state machines decode their commands and would gain nothing.
     /// </summary>
     public static bool CopiesEntries(int messageBytes, int entryCount) =>
         entryCount > 1 && messageBytes / entryCount >= MinCopiedEntryBytes && messageBytes <= MaxCopiedMessageBytes;
@@ -67,8 +75,11 @@ internal static class RaftWire
     private static int ReadEntryCount(ReadOnlySpan<byte> message)
     {
         var reader = new PostcardReader(message);
-        return reader.TryReadByte(out _) && Term.TryRead(ref reader, out _) && reader.TryReadRaw(PeerId.Length, out _)
-            && LogCursor.TryRead(ref reader, out _) && reader.TryReadCount(1, out var count) ? count : 0;
+        var hasHeader = reader.TryReadByte(out _) // the message kind
+            && Term.TryRead(ref reader, out _)
+            && reader.TryReadRaw(PeerId.Length, out _) // the leader
+            && LogCursor.TryRead(ref reader, out _); // the previous entry
+        return hasHeader && reader.TryReadCount(minimumElementSize: 1, out var count) ? count : 0;
     }
 
     /// <summary>Reads a cursor and checks its range. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.</summary>
@@ -91,11 +102,8 @@ internal static class RaftWire
 internal enum RaftMessageKind : byte
 {
     AppendEntries = 0,
-
     AppendEntriesResponse = 1,
-
     RequestVote = 2,
-
     RequestVoteResponse = 3,
 
     /// <summary>A forwarded command or query, or the leader's response.</summary>
@@ -124,12 +132,11 @@ internal enum RaftMessageKind : byte
     PreVoteGranted = 68,
 
     /// <summary>
-    /// An updated description of the sender's log history. Sent only to members that support history ids, and handled outside the Raft
-    /// core.
+    /// Identifies the bootstrap or recovery that started the sender's log. Sent only to members that support it; handled outside the Raft core.
     /// </summary>
     History = 69,
 
-    /// <summary>Asks the leader to activate a feature level. It is sent only to a leader that supports that level.</summary>
+    /// <summary>Asks the leader to activate a feature level (a state machine version). Sent only to a leader that supports that level.</summary>
     ActivateLevel = 70,
 
     /// <summary>

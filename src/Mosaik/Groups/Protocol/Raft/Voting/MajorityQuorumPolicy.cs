@@ -5,13 +5,15 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// The quorum rules of Majority mode: a quorum is a majority of the latest voter set in the log, including disconnected voters
-/// (docs/protocol/groups.md#quorums-and-votes). A <i>standby</i> has the voter role but is not in the set. A bond is a connection to a member.
+/// Decides who may campaign and who has won an election in Majority mode. As in standard Raft, a quorum is a majority of the latest voter
+/// set in the log, including disconnected voters (docs/protocol/groups.md#quorums-and-votes).
 /// </summary>
 /// <remarks>
-/// A new group has no voter set until its first leader writes one (the <i>bootstrap</i>). To prevent two separate bootstraps,
-/// <see cref="BootstrapQuorum"/> sets a minimum and a maximum number of participants. Its <i>permit</i>, which the driver sets, can also
-/// forbid this node to campaign (Wait), or both to campaign and to vote (Refuse).
+/// <para><c>configs.Current</c> is that voter set, and <c>configs.Last</c> is its log entry. A <i>standby</i> has the voter role but is not
+/// in the set, so it can replace a failed voter. A bond is a connection to a member.</para>
+/// <para>A new group has no voter set until its first leader writes one (the <i>bootstrap</i>). Until that entry is committed,
+/// <see cref="BootstrapQuorum"/> is active. It requires F voters and allows at most 2F − 1, so two separate bootstraps cannot both succeed.
+/// If the group may exist elsewhere, the driver's <i>permit</i> forbids this node to campaign (Wait), or even to vote (Refuse).</para>
 /// </remarks>
 internal sealed class MajorityQuorumPolicy(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, DepartureTracker departure)
@@ -32,8 +34,7 @@ internal sealed class MajorityQuorumPolicy(
 
     public override bool IsCommittedVoter => configs.Committed?.Contains(settings.Member) == true;
 
-    /// <inheritdoc/>
-    /// <remarks>The check uses the last committed voter set. A voter that has restarted without its state does not count as present.</remarks>
+    /// <summary>Whether the committed voter set has its target size, and all its voters are connected and still have their state.</summary>
     public override bool IsVoterSetComplete
     {
         get
@@ -50,11 +51,10 @@ internal sealed class MajorityQuorumPolicy(
         }
     }
 
-    /// <inheritdoc/>
-    /// <remarks>
-    /// Settled means that this node's membership is stable. That is not so during a voter replacement: the voter set then has an extra
-    /// member, so a single further failure can cause a loss of quorum.
-    /// </remarks>
+    /// <summary>
+    /// Whether this node's membership is stable: it is in the voter set, or is not needed there. False during a voter replacement, when the
+    /// voter set has an extra member and a single further failure can cause a loss of quorum.
+    /// </summary>
     public override bool IsSettled
     {
         get
@@ -77,7 +77,8 @@ internal sealed class MajorityQuorumPolicy(
                 return new QuorumStatus(VoterCount: 0, _bootstrapRule.BootstrapQuorumSize, RunningVoterCount, LostStateCount: 0, allowBootstrap);
             }
 
-            var (presentCount, restartedWithoutStateCount) = (0, 0);
+            var presentCount = 0;
+            var restartedWithoutStateCount = 0;
             foreach (var member in voterSet.Members)
             {
                 if (IsPresent(member))
@@ -88,9 +89,9 @@ internal sealed class MajorityQuorumPolicy(
 
             // A voter set that has shrunk below a majority of its target size can elect a leader, but needs standbys to accept writes.
             var targetSize = settings.GetTargetSize(voterSet);
-            return configs.Last is { } lastConfig && lastConfig.IsBelowMajority() && presentCount >= voterSet.QuorumSize
-                ? new QuorumStatus(targetSize, lastConfig.GetWriteQuorumSize(), presentCount, LostStateCount: 0) { AwaitsStandbys = true }
-                : new QuorumStatus(voterSet.Count, configs.QuorumSize, presentCount, restartedWithoutStateCount);
+            if (configs.Last is { } lastConfig && lastConfig.IsBelowMajority() && presentCount >= voterSet.QuorumSize)
+                return new QuorumStatus(targetSize, lastConfig.GetWriteQuorumSize(), presentCount, LostStateCount: 0) { AwaitsStandbys = true };
+            return new QuorumStatus(voterSet.Count, configs.QuorumSize, presentCount, restartedWithoutStateCount);
         }
     }
 
@@ -110,8 +111,7 @@ internal sealed class MajorityQuorumPolicy(
 
     public override Term GetNextTerm(Term current) => _termToExceed > current ? _termToExceed.Next : current.Next;
 
-    /// <inheritdoc/>
-    /// <remarks>A node with an empty log may campaign only as <see cref="BootstrapQuorum"/> allows. Any node with a voter set may campaign.</remarks>
+    /// <summary>A node with a voter set may always campaign. A node with an empty log may campaign only if it may bootstrap.</summary>
     public override bool MayRequestVotes(LogCursor last)
     {
         if (!last.Index.IsZero)
@@ -121,7 +121,9 @@ internal sealed class MajorityQuorumPolicy(
         var voters = ConnectedVoterCount + 1;
         if (voters > _bootstrapRule.MaxBootstrapVoters)
             ReportTooManyVoters(voters, _bootstrapRule.MaxBootstrapVoters);
-        return settings.AllowBootstrap && voters >= _bootstrapRule.BootstrapQuorumSize && voters <= _bootstrapRule.MaxBootstrapVoters && !HasVoterWithLog();
+        return settings.AllowBootstrap
+            && voters >= _bootstrapRule.BootstrapQuorumSize && voters <= _bootstrapRule.MaxBootstrapVoters
+            && !HasVoterWithLog();
     }
 
     public override bool ShouldWithholdVote(LogCursor last) =>
@@ -145,7 +147,11 @@ internal sealed class MajorityQuorumPolicy(
             return false;
         if (configs.Current is { } voterSet)
             return voterSet.Members.Count(election.HasGranted) >= configs.QuorumSize;
-        if (_bootstrapRule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse || (_bootstrapRule.NeedsEveryVote && !HasEveryVote(election)))
+
+        // There is no voter set yet, so the winner would bootstrap the group with voters chosen from its supporters.
+        if (_bootstrapRule.Permit is BootstrapPermit.Wait or BootstrapPermit.Refuse)
+            return false;
+        if (_bootstrapRule.NeedsEveryVote && !HasEveryVote(election))
             return false;
         return election.Supporters.Count >= settings.InitialVoterCount;
     }

@@ -67,7 +67,11 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
         // Without learners, every member is a voter already.
     }
 
-    public void OnLeaderAccepted() => (_isLastResortCandidate, _outdatedLogCount) = (false, 0);
+    public void OnLeaderAccepted()
+    {
+        _isLastResortCandidate = false;
+        _outdatedLogCount = 0;
+    }
 
     /// <summary>
     /// Records that a candidate or leader was rejected for its outdated log. An observer campaigns only after the second rejection, so that
