@@ -62,8 +62,10 @@ public sealed partial class MosaikRateLimits
     public RateLimiter CreateSlidingWindowLimiter(string key, SlidingWindowRateLimiterOptions options, string name = "") =>
         Create(key, CreateRule(options), name);
 
+    // A rule is the shared limit plus this server's queue limit. Limit.Parts is a bucket's tokens per period, or a window's segment count.
     internal static (Limit Limit, int Queue) CreateRule(TokenBucketRateLimiterOptions options) => (
-        new Limit(LimitKind.TokenBucket, ValidatePositive(options.TokenLimit), ValidatePeriod(options.ReplenishmentPeriod), ValidatePositive(options.TokensPerPeriod)),
+        new Limit(LimitKind.TokenBucket, ValidatePositive(options.TokenLimit), ValidatePeriod(options.ReplenishmentPeriod),
+            Parts: ValidatePositive(options.TokensPerPeriod)),
         ValidateQueueLimit(options.QueueLimit, options.QueueProcessingOrder));
 
     internal static (Limit Limit, int Queue) CreateRule(FixedWindowRateLimiterOptions options) => (
@@ -71,7 +73,8 @@ public sealed partial class MosaikRateLimits
         ValidateQueueLimit(options.QueueLimit, options.QueueProcessingOrder));
 
     internal static (Limit Limit, int Queue) CreateRule(SlidingWindowRateLimiterOptions options) => (
-        new Limit(LimitKind.Window, ValidatePositive(options.PermitLimit), ValidatePeriod(options.Window), Math.Min(ValidatePositive(options.SegmentsPerWindow), Limit.MaxSegments)),
+        new Limit(LimitKind.Window, ValidatePositive(options.PermitLimit), ValidatePeriod(options.Window),
+            Parts: Math.Min(ValidatePositive(options.SegmentsPerWindow), Limit.MaxSegments)),
         ValidateQueueLimit(options.QueueLimit, options.QueueProcessingOrder));
 
     internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? optionsFactory = null)
@@ -79,7 +82,7 @@ public sealed partial class MosaikRateLimits
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(name);
         var isUnnamedPolicy = name.Length == 0 && optionsFactory is not null; // only ASP.NET Core policies pass a factory
-        if (isUnnamedPolicy && _batcher.Context.Policy.IsStrict)
+        if (isUnnamedPolicy && _batcher.Context.Policy.IsStrict) // a strict node rejects the settings that other nodes only warn about
         {
             throw new ArgumentException(
                 "A shared rate limit must have a name, because unnamed policies with equal options share their permits. "
@@ -131,6 +134,8 @@ public sealed partial class MosaikRateLimits
         if (_recentLimiters.Count >= MaxTrackedLimits)
             _recentLimiters.Clear();
         _recentLimiters[bucket] = limiter;
+
+        // Other policies differ in their factory. Only the thread that replaces the first factory with null logs the warning.
         if (!_factories.TryGetValue(limit, out var firstFactory) && _factories.Count < MaxTrackedLimits)
             firstFactory = _factories.GetOrAdd(limit, optionsFactory);
         var isFromAnotherPolicy = firstFactory != optionsFactory || hasDuplicate;

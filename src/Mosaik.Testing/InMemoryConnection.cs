@@ -207,7 +207,7 @@ internal sealed class InMemoryConnection(
     {
         lock (Network.Lock)
         {
-            MarkClosed(new TransportCloseInfo(TransportCloseKind.Local, false, CloseCode.None, "the transport was aborted"));
+            MarkClosed(new TransportCloseInfo(TransportCloseKind.Local, IsRemote: false, CloseCode.None, "the transport was aborted"));
             RemoteSide.UpdateIdleTimer();
         }
     }
@@ -232,8 +232,7 @@ internal sealed class InMemoryConnection(
         {
             if (generation != _idleTimerGeneration || CloseInfo is not null)
                 return;
-            MarkClosed(new TransportCloseInfo(TransportCloseKind.TimedOut, false, CloseCode.None,
-                "nothing was received from the peer"));
+            MarkClosed(new TransportCloseInfo(TransportCloseKind.TimedOut, IsRemote: false, CloseCode.None, "nothing was received from the peer"));
             RemoteSide.UpdateIdleTimer();
         });
     }

@@ -81,7 +81,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             {
                 return Map.Snapshot();
             }
-            catch (MosaikException error) when (error is CollectionClosedException or CollectionOfflineException && _lastEntries is { Count: > 0 } lastEntries)
+            catch (MosaikException error) when (error is CollectionClosedException or CollectionOfflineException
+                && _lastEntries is { Count: > 0 } lastEntries)
             {
                 return lastEntries;
             }
@@ -371,7 +372,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
                 ImportFailed(_logger, error, name);
                 if (!error.IsTransient)
                     return;
-                await new Signal().WaitAsync(TimeSpan.FromSeconds(1)).ConfigureAwait(false);
+                await new Signal().WaitAsync(TimeSpan.FromSeconds(1)).ConfigureAwait(false); // a delay: the signal is never set
             }
         }
     }

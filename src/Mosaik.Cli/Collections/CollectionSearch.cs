@@ -50,6 +50,7 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
         if (catalog.Peers.Any(peer => peer.Groups.Contains(definition.Id)))
             return (assumedShape, definition.Safety);
 
+        // No peer is in the group that the command line implies, so check the announced groups.
         collectionsContext.Definitions.Peers.Refresh(() => collectionsContext.Discovery.Driver.State);
         List<(GroupId Id, CollectionShape Shape, Safety Safety)> found = [];
         var groupsWithSameName = collectionsContext.Definitions.Peers.Find(definition, includeInferred: true);
@@ -59,7 +60,8 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
                 continue;
             var shape = CollectionShape.Parse(group.Description, TextType.FromWireName) ?? assumedShape;
             // group.Safety is null in Strict mode, because members do not announce its voter list.
-            if ((group.Safety ?? Safety) is { } safety && MatchesOptions(shape, safety) && GroupIdentity.WithSafety(ComputeBaseId(shape), safety) == group.Id)
+            var safety = group.Safety ?? Safety;
+            if (safety is not null && MatchesOptions(shape, safety) && GroupIdentity.WithSafety(ComputeBaseId(shape), safety) == group.Id)
             {
                 found.Add((group.Id, shape, safety));
                 continue;
@@ -88,7 +90,8 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
         // The CLI's node holds a replica of the collection, so it must sort and compare values exactly as the other members do.
         if (shape.Kind == CollectionKind.PriorityQueue && shape.Types[0] is RawType priority)
             throw new ToolException($"the priorities of the queue '{name}' are of type {priority.Name}; only string, bool and integer priorities are supported");
-        if (!shape.HasOnlyBuiltInTypes && catalog.Peers.Any(peer => peer.Groups.Contains(id) && catalog.GetSigned(peer.Id)?.Entry.IsRustPeer == true))
+        if (!shape.HasOnlyBuiltInTypes
+            && catalog.Peers.Any(peer => peer.Groups.Contains(id) && catalog.GetSigned(peer.Id) is { Entry.IsRustPeer: true }))
             throw new ToolException($"'{name}' has Rust members, so only the types that --key and --value list are supported");
         return shape;
     }

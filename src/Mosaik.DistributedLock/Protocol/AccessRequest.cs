@@ -30,8 +30,12 @@ internal sealed record AccessRequest(AccessKind Kind, string Resource, int MaxPe
     private const int ResourceLength = 2 * UniqueId.Length;
 
     /// <summary>A semaphore and a reader-writer lock with the same name are different resources.</summary>
-    public static AccessRequest Create(AccessKind kind, string name, int permits = 0) =>
-        new(kind, UniqueId.Hash(MemoryMarshal.AsBytes(((kind == AccessKind.Permit ? 's' : 'l') + name).AsSpan())).ToString(null, null), permits);
+    public static AccessRequest Create(AccessKind kind, string name, int permits = 0)
+    {
+        var qualifiedName = (kind == AccessKind.Permit ? 's' : 'l') + name; // semaphore or lock
+        var hash = UniqueId.Hash(MemoryMarshal.AsBytes(qualifiedName.AsSpan()));
+        return new(kind, hash.ToString(null, null), permits);
+    }
 
     /// <summary>Parses a lock name from the table. Returns null if the name belongs to an ordinary exclusive lock.</summary>
     public static AccessRequest? Parse(string name) => name.Length > Prefix.Length + ResourceLength && name.StartsWith(Prefix, StringComparison.Ordinal)
@@ -39,5 +43,6 @@ internal sealed record AccessRequest(AccessKind Kind, string Resource, int MaxPe
         : null;
 
     /// <summary>Returns the unique lock name under which the table stores this request.</summary>
-    public string GetLockName(ulong session, ulong request) => string.Create(CultureInfo.InvariantCulture, $"{Prefix}{(char)Kind}{Resource}{session:x16}{request:x}");
+    public string GetLockName(ulong session, ulong request) =>
+        string.Create(CultureInfo.InvariantCulture, $"{Prefix}{(char)Kind}{Resource}{session:x16}{request:x}");
 }

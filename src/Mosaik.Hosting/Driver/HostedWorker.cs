@@ -7,6 +7,7 @@ using Mosaik.Networking;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>The worker of one consumer group in a host. Routes each job to the handler of its type, and runs the handler in a new scope.</summary>
+/// <remarks>A route pairs a handler with its policy: the group's worker options, with the handler's own retry and timeout settings.</remarks>
 internal sealed class HostedWorker<T>
 {
     private readonly Dictionary<Type, JobRoute<T>> _routes = [];
@@ -43,7 +44,7 @@ internal sealed class HostedWorker<T>
         {
             var scope = provider.CreateAsyncScope();
             await using (scope.ConfigureAwait(false))
-                await registration.RunAsync(scope.ServiceProvider, handler, job, 0, cancellationToken).ConfigureAwait(false);
+                await registration.RunAsync(scope.ServiceProvider, handler, job, middlewareIndex: 0, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -25,7 +25,11 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         var network = await Starter.StartAsync().ConfigureAwait(false);
-        using var clusterIdCheck = registration.IsCluster && !provider.IsDevelopment ? network.Local.Findings.Register(() => ClusterPreset.FindMissingClusterId(network)) : null;
+
+        // Outside development, a node from AddMosaikCluster reports a missing cluster id as a health problem (a finding).
+        using var clusterIdCheck = registration.IsCluster && !provider.IsDevelopment
+            ? network.Local.Findings.Register(() => ClusterPreset.FindMissingClusterId(network))
+            : null;
         try
         {
             await network.Completion.WaitAsync(stoppingToken).ConfigureAwait(false);

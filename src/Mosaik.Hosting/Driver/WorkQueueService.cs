@@ -77,7 +77,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
         var role = string.Join('/', _workers.Select(static worker => worker.Options.ConsumerGroup).Order(StringComparer.Ordinal).Prepend(application));
         queue.DeclareSchedules(role, registration.Schedules);
         if (_workers.Exists(static worker => worker.Options is { ConsumerGroup: WorkerOptions.DefaultGroup, IsSharedByApplications: false }))
-            queue.Driver.AnnounceApplication(application);
+            queue.Driver.AnnounceApplication(application); // lets different applications notice that they compete for the same jobs
         _ = stoppingToken.Register(() => queue.DeclareSchedules(application: null));
         await Task.WhenAll(_workers.Select(worker => RunAsync(queue, worker, stoppingToken))).ConfigureAwait(false);
     }

@@ -17,9 +17,11 @@ internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner,
 
     /// <summary>Wraps <paramref name="inner"/> if the application's collection type declares auto-properties.</summary>
     [UnconditionalSuppressMessage("Trimming", "IL2090", Justification = "Properties that the trimmer has removed are missed.")]
-    public static PostcardConverter<T> WrapIfNeeded(PostcardConverter<T> inner) => Array.FindAll(typeof(T).GetProperties(BindingFlags.Instance | BindingFlags.Public), static p =>
-        p.DeclaringType?.Namespace?.Split('.')[0] is not ("System" or "Microsoft") && p.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true
-        && p.GetIndexParameters().Length == 0 && p.GetCustomAttribute<PropertyShapeAttribute>()?.Ignore != true) is [_, ..] autoProperties ? new ExtendedCollectionConverter<T>(inner, autoProperties) : inner;
+    public static PostcardConverter<T> WrapIfNeeded(PostcardConverter<T> inner)
+    {
+        var extraProperties = Array.FindAll(typeof(T).GetProperties(BindingFlags.Instance | BindingFlags.Public), IsExtraProperty);
+        return extraProperties.Length > 0 ? new ExtendedCollectionConverter<T>(inner, extraProperties) : inner;
+    }
 
     public override void Write(ref PostcardWriter writer, in T value)
     {
@@ -28,8 +30,7 @@ internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner,
         var copy = inner.Decode(writer.Written[start..]);
         foreach (var property in properties)
         {
-            var (originalValue, decodedValue) = (property.GetValue(value), property.GetValue(copy));
-            if (originalValue is string or IFormattable or bool ? !originalValue.Equals(decodedValue) : originalValue?.GetType() != decodedValue?.GetType())
+            if (!HasSurvived(property.GetValue(value), property.GetValue(copy)))
             {
                 PostcardWriter.ThrowEncodeError(
                     $"The member '{property.Name}' of {typeof(T).GetDisplayName()} would be lost, because only the elements of a collection are serialized. "
@@ -39,4 +40,17 @@ internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner,
     }
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) => inner.TryRead(ref reader, out value);
+
+    private static bool IsExtraProperty(PropertyInfo property)
+    {
+        if (property.DeclaringType?.Namespace?.Split('.')[0] is "System" or "Microsoft")
+            return false;
+        var isAutoProperty = property.GetMethod is { } getter && getter.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false);
+        return isAutoProperty && property.GetIndexParameters().Length == 0
+            && property.GetCustomAttribute<PropertyShapeAttribute>() is not { Ignore: true };
+    }
+
+    // Simple values must be equal. Other objects may lack value equality, so only their types are compared.
+    private static bool HasSurvived(object? original, object? decoded) =>
+        original is string or IFormattable or bool ? original.Equals(decoded) : original?.GetType() == decoded?.GetType();
 }

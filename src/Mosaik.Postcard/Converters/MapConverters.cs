@@ -211,10 +211,13 @@ internal sealed class MapReader<TKey, TValue>(PostcardConverter<TKey> keyConvert
         if (order == MapOrder.Preserved)
             return true;
         var isFirst = state.PreviousStart < 0;
-        var inOrder = order == MapOrder.ByKey
-            ? isFirst || WireOrder<TKey>.Comparer.Compare(state.PreviousKey, k) < 0
-                || reader.Fail(PostcardError.NotCanonical, start)
-            : reader.TryCheckAscending(state.PreviousStart, state.PreviousEnd, start, reader.Position);
+        bool inOrder;
+        if (order != MapOrder.ByKey)
+            inOrder = reader.TryCheckAscending(state.PreviousStart, state.PreviousEnd, start, reader.Position);
+        else if (isFirst || WireOrder<TKey>.Comparer.Compare(state.PreviousKey, k) < 0)
+            inOrder = true;
+        else
+            inOrder = reader.Fail(PostcardError.NotCanonical, start); // records the error and returns false
         state = new() { PreviousStart = start, PreviousEnd = reader.Position, PreviousKey = k };
         return inOrder;
     }

@@ -126,7 +126,10 @@ internal sealed class Bbr : CongestionController
         }
         if (!endsRound || _hasFilledPipe || delivery.IsAppLimited)
             return;
-        _plateau = _bandwidth.Value >= _plateau.Bandwidth * ProbeGain ? (_bandwidth.Value, 0) : (_plateau.Bandwidth, _plateau.Rounds + 1);
+        if (_bandwidth.Value >= _plateau.Bandwidth * ProbeGain)
+            _plateau = (Bandwidth: _bandwidth.Value, Rounds: 0);
+        else
+            _plateau.Rounds++;
         _hasFilledPipe = _plateau.Rounds >= MaxRoundsWithoutGrowth;
     }
 
@@ -140,7 +143,7 @@ internal sealed class Bbr : CongestionController
             _hasFilledPipe = true;
             CongestionEvents++;
         }
-        _round = (_round.Number + 1, _rateEstimator.Delivered, 0);
+        _round = (Number: _round.Number + 1, _rateEstimator.Delivered, Lost: 0);
     }
 
     /// <summary>

@@ -54,7 +54,7 @@ internal sealed class DatagramBuilder(
                 remaining, state.PacketType, destination, ids.InitialLocalId,
                 state.Level == EncryptionLevel.Initial ? handshake.Token : default, LengthSize, number, numberLength);
         if (!isApplication && handshake.IsClient && version != PacketHeader.Version1)
-            BinaryPrimitives.WriteUInt32BigEndian(remaining[1..], version);
+            BinaryPrimitives.WriteUInt32BigEndian(remaining[1..], version); // overwrites the long header's Version field
         payload = remaining[packet.Layout.HeaderLength..^PacketProtection.TagLength];
         return true;
     }

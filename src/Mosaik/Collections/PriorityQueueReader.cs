@@ -109,7 +109,8 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
 
     /// <inheritdoc cref="MapReader{TKey, TValue}.DivergencesAsync"/>
     public IAsyncEnumerable<PriorityQueueDivergence<TPriority, TKey, TValue>> DivergencesAsync(CancellationToken cancellationToken = default) =>
-        Instance.Merger.Reports.ReadAsync((report, missedCount) => new PriorityQueueDivergence<TPriority, TKey, TValue>(report, missedCount, Codec), cancellationToken);
+        Instance.Merger.Reports.ReadAsync(
+            (report, missedCount) => new PriorityQueueDivergence<TPriority, TKey, TValue>(report, missedCount, Codec), cancellationToken);
 
     /// <summary>
     /// Enumerates a snapshot of the entries, lowest priority first. Later writes do not affect the enumeration.

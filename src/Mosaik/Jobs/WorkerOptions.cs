@@ -85,7 +85,8 @@ public sealed record WorkerOptions
             nameof(Types), $"must have at most {JobLimits.MaxTypes} names of 1 to {JobLimits.MaxTextLength} characters");
         OptionCheck.Require(MaxBytes is null or >= 1024, nameof(MaxBytes), "must be null or at least 1024");
         OptionCheck.Require(
-            DeadLetterRetention?.TotalMilliseconds is null or (>= 1 and <= JobLimits.MaxDelayMs), nameof(DeadLetterRetention), "must be null, or between 1 ms and 3,650 days");
+            DeadLetterRetention?.TotalMilliseconds is null or (>= 1 and <= JobLimits.MaxDelayMs),
+            nameof(DeadLetterRetention), "must be null, or between 1 ms and 3,650 days");
         OptionCheck.RequireInRange(Concurrency, 1, JobLimits.MaxConcurrency);
         OptionCheck.RequireAtLeast(MaxAttempts, 1);
         OptionCheck.RequireAtLeast(MaxCrashes, QueueReplicaCore.SuspectCrashThreshold + 1);

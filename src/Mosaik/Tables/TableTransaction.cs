@@ -114,7 +114,7 @@ public sealed class TableTransaction<TKey, TValue>
             return item;
         item = _state.Items.Find(sortKey);
         AddCondition(ReadCondition.FromKey(sortKey, item?.Revision ?? 0));
-        _rowsByKey[sortKey] = (item, null);
+        _rowsByKey[sortKey] = (Row: item, WrittenContent: null);
         return item;
     }
 
@@ -140,10 +140,11 @@ public sealed class TableTransaction<TKey, TValue>
         // Negative enum keys are stored last, so one key range can map to several stored ranges.
         foreach (var (from, to) in SignedEnumOrder.GetStoredRanges(range.From, range.To))
         {
-            var condition = new ReadCondition(from, to, 0, _state.Revision);
+            var condition = new ReadCondition(from, to, Count: 0, _state.Revision);
             AddCondition(condition with { Count = (uint)_state.Items.LocateRange(condition).Count });
         }
 
+        // Apply the transaction's new writes to the view, so that the range includes them.
         if (_rangeReadView is null)
         {
             _rangeReadView = RowIndex.CreateKeyIndex();
@@ -186,7 +187,7 @@ public sealed class TableTransaction<TKey, TValue>
         _commandBytes += write.CountBytes();
         _writes.Add(write);
         if (write.Kind != WriteKind.Enqueue)
-            _rowsByKey[write.SortKey] = (null, write.Kind == WriteKind.Set ? write.Content : null);
+            _rowsByKey[write.SortKey] = (Row: null, WrittenContent: write.Kind == WriteKind.Set ? write.Content : null);
     }
 
     private void ThrowIfClosed()

@@ -28,29 +28,42 @@ internal static class HybridRegistration
             throw new InvalidOperationException($"{MethodName} was called twice. Call it once, directly after AddHybridCache or AddKeyedHybridCache.");
         if (lastRegistration is { IsKeyedService: true, KeyedImplementationFactory: { } originalFactory })
         {
-            candidates.FindAll(s => Equals(s.ServiceKey, lastRegistration.ServiceKey)).ForEach(s => services.Remove(s));
-            services.AddKeyedSingleton<HybridCache>(lastRegistration.ServiceKey, (provider, key) => new MosaikHybridCache(
-                provider, OptionsProbe.Run(provider, probe => originalFactory(probe, key)), provider.RequireNode(MethodName),
-                FormattableString.Invariant($"{name}/{key}"), isKeyed: true));
-            if (lastRegistration.ServiceKey != KeyedService.AnyKey)
-                services.AddSingleton<IHostedService>(provider => new EagerActivator<HybridCache>(provider, lastRegistration.ServiceKey));
-
+            foreach (var registration in candidates.FindAll(s => Equals(s.ServiceKey, lastRegistration.ServiceKey)))
+                services.Remove(registration);
+            AddKeyed(services, name, lastRegistration.ServiceKey, originalFactory);
             var mustReplaceUnkeyed = earlierReplacement is null && candidates.Exists(static s => !s.IsKeyedService);
             if (!mustReplaceUnkeyed)
                 return;
         }
 
+        ReplaceUnkeyed(services, name, lastRegistration);
+    }
+
+    private static void AddKeyed(
+        IServiceCollection services, string name, object? serviceKey, Func<IServiceProvider, object?, object> originalFactory)
+    {
+        services.AddKeyedSingleton<HybridCache>(serviceKey, (provider, key) => new MosaikHybridCache(
+            provider, OptionsProbe.Run(provider, probe => originalFactory(probe, key)), provider.RequireNode(MethodName),
+            FormattableString.Invariant($"{name}/{key}"), isKeyed: true));
+        if (serviceKey != KeyedService.AnyKey)
+            services.AddSingleton<IHostedService>(provider => new EagerActivator<HybridCache>(provider, serviceKey));
+    }
+
+    private static void ReplaceUnkeyed(IServiceCollection services, string name, ServiceDescriptor lastRegistration)
+    {
         services.AddSingleton(new UnkeyedReplacement(IsUnambiguous: !lastRegistration.IsKeyedService));
         services.RemoveAll<HybridCache>().AddSingleton<HybridCache>(provider =>
         {
             if (lastRegistration.IsKeyedService)
                 HybridLog.ReplacedBoth(provider.Logger, lastRegistration.ServiceKey);
-            return new MosaikHybridCache(provider, provider.GetRequiredService<IOptions<HybridCacheOptions>>().Value, provider.RequireNode(MethodName), name);
+            var options = provider.GetRequiredService<IOptions<HybridCacheOptions>>().Value;
+            return new MosaikHybridCache(provider, options, provider.RequireNode(MethodName), name);
         });
         services.AddSingleton<IHostedService>(static provider => new EagerActivator<HybridCache>(provider));
     }
 
-    private static bool IsBuiltIn(ServiceDescriptor descriptor) => descriptor.KeyedImplementationFactory?.Target?.GetType().Assembly == typeof(HybridCacheOptions).Assembly;
+    private static bool IsBuiltIn(ServiceDescriptor descriptor) =>
+        descriptor.KeyedImplementationFactory?.Target?.GetType().Assembly == typeof(HybridCacheOptions).Assembly;
 
     /// <summary>Records that the unkeyed cache was replaced, and whether the call unambiguously referred to that cache.</summary>
     private sealed record UnkeyedReplacement(bool IsUnambiguous);

@@ -11,12 +11,12 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <summary>A cached value that is returned to multiple callers. Each caller gets its own copy, unless the type is immutable.</summary>
 internal sealed class Payload<T>
 {
-    public static readonly bool IsImmutable = typeof(T) == typeof(string) || !RuntimeHelpers.IsReferenceOrContainsReferences<T>()
-        || ((Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T)) is { IsSealed: true } type
-            && Attribute.GetCustomAttribute(type, typeof(ImmutableObjectAttribute)) is ImmutableObjectAttribute { Immutable: true });
+    public static readonly bool IsImmutable = typeof(T) == typeof(string)
+        || !RuntimeHelpers.IsReferenceOrContainsReferences<T>()
+        || IsMarkedImmutable(Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T));
 
     private readonly T _sharedValue = default!; // only read if there is no serializer
-    private readonly byte[]? _bytes;
+    private readonly byte[]? _bytes; // set whenever _serializer is
     private readonly IHybridCacheSerializer<T>? _serializer;
 
     /// <summary>Creates a payload whose callers share one object.</summary>
@@ -31,7 +31,10 @@ internal sealed class Payload<T>
             (_bytes, _serializer) = (bytes, serializer);
     }
 
-    public T Read() => _serializer is null ? _sharedValue : _serializer.Deserialize(new ReadOnlySequence<byte>(_bytes!)); // _bytes is set whenever _serializer is
+    public T Read() => _serializer is null ? _sharedValue : _serializer.Deserialize(new ReadOnlySequence<byte>(_bytes!)); // see _bytes
+
+    private static bool IsMarkedImmutable(Type type) =>
+        type.IsSealed && Attribute.GetCustomAttribute(type, typeof(ImmutableObjectAttribute)) is ImmutableObjectAttribute { Immutable: true };
 }
 
 /// <summary>

@@ -71,7 +71,8 @@ internal sealed class DecodedValueCache(long maxBytes)
             var isAlreadyCached = slot is not (null or ColdEntry { Value: null }); // by another thread
             if (isAlreadyCached || bytes > _maxBytes - ProbationLimit)
                 return;
-            if (slot is ColdEntry marker && _totalMissedBytes - marker.MissedBytesAtEviction < _maxBytes - (2 * ProbationLimit))
+            var fitsWorkingSet = slot is ColdEntry marker && _totalMissedBytes - marker.MissedBytesAtEviction < _maxBytes - (2 * ProbationLimit);
+            if (fitsWorkingSet)
                 AddHot(item, isKey, value, bytes);
             else
                 AddToProbation(item, isKey, value, bytes);
@@ -102,8 +103,11 @@ internal sealed class DecodedValueCache(long maxBytes)
 
     private void Evict()
     {
+        // Many evictions share one marker. Replace the marker when its count of missed bytes is too far out of date.
         if (_totalMissedBytes - _evictionMarker.MissedBytesAtEviction > _maxBytes / EvictionMarkersPerCacheSize)
             _evictionMarker = new ColdEntry(Value: null, Bytes: 0, _totalMissedBytes);
+
+        // Alternate between trimming the probation queue and demoting the oldest hot object into it, until both queues fit.
         while (true)
         {
             while (_probationBytes > ProbationLimit)

@@ -48,9 +48,14 @@ internal readonly struct Tree<T>(TreeNode root)
     {
         Unsafe.SkipInit(out TreePath path); // each level is written before it is read
         TreeSearch<T>.FindLeaf(Root, in probe, ref path, out var slotIndex, out isFound);
-        var (index, level, node) = (0, 0, Root);
-        for (; node is InnerNode inner; node = inner.GetChild(path[level++]))
+        var index = 0;
+        var node = Root;
+        for (var level = 0; node is InnerNode inner; level++) // counts the items to the left of the path
+        {
             index += inner.CountBefore(path[level]);
+            node = inner.GetChild(path[level]);
+        }
+
         return index + slotIndex;
     }
 
@@ -61,7 +66,7 @@ internal readonly struct Tree<T>(TreeNode root)
         {
             var slotIndex = start;
             var leaf = FindLeaf(ref slotIndex);
-            for (var slot = leaf.Ranks.IndexOf(rank); (uint)slot < (uint)leaf.Length; slot++)
+            for (var slot = leaf.Ranks.IndexOf(rank); (uint)slot < (uint)leaf.Length; slot++) // the cast also rejects -1 (not found)
             {
                 if (leaf.Ranks[slot] == rank && predicate(Unsafe.As<T>(leaf[slot]))) // leaves hold only items
                     return start + slot;
@@ -73,9 +78,9 @@ internal readonly struct Tree<T>(TreeNode root)
         return -1;
     }
 
-    public TreeRange<T> GetRange(int start, int length) => new(this, start, length, 1);
+    public TreeRange<T> GetRange(int start, int length) => new(this, start, length, step: 1);
 
-    public TreeRange<T> Reverse() => new(this, Count - 1, Count, -1);
+    public TreeRange<T> Reverse() => new(this, Count - 1, Count, step: -1);
 
     public TreeRange<T> GetEnumerator() => GetRange(0, Count);
 

@@ -7,8 +7,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 // This part of the driver detects duplicate nodes: other processes that use this node's identity key. The process that started later must
-// yield and reports IdentityTaken; the earlier process reports IdentityCopied. Both sign versions of the same peer entry, so this node may
-// have to supersede a foreign version. HighWaterMark is the greatest version that this process has signed.
+// yield and reports IdentityTaken; the earlier process reports IdentityCopied. Both sign versions of the same peer entry (the record that
+// a node gossips about itself). If the other process's version hides this node's entry, this node supersedes it by signing a greater version.
+// HighWaterMark is the greatest version that this process has signed.
 internal sealed partial class DiscoveryDriver
 {
     public DuplicateDetector Duplicates { get; }
@@ -26,18 +27,7 @@ internal sealed partial class DiscoveryDriver
     private void OnDuplicateProbeResult(DuplicateProbeResult result)
     {
         Duplicates.SetProbeResult(result.DuplicateNode);
-        if (result.Decision.IsResolved)
-            Node.Faults.RemoveResolved(static fault => fault.IsIdentityFault);
-        else if (result.DuplicateNode is not null || result.Decision.ShouldReport)
-            Node.Faults.Report(new ContactFault(Duplicates.MustYield ? ContactFaultKind.IdentityTaken : ContactFaultKind.IdentityCopied, result.DuplicateNode?.Address ?? result.ProbedAddresses));
-        if (result.Decision.ShouldReport && result.DuplicateNode is { StartedFirst: true } olderDuplicate)
-            DiscoveryLog.OlderDuplicateFound(Logger, olderDuplicate.Address);
-        else if (result.Decision.ShouldReport)
-            DiscoveryLog.NewerDuplicateFound(Logger, result.DuplicateNode?.Address ?? result.ProbedAddresses);
-        if (result.Decision.IsResolved)
-            DiscoveryLog.DuplicateGone(Logger);
-        if (result.Decision.ShouldReport || result.Decision.IsResolved)
-            Node.RecordEvent(new NodeEvent(result.Decision.IsResolved ? NodeEventKind.IdentityFree : NodeEventKind.IdentityShared) { Text = result.DuplicateNode?.Address ?? result.ProbedAddresses });
+        ReportDuplicateProbeResult(result);
 
         // When the duplicate leaves, its leave notification makes peers reject this node's earlier peer entries. Sign a newer version.
         if (result.Decision is { IsResolved: true, VersionToSupersede: null })
@@ -45,7 +35,28 @@ internal sealed partial class DiscoveryDriver
         if (result.Decision.VersionToSupersede is not { } foreignVersion)
             return;
         if (result.DuplicateNode is null)
-            DiscoveryLog.SupersededEarlierRun(Logger);
+            DiscoveryLog.SupersededEarlierRun(Logger); // no process responded, so the version is from before a restart
         SignInBackground(() => Local.Supersede(foreignVersion, WallMs));
+    }
+
+    /// <summary>Updates the node's faults, log and events. A conflict is resolved when its duplicate has disappeared.</summary>
+    private void ReportDuplicateProbeResult(DuplicateProbeResult result)
+    {
+        var decision = result.Decision;
+        var address = result.DuplicateNode?.Address ?? result.ProbedAddresses;
+        if (decision.IsResolved)
+            Node.Faults.RemoveResolved(static fault => fault.IsIdentityFault);
+        else if (result.DuplicateNode is not null || decision.ShouldReport)
+            Node.Faults.Report(new ContactFault(Duplicates.MustYield ? ContactFaultKind.IdentityTaken : ContactFaultKind.IdentityCopied, address));
+
+        if (decision.ShouldReport && result.DuplicateNode is { StartedFirst: true })
+            DiscoveryLog.OlderDuplicateFound(Logger, address);
+        else if (decision.ShouldReport)
+            DiscoveryLog.NewerDuplicateFound(Logger, address);
+        if (decision.IsResolved)
+            DiscoveryLog.DuplicateGone(Logger);
+
+        if (decision.ShouldReport || decision.IsResolved)
+            Node.RecordEvent(new NodeEvent(decision.IsResolved ? NodeEventKind.IdentityFree : NodeEventKind.IdentityShared) { Text = address });
     }
 }

@@ -11,7 +11,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Connects groups to the node's lifecycle: registers their protocols, forwards catalog changes, and leaves all groups at shutdown.
+/// Connects Raft groups to the node's lifecycle: registers their protocols, wakes them when the catalog changes, and leaves them at
+/// shutdown. The catalog is the node's list of peer entries, in which each peer advertises its addresses and groups.
 /// </summary>
 internal sealed class GroupsSubsystem : ISubsystem
 {

@@ -29,13 +29,14 @@ internal static class JobLimits
     public const long MaxLeaseMs = TimeSpan.MillisecondsPerDay;
     public const long MaxDelayMs = 3650 * TimeSpan.MillisecondsPerDay;
 
-    /// <summary>The minimum lease duration of an idle process, which offers no slots.</summary>
+    /// <summary>The minimum lease duration of an idle worker process, which currently neither runs nor requests jobs.</summary>
     public const long MinIdleLeaseMs = 2 * TimeSpan.MillisecondsPerMinute;
 
     /// <summary>
-    /// Returns the size up to which an origin may fill a queue or a consumer group. A handler frees the space of its own job only after it
-    /// has enqueued its follow-up jobs, so a full queue could not drain without a reserve for handlers. The numeric value of
-    /// <paramref name="origin"/> (0 to 2) is the number of reserves that it may use.
+    /// Returns the size up to which a caller may fill a queue or a consumer group. A handler frees the space of its own job only after it
+    /// has enqueued its follow-up jobs, so a full queue could not drain without a reserve for handlers. A reserve is the job's size, clamped
+    /// to between an eighth of the limit and the limit. The numeric value of <paramref name="origin"/> is the number of reserves: 0 outside
+    /// a handler, 1 in another queue's handler, and 2 in this queue's handler. The result saturates instead of overflowing.
     /// </summary>
     public static long GetLimitWithReserve(long maxBytes, JobOrigin origin, long jobBytes) =>
         maxBytes + Math.Min(long.MaxValue - maxBytes, (int)origin * Math.Clamp(jobBytes, maxBytes / 8, maxBytes));

@@ -46,12 +46,15 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
 
     private PeerProbeResult GetResult(PeerId peer, StatusPoller poller, TimeSpan now)
     {
-        var (reachability, (path, rtt)) = (poller.GetReachability(), poller.LastPath);
+        var reachability = poller.GetReachability();
+        var (path, rtt) = poller.LastPath;
+        var unansweredFor = (now - reachability.PendingSince) ?? TimeSpan.Zero;
         if (reachability.GetOutageReason(now) is { } reason)
-            return new PeerProbeResult(peer, PeerProbeState.Unresponsive, now - reachability.PendingSince ?? default) { Reason = reason, Name = peerNames.GetName(peer) };
-        return reachability.RespondedAt is { } respondedAt
-            ? new PeerProbeResult(peer, path is TransportAddress.Relay ? PeerProbeState.Relayed : PeerProbeState.Direct, now - respondedAt) { Rtt = rtt ?? default }
-            : new PeerProbeResult(peer, PeerProbeState.Pending, now - reachability.PendingSince ?? default) { Name = peerNames.GetName(peer) };
+            return new PeerProbeResult(peer, PeerProbeState.Unresponsive, unansweredFor) { Reason = reason, Name = peerNames.GetName(peer) };
+        if (reachability.RespondedAt is not { } respondedAt)
+            return new PeerProbeResult(peer, PeerProbeState.Pending, unansweredFor) { Name = peerNames.GetName(peer) };
+        var state = path is TransportAddress.Relay ? PeerProbeState.Relayed : PeerProbeState.Direct;
+        return new PeerProbeResult(peer, state, now - respondedAt) { Rtt = rtt ?? default };
     }
 
     private async Task RunAsync()
@@ -101,9 +104,12 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
             : catalog.Peers.Where(peer => peer.Groups.Any(localGroups.Contains)).Select(static peer => peer.Id).Order().ToList();
         var awaitedProducers = streams.GetCounters().Where(static stream => stream is { IsProducer: false, ConnectedCount: 0 })
             .SelectMany(stream => catalog.PeersOf(stream.Stream)).Select(static peer => peer.Id).Order();
-        var unresponsivePeers = _pollers.Where(entry => entry.Value.Poller.GetReachability().GetOutageReason(now) is not null).Select(static entry => entry.Key);
-        var selectedPeers = members.Concat(unresponsivePeers).Concat(_node.GetActivePeers()).Concat(awaitedProducers).Distinct().Where(peer => peer != _node.Id)
-            .Select(catalog.Get).OfType<PeerInfo>().Take(MaxProbedPeers).ToList();
+        var unresponsivePeers = _pollers
+            .Where(entry => entry.Value.Poller.GetReachability().GetOutageReason(now) is not null).Select(static entry => entry.Key);
+        var candidates = members.Concat(unresponsivePeers).Concat(_node.GetActivePeers()).Concat(awaitedProducers).Distinct();
+        var selectedPeers = candidates.Where(peer => peer != _node.Id).Select(catalog.Get).OfType<PeerInfo>().Take(MaxProbedPeers).ToList();
+
+        // Stop the pollers of peers that are no longer selected or have restarted. Then start the missing pollers.
         foreach (var (peer, (poller, startedAt)) in _pollers.ToList())
         {
             if (selectedPeers.Exists(selectedPeer => selectedPeer.Id == peer && selectedPeer.StartedAt == startedAt))

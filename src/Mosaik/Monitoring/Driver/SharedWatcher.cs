@@ -55,7 +55,8 @@ internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher>
     {
         lock (_lock)
         {
-            if (_lastUsedAt + IdleTimeout - node.Now is var remainingTime && remainingTime > TimeSpan.Zero)
+            var remainingTime = _lastUsedAt + IdleTimeout - node.Now;
+            if (remainingTime > TimeSpan.Zero)
                 return remainingTime;
             _watcher = null;
             return null;

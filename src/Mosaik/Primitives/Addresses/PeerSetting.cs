@@ -14,8 +14,12 @@ internal static class PeerSetting
     /// Whether the string has the <c>dns:</c> prefix. Returns false for a string such as <c>dns:7001</c>, which is a host named "dns"
     /// followed by a port.
     /// </summary>
-    public static bool HasDnsPrefix(string text) => SettingText.Trim(text) is var trimmed
-        && trimmed.StartsWith(DnsPrefix, StringComparison.OrdinalIgnoreCase) && trimmed.AsSpan(DnsPrefix.Length).ContainsAnyExceptInRange('0', '9');
+    public static bool HasDnsPrefix(string text)
+    {
+        var trimmed = SettingText.Trim(text);
+        return trimmed.StartsWith(DnsPrefix, StringComparison.OrdinalIgnoreCase)
+            && trimmed.AsSpan(DnsPrefix.Length).ContainsAnyExceptInRange('0', '9');
+    }
 
     /// <summary>Parses <c>dns:HOST:PORT</c>, where the host may be an IP address. Returns null for any other string.</summary>
     public static DnsEndPoint? ParseDnsHost(string text) => HasDnsPrefix(text) ? ParseHost(SettingText.Trim(text)[DnsPrefix.Length..]) : null;
@@ -32,7 +36,11 @@ internal static class PeerSetting
             : $"{problem}. To connect to any node at that address without knowing its id, write {DnsPrefix}{string.Join($",{DnsPrefix}", hosts)}";
     }
 
-    private static DnsEndPoint? ParseHost(string text) => IPEndPoint.TryParse(text, out var endPoint)
-        ? endPoint.Port == 0 || endPoint.Address.Equals(IPAddress.Any) || endPoint.Address.Equals(IPAddress.IPv6Any) ? null : new DnsEndPoint(endPoint.Address.ToString(), endPoint.Port)
-        : EndpointAddress.TryParseHost(text);
+    private static DnsEndPoint? ParseHost(string text)
+    {
+        if (!IPEndPoint.TryParse(text, out var endPoint))
+            return EndpointAddress.TryParseHost(text);
+        var isWildcard = endPoint.Port == 0 || endPoint.Address.Equals(IPAddress.Any) || endPoint.Address.Equals(IPAddress.IPv6Any);
+        return isWildcard ? null : new DnsEndPoint(endPoint.Address.ToString(), endPoint.Port);
+    }
 }

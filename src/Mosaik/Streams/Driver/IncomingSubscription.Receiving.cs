@@ -12,7 +12,8 @@ namespace Mosaik.Streams.Driver;
 
 /// <content>
 /// Runs an established connection (link) to the producer. One task decodes messages in batches into the queue that the application reads, and
-/// reports lost messages. A second task sends control messages back to the producer, and a third watches for a TooSlow disconnect.
+/// reports lost messages. A second task sends control messages back to the producer. A third task watches for a TooSlow disconnect, with
+/// which a producer drops a lagging consumer. The channel (<see cref="ChannelInfo"/>) holds the state and counters that the application sees.
 /// </content>
 internal sealed partial class IncomingSubscription<T>
 {
@@ -154,6 +155,7 @@ internal sealed partial class IncomingSubscription<T>
                 var queuedCount = _consumer.Queue.PostMany(CollectionsMarshal.AsSpan(_batch), isLittleLeftToDecode);
                 for (var i = queuedCount; i < _batch.Count; i++) // the messages that did not fit
                 {
+                    // If the producer applies no backpressure (Rust), the consumer reads ahead instead of pausing at a full queue.
                     if (_consumer.TryDeliver(_batch[i], _readsAhead))
                         continue;
                     receiver.ReleasePayload(); // the wait for the application may be long
@@ -229,7 +231,7 @@ internal sealed partial class IncomingSubscription<T>
         {
             var reason = DescribeDecodeFailure(failure, payload);
             _consumer.ReportLoss(ProducerId, DatumLossCause.Undecodable, reason);
-            throw receiver.AbortUndecodable(new DecodeError(reason, 0));
+            throw receiver.AbortUndecodable(new DecodeError(reason, Offset: 0));
         }
 
         _context.Metrics.RecordUndecodable(_consumer.Labels);
@@ -298,5 +300,5 @@ internal sealed partial class IncomingSubscription<T>
     /// <summary>
     /// Queues a marker even if the queue is full. Markers cannot pile up, because the producer's next message waits for space.
     /// </summary>
-    private void EnqueueMarker(T marker) => _consumer.Queue.TryPostBeyond(new Delivery<T>(marker, 0));
+    private void EnqueueMarker(T marker) => _consumer.Queue.TryPostBeyond(new Delivery<T>(marker, Bytes: 0));
 }

@@ -152,8 +152,9 @@ internal sealed class CriterionCompiler<T>(Criterion criterion) : TypeShapeVisit
         }
 
         TValue? from = default, to = default;
-        if ((criterion.From is { } low && !TryDecode(converter, low, out from))
-            || (criterion.To is { } high && !TryDecode(converter, high, out to)))
+        if (criterion.From is { } low && !TryDecode(converter, low, out from))
+            return;
+        if (criterion.To is { } high && !TryDecode(converter, high, out to))
             return;
         var comparer = typeof(TValue) == typeof(string)
             ? (IComparer<TValue>)(object)StringComparer.Ordinal

@@ -100,7 +100,8 @@ internal sealed partial class TableCore
             var row = (TableItem)item;
             rows.Add(row.AsSavedRow);
             bytes += row.Size + Proposal.OverheadBytes;
-            if (--remainingCount > 0 && bytes < ChunkBytes)
+            remainingCount--;
+            if (remainingCount > 0 && bytes < ChunkBytes)
                 continue;
             yield return PostcardSerializer.Default.Encode(new SavedRows([.. rows]));
             rows.Clear();

@@ -5,8 +5,8 @@ namespace Mosaik.Collections.Protocol.Migrating;
 
 /// <summary>A migration converts a collection's items and copies them to a target collection. The plan encodes the target's writes.</summary>
 /// <param name="ItemType">The type of the collection's items.</param>
-/// <param name="EncodeItems">Turns a sequence of such items, each with its expiration time, into one command per item.</param>
-/// <param name="EncodeClear">The command that removes all items; null if the kind has none.</param>
+/// <param name="EncodeItems">Turns an <c>IEnumerable</c> of (item, expiration time) pairs into one command per item.</param>
+/// <param name="EncodeClear">Encodes the command that removes all items; null if this kind of collection cannot be cleared.</param>
 internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byte[]>> EncodeItems, Func<Groups.Unit, byte[]>? EncodeClear)
 {
     /// <summary>Whether duplicate items can be dropped without losing data, as in a set.</summary>

@@ -135,8 +135,11 @@ internal sealed partial class SnapshotCatchUp
             _ranges.Advance(nextRange.End);
         }
 
+        // If the heap cannot hold both the old items and the growing snapshot, the host discards the old items.
         Host.FreeMemoryForSnapshot(chunk.LastIncluded.Index, (long)SnapshotBytes.GetValueOrDefault() - _treeBuilder.ReusedBytes);
-        return _treeBuilder.Count < _selectedOffer.ItemCount || TryStartInstall();
+        if (_treeBuilder.Count < _selectedOffer.ItemCount)
+            return true;
+        return TryStartInstall();
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]

@@ -18,7 +18,9 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <para>The members that offer a snapshot are its <i>sources</i>. A bond is the connection to a member, and <c>SupportsExtensions</c> means
 /// that the member runs .NET instead of Rust. If the entry buffer overflows, a second catch-up fetches the entries after the snapshot.</para>
 /// <para>After a network partition, the snapshot may roll back local writes. <c>MergeHistory</c>, if enabled, merges them again, for which it
-/// needs the <i>fork point</i>: the last entry that the local log shares with the leader's log.</para>
+/// needs the <i>fork point</i>: the last entry that the local log shares with the leader's log. Offers from .NET members carry the history
+/// for the merge. A log's <i>lineage</i> identifies the bootstrap that started the log.</para>
+/// <para><c>Host</c> is the local Raft core. It is <i>unloaded</i> if it has discarded the collection's items to free memory.</para>
 /// <para>The <c>Try</c> methods return false only for invalid data, and true if a message is ignored or work remains.</para>
 /// </remarks>
 internal sealed partial class SnapshotCatchUp : CatchUp
@@ -141,9 +143,10 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         var hasState = !Host.Committed.Index.IsZero && !Host.IsUnloaded;
         var canResumeFromLog = isFirstRequest && hasState && Leader.SupportsExtensions;
 
-        // A member that has unloaded its state to free memory needs a snapshot at or after its own commit index. If the leader's commit
-        // index is lower, send the local commit index so that the leader can adopt it.
-        return canResumeFromLog || (Host.IsUnloaded && MessageBuffer.LeaderCommit < Host.Committed.Index)
+        // An unloaded member needs a snapshot at or after its own commit index. If the leader's commit index is lower, send the local
+        // commit index so that the leader can adopt it.
+        var mustSendCommitIndex = canResumeFromLog || (Host.IsUnloaded && MessageBuffer.LeaderCommit < Host.Committed.Index);
+        return mustSendCommitIndex
             ? SnapshotMessage.CreateRequestFrame(Host.Committed, Host.LineageToSend, _replica.MergeHistory?.CausalHistory)
             : SnapshotMessage.CreateRequestFrame();
     }
@@ -163,6 +166,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         return false;
     }
 
+    /// <summary>Validates an offer, records its sender as a source, and selects the offer if it is the best so far.</summary>
     private bool TryHandleOffer(BondView sender, SnapshotMessage.Offer offer)
     {
         if (offer.Suffix is { } logEntries && !logEntries.IsWellFormed(_replica.Core))
@@ -270,15 +274,16 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             return true;
         if (_treeBuilder.Build() is not { } state)
         {
-            offer.Sources.Clear();
+            offer.Sources.Clear(); // the fetched items are inconsistent, so drop the offer
             _replica.Observer?.OnChunkMismatch();
             SelectNextOfferIfNoSource();
             return true;
         }
 
-        // The lineage identifies the bootstrap that started a log. A Rust leader does not send it, but in term 1 it can be derived from the
-        // leader, because that leader bootstrapped the group.
-        var lineage = LeaderLineage ?? (!Leader.SupportsExtensions && Host.Term == Term.One ? Lineage.Compute(Leader.Member) : null);
+        // A Rust leader sends no lineage. In term 1, the lineage can be derived from the leader, because that leader bootstrapped the group.
+        var lineage = LeaderLineage;
+        if (lineage is null && !Leader.SupportsExtensions && Host.Term == Term.One)
+            lineage = Lineage.Compute(Leader.Member);
         _pendingInstall = _replica.MergeHistory?.PrepareInstallation(Host, state, offer, lineage, _forkUpperBound)
             ?? new PendingSnapshotInstall(state, stepCosts: []) { ForkUpperBound = _forkUpperBound };
         return TryContinueInstall();
@@ -294,7 +299,9 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         _replica.Observer?.OnSnapshotInstalled(Host.Now - _startedAt, offer.ItemCount);
         var voters = offer.VoterSet?.Decode(Host.Settings.InitialVoterCount);
         Host.InstallSnapshot(Leader, offer.LastIncluded, LeaderLineage, voters, pendingInstall.ForkUpperBound);
-        var laterMessages = AreLaterEntriesBuffered(offer.LastIncluded) ? MessageBuffer.Messages.Where(m => m.EndIndex > offer.LastIncluded.Index) : [];
+        var laterMessages = AreLaterEntriesBuffered(offer.LastIncluded)
+            ? MessageBuffer.Messages.Where(m => m.EndIndex > offer.LastIncluded.Index)
+            : [];
         return TryComplete(offer.LastIncluded.Index, laterMessages);
     }
 }

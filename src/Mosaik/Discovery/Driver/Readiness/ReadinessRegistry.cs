@@ -41,7 +41,8 @@ internal sealed class ReadinessRegistry(SeedTracker seeds)
     }
 
     /// <summary>Returns the node-wide state that all components are evaluated against.</summary>
-    public ReadinessContext GetContext() => seeds.GetReadinessContext() with { HasMultiVoterQuorum = Array.Exists(Components, static component => component.HasMultiVoterQuorum) };
+    public ReadinessContext GetContext() =>
+        seeds.GetReadinessContext() with { HasMultiVoterQuorum = Array.Exists(Components, static component => component.HasMultiVoterQuorum) };
 
     /// <summary>
     /// Describes a component that cannot serve calls, or returns null if background work can use all components. Unlike the readiness
@@ -53,17 +54,19 @@ internal sealed class ReadinessRegistry(SeedTracker seeds)
     /// </remarks>
     public string? DescribeUnusableComponent(TimeSpan now, IReadinessComponent? excludedComponent)
     {
-        var (evaluation, version) = (_cachedEvaluation, _version);
-        if (evaluation?.Version != version || now - evaluation.EvaluatedAt >= MaxResultAge)
+        var evaluation = _cachedEvaluation;
+        var version = _version;
+        if (evaluation is null || evaluation.Version != version || now - evaluation.EvaluatedAt >= MaxResultAge)
         {
             var context = GetContext();
-            var unusableComponents = Components.Where(static component => component.AffectsReadiness).Select(component => (Component: component, Result: component.CheckReadiness(context)))
+            var unusableComponents = Components.Where(static component => component.AffectsReadiness)
+                .Select(component => (Component: component, Result: component.CheckReadiness(context)))
                 .Where(static item => item.Result is { State: not ComponentState.Ready, IsOnlyWarning: false })
                 .Select(static item => (item.Component, $"The {item.Component.Kind} \"{item.Component.Name}\" {item.Result.Reason}."));
             _cachedEvaluation = evaluation = new(version, now, [.. unusableComponents.Take(2)]);
         }
 
-        return Array.Find(evaluation.UnusableComponents, item => item.Component != excludedComponent).Reason;
+        return Array.Find(evaluation.UnusableComponents, item => item.Component != excludedComponent).Reason; // null if nothing is found
     }
 
     private sealed record Evaluation(int Version, TimeSpan EvaluatedAt, (IReadinessComponent Component, string Reason)[] UnusableComponents);

@@ -97,13 +97,14 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
 
             // Exclude addresses that lead back to this node, which can happen behind NAT or a load balancer.
             var remoteSeeds = _dnsNames.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
-            unresponsiveSeeds.AddRange(ProbeUnmatchedSeeds(remoteSeeds, confirmedPeers).Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
+            var unmatchedSeeds = ProbeUnmatchedSeeds(remoteSeeds, confirmedPeers);
+            unresponsiveSeeds.AddRange(unmatchedSeeds.Where(IsUnresponsive).Select(static seed => $"{seed.EndPoint}"));
 
             // A peer that was configured by id is unresponsive if all its addresses are, or if it has no known address.
             foreach (var peer in _seedsByUnsyncedPeer.Keys.Except(confirmedPeers.Select(static entry => entry.Id)).ToList())
             {
-                var addresses = discovery.Node.GetKnownAddresses(peer).OfType<TransportAddress.Ip>().Select(static ip => new IPEndPoint(ip.Address, ip.Port));
-                var seeds = UpdateSeeds(_seedsByUnsyncedPeer[peer], addresses);
+                var addresses = discovery.Node.GetKnownAddresses(peer).OfType<TransportAddress.Ip>();
+                var seeds = UpdateSeeds(_seedsByUnsyncedPeer[peer], addresses.Select(static ip => new IPEndPoint(ip.Address, ip.Port)));
                 _seedsByUnsyncedPeer[peer] = seeds;
                 if (ProbeUnmatchedSeeds(seeds, confirmedPeers).Count(IsUnresponsive) == seeds.Count)
                     unresponsiveSeeds.Add($"{peer:S}@{FormatList(seeds)}".TrimEnd('@'));
@@ -114,9 +115,14 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     }
 
     /// <summary>Returns an error message fragment if this node has no socket for the address's IP version. Otherwise returns null.</summary>
-    public string? DescribeAddressFamilyMismatch(IPEndPoint endPoint) => CanSendTo(endPoint) ? null
-        : $"{endPoint} is an {(endPoint.AddressFamily == AddressFamily.InterNetworkV6 ? "IPv6" : "IPv4")} address, but this node listens only on "
-            + $"{FormatList([.. discovery.Node.Endpoint.LocalEndPoints])}; set Mosaik:Listen to [::]:{discovery.Node.Endpoint.LocalEndPoints[0].Port}";
+    public string? DescribeAddressFamilyMismatch(IPEndPoint endPoint)
+    {
+        if (CanSendTo(endPoint))
+            return null;
+        var version = endPoint.AddressFamily == AddressFamily.InterNetworkV6 ? "IPv6" : "IPv4";
+        return $"{endPoint} is an {version} address, but this node listens only on {FormatList([.. discovery.Node.Endpoint.LocalEndPoints])}; "
+            + $"set Mosaik:Listen to [::]:{discovery.Node.Endpoint.LocalEndPoints[0].Port}";
+    }
 
     /// <summary>Returns the node-wide readiness state, and starts probing the seeds at which no node is known.</summary>
     public ReadinessContext GetReadinessContext()

@@ -49,7 +49,7 @@ internal sealed partial class GossipConnection
 
     private async Task ReceiveAsync(ITransportStream stream)
     {
-        using var buffer = new FrameBuffer(null, MinBufferSize, MaxBufferSize);
+        using var buffer = new FrameBuffer(pool: null, MinBufferSize, MaxBufferSize);
         try
         {
             if (await ReceiveHeaderAsync(stream, buffer).ConfigureAwait(false) is not { } topic)

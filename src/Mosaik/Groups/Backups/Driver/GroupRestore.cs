@@ -25,7 +25,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
     private (RestoredState State, RestorePoint Point)? _loadResult;
     private ExceptionDispatchInfo? _failure;
 
-    public static GroupSuspension LoadingSuspension { get; } = new(SuspensionKind.Rejoining, "this node is restoring it from the backup") { LacksState = true };
+    public static GroupSuspension LoadingSuspension { get; } =
+        new(SuspensionKind.Rejoining, "this node is restoring it from the backup") { LacksState = true };
 
     /// <summary>Set while the member loads a restore point. The member is disconnected meanwhile, so no leader can change its state.</summary>
     public GroupSuspension? Suspension { get; private set; }
@@ -87,7 +88,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         if (_failure is not null && groupBackup.Rollback.AbandonsOnDownloadFailure)
         {
             groupBackup.Rollback.Abandon(_failure.SourceException);
-            (_failure, Suspension) = (null, null);
+            _failure = null;
+            Suspension = null;
             gate.Discard(groupBackup.Context.Now, effects); // restarts the member without the partly loaded data
         }
 
@@ -102,10 +104,12 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         var context = groupBackup.Context;
         var history = point.CreateHistory(state.LastTerm, UniqueId.Random(context.Random), context.TimeProvider.GetUtcNow());
         gate.StartRestored(groupBackup.Rollback.Complete(history), state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects);
-        (_loadResult, Suspension) = (null, null);
+        _loadResult = null;
+        Suspension = null;
         BackupLog.Restored(context.Logger, context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
     }
 
+    /// <summary>Looks for a restore point and updates the decision. If the group is blocked, schedules another lookup.</summary>
     private async Task<RestorePlan?> LookUpAsync()
     {
         RestorePlan? plan = null;
@@ -126,8 +130,9 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         await groupBackup.Context.Loop.PostAsync(() =>
         {
             blockedReason ??= groupBackup.Context.Layouts?.FindBackupConflict(plan?.Source?.Point.Snapshot?.Manifest.Layout);
-            // Wait if blocked. Otherwise start empty (null) if the plan has nothing to restore, or else restore.
-            _decision = blockedReason is not null ? new BackupLookupResult(ShouldRestore: false, blockedReason) : plan?.Source is null ? null : BackupLookupResult.Restore;
+            _decision = blockedReason is not null
+                ? new BackupLookupResult(ShouldRestore: false, blockedReason)
+                : plan?.Source is null ? null : BackupLookupResult.Restore; // without a restore point, the group starts empty
             _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : groupBackup.Context.Now + LookupInterval;
 
             // A node that only joins a running group also finds a point, but does not load it and so has no deviation to report.

@@ -24,7 +24,8 @@ internal static class BackupNames
 
     public static string GetIndexPrefix(string directory) => $"{IndexRootPrefix}{directory}/";
 
-    public static string GetEpochPrefix(string directory, ulong epoch) => string.Create(CultureInfo.InvariantCulture, $"{IndexRootPrefix}{directory}/{epoch:x8}/");
+    public static string GetEpochPrefix(string directory, ulong epoch) =>
+        string.Create(CultureInfo.InvariantCulture, $"{IndexRootPrefix}{directory}/{epoch:x8}/");
 
     public static string GetEpochRecordName(string directory, ulong epoch) => GetEpochPrefix(directory, epoch) + "history";
 
@@ -32,17 +33,19 @@ internal static class BackupNames
 
     public static string Abbreviate(UniqueId id) => Convert.ToHexStringLower(id.AsSpan()[..8]);
 
-    public static ulong? ParseNumber(string text) => ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number) ? number : null;
+    public static ulong? ParseNumber(string text) =>
+        ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number) ? number : null;
 
     public static long? ParseTime(string text) => ParseNumber(text) is <= MaxTime and var time ? (long)time : null;
 
     /// <summary>Whether a data object is needed only for restore points before the snapshot <paramref name="oldestSnapshot"/>.</summary>
     public static bool IsDataBefore(string name, SnapshotName oldestSnapshot)
     {
-        if (name.Split('/', '-') is not [_, _, var epoch, _, var kind, var index, ..])
+        // The name starts with data/GROUP/EPOCH-HISTORY/KIND/INDEX. A malformed name returns false.
+        if (name.Split('/', '-') is not [_, _, var epoch, _, var kind, var index, ..] || ParseNumber(epoch) is not { } epochNumber)
             return false;
-        if (ParseNumber(epoch) != oldestSnapshot.Epoch.Number)
-            return ParseNumber(epoch) < oldestSnapshot.Epoch.Number; // here and below, a malformed name yields null and thus false
+        if (epochNumber != oldestSnapshot.Epoch.Number)
+            return epochNumber < oldestSnapshot.Epoch.Number;
         return kind == "state"
             ? ParseNumber(index) < oldestSnapshot.Index
             : LogObjectName.Parse(name, 0)?.LastIndex <= oldestSnapshot.Index;
@@ -67,7 +70,8 @@ internal sealed record EpochName(string GroupDirectory, ulong Number, string Sho
 /// <summary>Names a snapshot. The random nonce separates the chunks of two members that save a snapshot at the same log index.</summary>
 internal sealed record SnapshotName(EpochName Epoch, ulong Index, long Time, ulong Nonce)
 {
-    public string ManifestName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}state-{Index:x16}-{Time:x12}-{Epoch.ShortHistoryId}-{Nonce:x16}");
+    public string ManifestName =>
+        string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}state-{Index:x16}-{Time:x12}-{Epoch.ShortHistoryId}-{Nonce:x16}");
 
     /// <summary>The marker that makes this snapshot the oldest restore point.</summary>
     public string OldestRestorePointMarkerName => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}floor-{Index:x16}");

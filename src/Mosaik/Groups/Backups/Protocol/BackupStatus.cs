@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <summary>The state of the continuous backup on one node. The destination is null if only <c>RestoreFrom</c> is set.</summary>
 internal sealed record BackupStatus(string? Destination, TimeSpan Retention, bool IsEncrypted, IReadOnlyList<GroupBackupStatus> Groups);
 
-/// <summary>The state of one group's backup on one node. Errors and reasons are sentence fragments for use in findings.</summary>
+/// <summary>The state of one group's backup on one node. Errors and reasons are sentence fragments for use in health reports.</summary>
 internal sealed record GroupBackupStatus(GroupId Id, string Name)
 {
     /// <summary>The age of the oldest write that the store lacks. Null if another node uploads the group and is not known to be behind.</summary>
@@ -21,7 +21,7 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
     /// <summary>Why the leader keeps failing to upload a snapshot, or null.</summary>
     public string? SnapshotError { get; init; }
 
-    /// <summary>Whether <see cref="Error"/> means that another cluster or history uses the destination.</summary>
+    /// <summary>Whether <see cref="Error"/> means that another cluster, or another Raft log of this group, uses the destination.</summary>
     public bool IsConflict { get; init; }
 
     public string? ExclusionReason { get; init; }

@@ -77,7 +77,8 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
         if (_batch.Count == 0)
             return;
         var last = new LogCursor(term, new LogIndex(AppliedPosition.Index.Value + (ulong)_batch.Count));
-        machine.ApplyBatch(CollectionsMarshal.AsSpan(_batch), new RaftApplyContext(AppliedPosition, last, term, null, RecoveryEntry.Level));
+        var context = new RaftApplyContext(AppliedPosition, last, term, AwaitedRange: null, RecoveryEntry.Level);
+        machine.ApplyBatch(CollectionsMarshal.AsSpan(_batch), context);
         machine.LargeState?.CopiedValues.Clear(); // collected for sharing with log entries, which are not kept here
         _batch.Clear();
         AppliedPosition = last;
@@ -85,8 +86,8 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
 
     private ConfigEntry ReplaceVoters(ReadOnlySpan<byte> bytes)
     {
-        // Activate (new feature level) and Seal (read-only) entries include their voter count, so parsing needs no original count.
-        if (!ConfigEntry.TryRead(bytes, 0, out var entry) || entry is not { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal })
+        // Only Activate (new feature level) and Seal (read-only) entries have settings to keep. Both contain their own voter count.
+        if (!ConfigEntry.TryRead(bytes, voterCount: 0, out var entry) || entry is not { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal })
             return RecoveryEntry;
         SetFeatureLevelAndSeal(entry.Level, entry.IsSealed);
         return RecoveryEntry with { Change = entry.Change };

@@ -4,6 +4,7 @@ namespace Mosaik.Groups.Driver.Bonds;
 
 // Keeps this node out of the group while the node is suspended, or while an older process uses the same node identity. The other members
 // keep their bonds (connections) to the older process until it exits (docs/protocol/discovery.md#two-processes-with-one-key).
+// A duplicate counts as unauthorized. After each change, UpdateDialTarget decides again for every known member whether to connect to it.
 internal sealed partial class BondManager
 {
     private bool _isDuplicateIdentity;

@@ -74,13 +74,16 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         var catalog = context.Discovery.Catalog;
         var status = driver.Status.Current;
         var absentVoters = status.Voters.Select(static voter => voter.PeerId).Where(IsAbsent).ToList();
-        var announcements = status.IsOnline ? [] // what peers have gossiped about this group
+
+        // While the group is offline, the peers' gossiped announcements show whether the group already exists on another node.
+        var announcements = status.IsOnline
+            ? []
             : context.Definitions.Peers.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);
         var existsNowhere = status.Core is { LastLogEntry.Index.IsZero: true, HasPeerWithLog: false }
             && !announcements.Exists(static s => s.HasFlags(GroupStateFlags.Bootstrapped | GroupStateFlags.Voter));
         return new GroupReadinessInputs(status.Core, context.Now - _openedAt)
         {
-            RequiresQuorum = group.Options.Safety.Digest is not null,
+            RequiresQuorum = group.Options.Safety.Digest is not null, // only Safety.Available has no digest
             IsNew = existsNowhere && group.Options.AllowBootstrap && context.Cluster.AllowsBootstrap(requiresQuorum: true),
             HasSettled = status.HasSettled,
             Failure = driver.Statistics.Failure,
@@ -91,6 +94,6 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             AbsentVotersAreRunning = absentVoters.Count > 0 && absentVoters.TrueForAll(voter => catalog.GetSigned(voter) is not null),
         };
 
-        bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.Contains(peer);
+        bool IsAbsent(PeerId peer) => peer != context.LocalId && !driver.Bonds.Contains(peer); // a bond is a connection to a member
     }
 }

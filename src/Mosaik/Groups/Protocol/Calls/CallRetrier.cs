@@ -11,11 +11,13 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// <remarks>
 /// <para>A call is in doubt if the leader may or may not have appended it. With <see cref="RetryPolicy.IfNotExecuted"/>, such a call is
 /// resubmitted only if it is provably not in the log. This applies even to a command that only sets a value, because a retry could
-/// overwrite another client's newer value.</para> <para>Calls keep their order. While one call is waiting, all later calls wait too, and an
-/// IfNotExecuted call is not retried once a later call has been executed.</para> <para>The owner submits commands through
-/// <see cref="Submit"/> instead of directly to the Raft core, passes each completion to <see cref="TryComplete"/> or
-/// <see cref="TryRetryQuery"/>, and calls <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>. Calls that
-/// this class completes are added to the core's effects.</para>
+/// overwrite another client's newer value. For the proof, the call is looked up in the <i>surviving entries</i>: the old leader's entries
+/// that are still in the log under the new leader.</para>
+/// <para>Calls keep their order. While one call is waiting, all later calls wait too, and an IfNotExecuted call is not retried once a later
+/// call has been executed.</para>
+/// <para>The owner submits commands through <see cref="Submit"/> instead of directly to the Raft core, passes each completion to
+/// <see cref="TryComplete"/> or <see cref="TryRetryQuery"/>, and calls <see cref="Advance"/> when <see cref="HasWork"/> is true and at
+/// <see cref="NextDeadline"/>. Calls that this class completes are added to the core's effects (its list of outputs).</para>
 /// </remarks>
 /// <param name="core">The Raft core.</param>
 /// <param name="isCommitFinal">True in Majority mode. False in Available mode, where a healing partition can roll back commits.</param>
@@ -40,7 +42,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private TimeSpan _inDoubtSince;
     private TimeSpan? _stalledSince; // when a call first had to wait; null again after any attempt succeeds
 
-    /// <summary>When the waiting calls have to be checked for timeouts.</summary>
+    /// <summary>When the waiting calls have to be checked for timeouts, or MaxValue if no call is waiting.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
     /// <summary>The earliest time at which a call's timeout starts to run.</summary>
@@ -89,7 +91,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         if (_core.IsSealed)
             call.Failure = call.Failure with { Reason = OfflineReason.MigrationPending };
         if (_waitingWrites.Count > 0 || (_inFlightCount > 0 && _core.Term != _submissionTerm))
-            EnqueueForRetry(_waitingWrites, call, _stalledSince ??= now, now);
+            EnqueueWrite(call, now);
         else
             Send(call, now, effects);
     }
@@ -123,9 +125,9 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             _inDoubtSince = now;
         }
 
-        EnqueueForRetry(_waitingWrites, call, _stalledSince ??= now, now);
+        EnqueueWrite(call, now);
         if (CannotRetry(call))
-            NextDeadline = now;
+            NextDeadline = now; // the next Advance fails the call
         return false;
     }
 
@@ -142,7 +144,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     public void Advance(TimeSpan now, RaftEffects effects)
     {
         if (NextDeadline == TimeSpan.MaxValue)
-            return;
+            return; // no call is waiting
         if (CanResumeCommands)
             ResumeCommands(now, effects);
         if (NextDeadline <= now)
@@ -184,6 +186,12 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         _submissionTerm = _core.Term;
     }
 
+    private void EnqueueWrite(RetriedCall call, TimeSpan now)
+    {
+        _stalledSince ??= now;
+        EnqueueForRetry(_waitingWrites, call, _stalledSince.Value, now);
+    }
+
     private void EnqueueForRetry(List<RetriedCall> queue, RetriedCall call, TimeSpan stalledSince, TimeSpan now)
     {
         call.StartWaiting(stalledSince);
@@ -201,7 +209,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         foreach (var call in _waitingWrites)
         {
             if (call.Phase == RetryPhase.InDoubt && !TryRequeueInDoubtCall(call, survivingEntries, effects))
-                lastExecuted = Math.Max(lastExecuted, call.SequenceNumber);
+                lastExecuted = Math.Max(lastExecuted, call.SequenceNumber); // the call was or may have been executed
         }
 
         var (commands, bytes) = (0L, 0L);
@@ -271,7 +279,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         var isDiverged = _core.State == RaftState.Diverged;
         foreach (var call in _waitingWrites.Where(call => isDiverged || MustFail(call)))
         {
-            _inDoubtCount -= call.Phase == RetryPhase.InDoubt ? 1 : 0;
+            if (call.Phase == RetryPhase.InDoubt)
+                _inDoubtCount--;
             Complete(call, isDiverged ? call.Failure with { Reason = OfflineReason.Diverged } : call.Failure, effects);
         }
 

@@ -6,6 +6,8 @@ namespace Mosaik.Groups.Protocol.Layouts;
 
 /// <summary>
 /// The layouts (serialization schemas) of the types that this node uses for a group or collection (docs/protocol/layouts.md#groups).
+/// A layout lists types (its nodes) and names its top-level types by role, such as "command". Members send their layouts to each other as
+/// a <see cref="LayoutClaim"/>, so that a node can check whether another release of the application is compatible.
 /// </summary>
 /// <param name="Data">The types in the log: the commands of a group, or the keys and values of a collection.</param>
 internal sealed record GroupLayouts(Layout Data)
@@ -32,14 +34,14 @@ internal sealed record GroupLayouts(Layout Data)
     public static GroupLayouts? Create<TCommand, TQuery, TResult>(IDatumCodec<TCommand> commands, IDatumCodec<TQuery> queries, IDatumCodec<TResult> results)
     {
         if (commands is RoundTripVerifyingCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
-            return JsonLayout.Extend(null, json.ReadContract, MaxBytes) is { } layout ? new GroupLayouts(layout) : null;
+            return JsonLayout.Extend(keyLayout: null, json.ReadContract, MaxBytes) is { } layout ? new GroupLayouts(layout) : null;
         if (typeof(TCommand) == typeof(Unit) || commands is not PostcardDatumCodec<TCommand> postcard)
             return null;
         var builder = new LayoutBuilder();
         var data = builder.Build([(CommandRole, LayoutUse.Value, postcard.Converter)]);
-        return data.Nodes[data.Roles[0].Type].Kind == NodeKind.Opaque
-            ? null
-            : new GroupLayouts(data) { Converters = builder.Converters, Query = GetLayout(queries), Result = GetLayout(results) };
+        if (data.Nodes[data.Roles[0].Type].Kind == NodeKind.Opaque)
+            return null; // a custom converter hides the structure of the command type
+        return new GroupLayouts(data) { Converters = builder.Converters, Query = GetLayout(queries), Result = GetLayout(results) };
     }
 
     /// <summary>
@@ -51,10 +53,14 @@ internal sealed record GroupLayouts(Layout Data)
     /// Checks that the leader can read this node's queries, and that this node can read the leader's results. Returns a description of the
     /// problem, or null.
     /// </summary>
-    public string? FindQueryConflict(LayoutClaim leaderLayouts) =>
-        Result is not null && leaderLayouts.Result is not null && Result.FindConflict(leaderLayouts.Result) is { } results ? $"its result type is incompatible. {results}"
-        : Query is not null && leaderLayouts.Query?.FindConflict(Query) is { } queries ? $"its query type is incompatible. As seen by the leader: {queries}"
-        : null;
+    public string? FindQueryConflict(LayoutClaim leaderLayouts)
+    {
+        if (leaderLayouts.Result is not null && Result?.FindConflict(leaderLayouts.Result) is { } resultConflict)
+            return $"its result type is incompatible. {resultConflict}";
+        if (Query is not null && leaderLayouts.Query?.FindConflict(Query) is { } queryConflict)
+            return $"its query type is incompatible. As seen by the leader: {queryConflict}";
+        return null;
+    }
 
     private static Layout? GetLayout(object codec) => codec is ILayoutSource { Layout: { Encoded.Length: <= MaxBytes } layout } ? layout : null;
 }

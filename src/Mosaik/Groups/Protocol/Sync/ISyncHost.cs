@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
-/// The view of the Raft core that is used to serve catch-ups and to merge writes after a partition. It can send messages and propose
-/// commands, but cannot modify the log.
+/// The view of the Raft core that is used to bring lagging members up to date, and to merge writes after a partition. It can send messages
+/// and propose commands, but cannot modify the log. A bond is the connection to another member, and a cursor is an entry's term and index.
 /// </summary>
 internal interface ISyncHost
 {

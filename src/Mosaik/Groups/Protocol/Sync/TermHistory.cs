@@ -33,7 +33,7 @@ internal sealed class TermHistory
     /// <summary>Reads what <see cref="Write"/> wrote; null when it is malformed.</summary>
     public static TermHistory? Read(scoped ref PostcardReader reader)
     {
-        if (!reader.TryReadCount(2, out var count) || count is 0 or > MaxTerms)
+        if (!reader.TryReadCount(minimumElementSize: 2, out var count) || count is 0 or > MaxTerms)
             return null;
         var termEnds = new List<LogCursor>(count);
         for (; count > 0; count--)

@@ -34,7 +34,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
         await using var linkDisposal = link.ConfigureAwait(false);
         link.Receiver.MaxPayload = ClusterRequest.MaxBytes;
         var request = ClusterRequest.Decode((await link.ReceiveAsync(requestDeadline).ConfigureAwait(false)).Span)
-            ?? throw link.Receiver.AbortUndecodable(new DecodeError("invalid cluster request", 0));
+            ?? throw link.Receiver.AbortUndecodable(new DecodeError("invalid cluster request", Offset: 0));
         if (request.Network != groups.Context.NetworkId)
         {
             await link.CloseAsync(CloseCode.DifferentNetwork).ConfigureAwait(false);
@@ -49,7 +49,8 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
         }
 
         // The client closes the link, because closing it here could discard replies that the client has not read yet.
-        await Deadline.RunAsync(groups.Context.TimeProvider, ReplyTimeout, "Answering an operator", link.RemoteId, WaitForCloseAsync, termination).ConfigureAwait(false);
+        await Deadline.RunAsync(groups.Context.TimeProvider, ReplyTimeout, "Answering an operator", link.RemoteId, WaitForCloseAsync, termination)
+            .ConfigureAwait(false);
 
         async ValueTask<bool> WaitForCloseAsync(CancellationToken token)
         {
@@ -61,10 +62,12 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
     private static string? FindRejectionReason(Link link, ClusterRequest request, GroupDriver group)
     {
         if (group.Options.Tickets.Count > 0)
-            return "the group admits only nodes with a ticket";
-        if (group.Context.Key is { IsSecret: true } key && !BondProof.Verify(request.Proof, key, BondSecrets.Export(link, request.Group), link.RemoteId))
+            return "the group admits only nodes with a ticket"; // a ticket is a credential, such as a JWT
+        if (group.Context.Key is { IsSecret: true } key
+            && !BondProof.Verify(request.Proof, key, BondSecrets.Export(link, request.Group), link.RemoteId))
             return "the collection secret or group key is missing or wrong";
-        return (group.Status.Current.Core.History?.Id ?? GroupHistory.NoId) == request.ExpectedHistoryId ? null : "its history has changed in the meantime";
+        var historyId = group.Status.Current.Core.History?.Id ?? GroupHistory.NoId;
+        return historyId == request.ExpectedHistoryId ? null : "its history has changed in the meantime";
     }
 
     private static IEnumerable<ClusterReply> Export(GroupContext group, ExportedState state)
@@ -91,12 +94,12 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
     [LoggerMessage(4370, LogLevel.Information, "Group {Group:N}: {Peer:N} has requested the operation {Operation}.", EventName = "Requested")]
     private static partial void LogRequested(ILogger logger, GroupId group, PeerId peer, ClusterOperation operation);
 
-    private async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> HandleAsync(Link link, ClusterRequest request)
+    private async Task<(IEnumerable<ClusterReply> Replies, string? RejectionReason)> HandleAsync(Link link, ClusterRequest request)
     {
         if (request.Operation == ClusterOperation.ListGroups)
         {
-            return (groups.Drivers.Where(static driver => driver.Context.RequiresQuorum).OrderBy(static driver => driver.GroupId)
-                .Select(static driver => new ClusterReply.Member(MemberReports.Create(driver))), null);
+            var quorumGroups = groups.Drivers.Where(static driver => driver.Context.RequiresQuorum).OrderBy(static driver => driver.GroupId);
+            return (quorumGroups.Select(static driver => new ClusterReply.Member(MemberReports.Create(driver))), RejectionReason: null);
         }
 
         if (groups.Find(request.Group) is not { Context.RequiresQuorum: true } group)
@@ -104,17 +107,22 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
         if (FindRejectionReason(link, request, group) is { } rejectionReason)
             return ([], rejectionReason);
         LogRequested(groups.Context.Logger, group.GroupId, link.RemoteId, request.Operation);
-        // The undo time is the restore time that reverts this node's last rollback, in Unix milliseconds, or 0 if there is none.
-        return request.Operation switch
+        switch (request.Operation)
         {
-            ClusterOperation.Recover => ([], await group.RecoverAsync().ConfigureAwait(false)),
-            ClusterOperation.Keep => ([], await group.KeepHistoryAsync(request.HistoriesToDiscard).ConfigureAwait(false)),
-            ClusterOperation.PlanRestore or ClusterOperation.Restore => await RestoreRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false),
-            ClusterOperation.GetUndoTime => ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, null)], null),
-            ClusterOperation.Export when !group.Status.Current.Committed.IsZero && (group.Options.OwningService as ServiceInstance)?.Export() is { } state =>
-                (Export(group.Context, state), null),
-            ClusterOperation.Export => ([], "this node has no copy of such a collection or work queue"),
-            _ => ([], "this node's version does not support the operation"),
-        };
+            case ClusterOperation.Recover: // makes this node the only voter of a group that has lost its quorum
+                return ([], RejectionReason: await group.RecoverAsync().ConfigureAwait(false));
+            case ClusterOperation.Keep: // resolves a split brain in favor of this node's history
+                return ([], RejectionReason: await group.KeepHistoryAsync(request.HistoriesToDiscard).ConfigureAwait(false));
+            case ClusterOperation.PlanRestore or ClusterOperation.Restore:
+                return await RestoreRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false);
+            case ClusterOperation.GetUndoTime: // the restore time that reverts this node's last rollback, in Unix milliseconds, or 0
+                return ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, ExclusionReason: null)], RejectionReason: null);
+            case ClusterOperation.Export:
+                if (group.Status.Current.Committed.IsZero || (group.Options.OwningService as ServiceInstance)?.Export() is not { } state)
+                    return ([], "this node has no copy of such a collection or work queue");
+                return (Export(group.Context, state), RejectionReason: null);
+            default:
+                return ([], "this node's version does not support the operation");
+        }
     }
 }

@@ -35,12 +35,14 @@ internal static class ConfigurationViewBuilder
     /// </summary>
     public static List<IReadOnlyList<PeerId>> FindClusters(List<ObservedNode> nodes, IReadOnlyList<RemoteCatalog> catalogs, TimeSpan now)
     {
-        var uptimeByNode = nodes.Where(static node => node.View.State != NodeState.Unresponsive).ToDictionary(static node => node.Id, static node => node.View.Uptime);
+        var responsiveNodes = nodes.Where(static node => node.View.State != NodeState.Unresponsive);
+        var uptimeByNode = responsiveNodes.ToDictionary(static node => node.Id, static node => node.View.Uptime);
         var clusters = new List<(HashSet<PeerId> Nodes, bool IsPastGracePeriod)>();
         foreach (var catalog in catalogs.Where(catalog => uptimeByNode.ContainsKey(catalog.Owner)))
         {
             var members = catalog.ListedPeers.Append(catalog.Owner).Where(uptimeByNode.ContainsKey).ToHashSet();
-            var isPastGracePeriod = uptimeByNode[catalog.Owner] - (now - catalog.ReadAt) >= JoinGracePeriod;
+            var uptimeWhenRead = uptimeByNode[catalog.Owner] - (now - catalog.ReadAt);
+            var isPastGracePeriod = uptimeWhenRead >= JoinGracePeriod; // false if the uptime is unknown
             foreach (var overlappingCluster in clusters.FindAll(cluster => cluster.Nodes.Overlaps(members)))
             {
                 clusters.Remove(overlappingCluster);
@@ -52,6 +54,9 @@ internal static class ConfigurationViewBuilder
         }
 
         clusters.RemoveAll(static cluster => !cluster.IsPastGracePeriod);
-        return clusters.Count < 2 ? [] : [.. clusters.Select(static cluster => cluster.Nodes.Order().ToList()).OrderByDescending(static cluster => cluster.Count).ThenBy(static cluster => cluster[0])];
+        if (clusters.Count < 2)
+            return [];
+        var idsPerCluster = clusters.Select(static cluster => cluster.Nodes.Order().ToList());
+        return [.. idsPerCluster.OrderByDescending(static ids => ids.Count).ThenBy(static ids => ids[0])];
     }
 }

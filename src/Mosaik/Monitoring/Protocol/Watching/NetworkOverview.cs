@@ -181,7 +181,8 @@ internal sealed record StreamView(StreamId Id, string Name)
 /// <param name="QueuedCount">The number of messages that producers have queued for the node.</param>
 /// <param name="MissedCount">The total number of messages that the node has missed.</param>
 /// <param name="LastMissPeriod">The most recent period in which the node missed messages, or null if it has never missed a message.</param>
-internal sealed record ConsumerView(PeerId Node, double? ReadRate, long QueuedCount = 0, long MissedCount = 0, (DateTimeOffset First, DateTimeOffset Last)? LastMissPeriod = null);
+internal sealed record ConsumerView(
+    PeerId Node, double? ReadRate, long QueuedCount = 0, long MissedCount = 0, (DateTimeOffset First, DateTimeOffset Last)? LastMissPeriod = null);
 
 /// <summary>The state of a Raft group or collection across all nodes, under a unique, non-empty name.</summary>
 internal sealed record GroupView(GroupId Id, string Name)

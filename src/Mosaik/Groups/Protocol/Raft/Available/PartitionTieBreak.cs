@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// Chooses the winner when a network partition heals in Available mode. If both sides have committed entries, the log of the side with more
-/// members wins (docs/protocol/groups.md#when-a-partition-heals).
+/// Chooses the winner when a network partition heals in Available mode, where each side elects a leader and accepts writes. If both sides
+/// have committed entries, the log of the side with more members wins (docs/protocol/groups.md#when-a-partition-heals).
 /// </summary>
 /// <remarks>
 /// Comparing only terms would favor the side that had to elect a new leader, which is typically a single node with an unreliable
@@ -36,8 +36,14 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     }
 
     /// <summary>Describes this node's side for a heartbeat or a vote request; null if no bond is new, or the tie-break does not apply.</summary>
-    public PartitionSide? DescribeLocalSide() =>
-        IsApplicable && LocalSideSize is var size && size <= bonds.Count ? new PartitionSide((ulong)size, GetTermHistory()) : null;
+    public PartitionSide? DescribeLocalSide()
+    {
+        if (!IsApplicable)
+            return null;
+        var size = LocalSideSize;
+        var hasNewBond = size - 1 < bonds.Count; // the size counts this node and its old bonds
+        return hasNewBond ? new PartitionSide((ulong)size, GetTermHistory()) : null;
+    }
 
     /// <summary>
     /// Compares another member's side with this node's side. <paramref name="lineage"/> identifies the bootstrap that started the other
@@ -45,7 +51,9 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     /// </summary>
     public PartitionSideOrder Compare(PartitionSide? other, UniqueId? lineage)
     {
-        if (other is null || !IsApplicable || other.Size == (ulong)LocalSideSize || !HasDiverged(other.TermHistory, lineage))
+        if (other is null || !IsApplicable)
+            return PartitionSideOrder.None;
+        if (other.Size == (ulong)LocalSideSize || !HasDiverged(other.TermHistory, lineage))
             return PartitionSideOrder.None;
         return other.Size > (ulong)LocalSideSize ? PartitionSideOrder.Larger : PartitionSideOrder.Smaller;
     }
@@ -53,8 +61,13 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     /// <summary>
     /// Whether each side is known to have committed entries that the other side lacks. If not, the longer log can win without data loss.
     /// </summary>
-    private bool HasDiverged(IReadOnlyList<LogCursor> remoteTerms, UniqueId? lineage) => history.IsDifferentLineage(lineage)
-        || (GetTermHistory() is var localTerms && LacksEntry(localTerms, remoteTerms[0]) && LacksEntry(remoteTerms, localTerms[0]));
+    private bool HasDiverged(IReadOnlyList<LogCursor> remoteTerms, UniqueId? lineage)
+    {
+        if (history.IsDifferentLineage(lineage))
+            return true;
+        var localTerms = GetTermHistory(); // in both lists, element 0 is the last committed entry
+        return LacksEntry(localTerms, remoteTerms[0]) && LacksEntry(remoteTerms, localTerms[0]);
+    }
 
     /// <summary>
     /// Whether a log is known to lack <paramref name="entry"/>. <paramref name="termEnds"/> lists the last entry of each recent term in that
@@ -71,9 +84,14 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
         if (provider.Terms is { } terms && terms.Last == log.Committed)
             return [.. terms.TermEnds.TakeLast(PartitionSide.MaxTerms).Reverse()];
         List<LogCursor> termEnds = [log.Committed];
-        while (termEnds.Count < PartitionSide.MaxTerms && termEnds[^1] is { Term.IsZero: false } last
-            && LogDivergence.FindLastCommonEntry(log.Store, new LogCursor(new Term(last.Term.Value - 1), last.Index)) is { } previousTermEnd)
+        while (termEnds.Count < PartitionSide.MaxTerms && termEnds[^1] is { Term.IsZero: false } oldest)
+        {
+            var upperBound = new LogCursor(new Term(oldest.Term.Value - 1), oldest.Index);
+            if (LogDivergence.FindLastCommonEntry(log.Store, upperBound) is not { } previousTermEnd)
+                break;
             termEnds.Add(previousTermEnd);
+        }
+
         return termEnds;
     }
 }
