@@ -1,6 +1,7 @@
 namespace Mosaik.Waiting;
 
-// Operations that take the lock once for many items.
+// Batch operations of the mailbox, a bounded queue. Each takes the lock once for many items. A reader that is already waiting wants either
+// an item (ForItem), and then receives the first item directly, or only a notification that it can read (ForReadiness).
 public sealed partial class Mailbox<T>
 {
     /// <summary>An estimate of the free capacity, which is read without the lock.</summary>

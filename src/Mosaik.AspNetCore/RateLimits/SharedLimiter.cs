@@ -13,6 +13,8 @@ namespace Mosaik.AspNetCore.RateLimits;
 /// </remarks>
 internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit limit, int queueLimit) : RateLimiter
 {
+    private const long NoWait = 0; // a decision is the number of ticks to wait before retrying, so this value means granted
+
     private readonly Lock _lock = new();
     private readonly TimeProvider _time = batcher.Time;
     private readonly LinkedList<Signal> _queue = []; // a request's signal is set when the request reaches the head
@@ -90,7 +92,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<RateLimitLease> AcquireOrRejectAsync(int permits, CancellationToken cancellationToken)
     {
-        long? waitTicks = null; // null: no decision; 0: granted; otherwise denied for this long
+        long? waitTicks = null; // stays null if the request gets no decision
         bool mustQueue;
         lock (_lock)
         {
@@ -102,9 +104,11 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         {
             if (!mustQueue)
                 waitTicks = await RequestPermitsAsync(permits, cancellationToken).ConfigureAwait(false);
-            if (waitTicks != 0 && TryEnqueue(permits) is { } waiter)
+            if (waitTicks is not NoWait && TryEnqueue(permits) is { } waiter)
                 waitTicks = await AcquireQueuedAsync(waiter, permits, cancellationToken).ConfigureAwait(false);
-            return waitTicks == 0 ? SharedLease.Acquired : new SharedLease(isAcquired: false, TimeSpan.FromTicks(waitTicks ?? EstimateRetryDelay(permits)));
+            if (waitTicks is NoWait)
+                return SharedLease.Acquired;
+            return new SharedLease(isAcquired: false, TimeSpan.FromTicks(waitTicks ?? EstimateRetryDelay(permits)));
         }
         finally
         {
@@ -112,7 +116,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
             {
                 _lastUsedAt = _time.GetTimestamp();
                 _activeCallCount--;
-                if (waitTicks == 0)
+                if (waitTicks is NoWait)
                     _leaseCounts.Granted++;
                 else
                     _leaseCounts.Refused++;
@@ -120,7 +124,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         }
     }
 
-    /// <summary>Returns 0 if the permits were granted, and otherwise the ticks to wait.</summary>
+    /// <summary>Returns <see cref="NoWait"/> if the permits were granted, and otherwise the ticks to wait.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<long> RequestPermitsAsync(int permits, CancellationToken cancellationToken)
     {
@@ -135,7 +139,8 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         lock (_lock)
         {
             _lastDecision = groupDecision ?? limit.Acquire(_lastDecision.Bucket, permits, Now);
-            (_decidedAt, _isLocalDecision) = (_time.GetTimestamp(), groupDecision is null);
+            _decidedAt = _time.GetTimestamp();
+            _isLocalDecision = groupDecision is null;
             return _lastDecision.Wait;
         }
     }
@@ -154,7 +159,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
         }
     }
 
-    /// <summary>Waits in the queue for the permits. Returns 0, or null if the limiter was disposed first.</summary>
+    /// <summary>Waits in the queue for the permits. Returns <see cref="NoWait"/>, or null if the limiter was disposed first.</summary>
     private async Task<long?> AcquireQueuedAsync(LinkedListNode<Signal> waiter, int permits, CancellationToken cancellationToken)
     {
         try
@@ -163,8 +168,8 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
             while (!_isDisposed)
             {
                 var waitTicks = await RequestPermitsAsync(permits, cancellationToken).ConfigureAwait(false);
-                if (waitTicks == 0)
-                    return 0;
+                if (waitTicks == NoWait)
+                    return NoWait;
                 await waiter.Value.WaitAsync(TimeSpan.FromTicks(waitTicks), cancellationToken).ConfigureAwait(false);
             }
 

@@ -23,7 +23,10 @@ internal static class ClusterResolveCommand
     public static Command Create()
     {
         var command = ClusterCommands.Create(
-            "resolve", "Lists the groups that have conflicting histories (split brain), and exits with code 4 if there are any. With --keep, discards all histories but one.", RunAsync);
+            "resolve",
+            "Lists the groups that have conflicting histories (split brain), and exits with code 4 if there are any. "
+            + "With --keep, discards all histories but one.",
+            RunAsync);
         command.Options.Add(Keep);
         return command;
     }
@@ -54,7 +57,8 @@ internal static class ClusterResolveCommand
         // single group by naming it.
         foreach (var conflict in conflicts)
         {
-            var blocker = conflict.SideToKeep is { Members.Count: > 0 } ? session.FindBlocker(conflict.AnyMember) : $"no running member matches --keep {choice}";
+            var hasRunningMember = conflict.SideToKeep is { Members.Count: > 0 };
+            var blocker = hasRunningMember ? session.FindBlocker(conflict.AnyMember) : $"no running member matches --keep {choice}";
             if (blocker is not null)
                 throw new ToolException(
                     $"nothing was changed, because {conflict.AnyMember.DisplayName} cannot be resolved: {blocker}. Name a group to resolve only that one");
@@ -72,15 +76,18 @@ internal static class ClusterResolveCommand
         foreach (var (anyMember, plan, sideToKeep) in conflicts)
         {
             // Another operator may have resolved the conflict differently while the confirmation prompt was open.
-            var isUnchanged = currentConflicts.Exists(latest => latest.AnyMember.Group == anyMember.Group && latest.SideToKeep?.Id == sideToKeep?.Id);
+            var isUnchanged = currentConflicts.Exists(
+                latest => latest.AnyMember.Group == anyMember.Group && latest.SideToKeep?.Id == sideToKeep?.Id);
             var isResolved = await ClusterCommands.TrySendRequestAsync(context, anyMember, async () => isUnchanged && sideToKeep is not null
                 ? await session.Client.KeepHistoryAsync(plan, sideToKeep, cancellation)
-                : "its histories have changed in the meantime");
+                : "its histories have changed in the meantime"); // the callback returns the reason for a failure
             if (isResolved)
                 resolvedGroups.Add(anyMember.Group);
         }
 
-        if (!await session.WaitUntilAsync(resolvedGroups, static members => members.All(static member => member.ConflictingHistoryId is null), cancellation))
+        var hasReachedAllMembers = await session.WaitUntilAsync(
+            resolvedGroups, static members => members.All(static member => member.ConflictingHistoryId is null), cancellation);
+        if (!hasReachedAllMembers)
             throw new ToolException("the decision has been made, but has not reached all members yet; run 'mosaik status'");
         if (resolvedGroups.Count < conflicts.Count)
             throw new ToolException($"{resolvedGroups.Count} of {conflicts.Count} conflicts were resolved");

@@ -60,7 +60,8 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
         try
         {
             using var json = JsonText.Parse(part);
-            return [.. json.RootElement.EnumerateObject().Select(static field => new TextField(JsonEncodedText.Encode(field.Name).Value, "", JsonText.Write(field.Value.WriteTo)))];
+            return [.. json.RootElement.EnumerateObject().Select(static field =>
+                new TextField(Name: JsonEncodedText.Encode(field.Name).Value, Text: "", Json: JsonText.Write(field.Value.WriteTo)))];
         }
         catch (Exception error) when (error is FormatException or InvalidOperationException)
         {

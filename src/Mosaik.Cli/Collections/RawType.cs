@@ -24,7 +24,8 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
         {
             if (!Transcoder.IsJsonString && text.StartsWith(Base64Prefix, StringComparison.Ordinal))
                 return FromBase64(text[Base64Prefix.Length..]);
-            using var json = JsonText.Parse(Transcoder.IsJsonString || Transcoder == JsonTranscoder.Opaque ? JsonText.Quote(text) : text);
+            var isPlainText = Transcoder.IsJsonString || Transcoder == JsonTranscoder.Opaque; // Opaque stands for an unknown type
+            using var json = JsonText.Parse(isPlainText ? JsonText.Quote(text) : text);
             return new RawBytes(Transcoder.FromJson(json.RootElement));
         }
         catch (FormatException error)
@@ -45,10 +46,14 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
         return new TextField(field, text is null ? json : JsonText.Unquote(text.RootElement), json) { IsStructured = true };
     }
 
-    public override RawBytes Read(JsonElement item, string field) =>
-        !item.TryGetProperty(field + Base64Suffix, out var bytes) ? base.Read(item, field)
-        : item.TryGetProperty(field, out _) ? throw new FormatException($"the item has both '{field}' and '{field}{Base64Suffix}'")
-        : FromBase64(JsonText.GetString(bytes));
+    public override RawBytes Read(JsonElement item, string field)
+    {
+        if (!item.TryGetProperty(field + Base64Suffix, out var bytes))
+            return base.Read(item, field);
+        if (item.TryGetProperty(field, out _))
+            throw new FormatException($"the item has both '{field}' and '{field}{Base64Suffix}'");
+        return FromBase64(JsonText.GetString(bytes));
+    }
 
     protected override RawBytes FromJson(JsonElement json) => new(Transcoder.FromJson(json));
 

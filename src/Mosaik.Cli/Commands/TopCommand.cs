@@ -10,6 +10,10 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik top</c>: shows a live view of a network in the terminal.</summary>
 internal static class TopCommand
 {
+    // ANSI escape sequences. EnterScreen selects the alternate buffer, hides the cursor and disables line wrapping; LeaveScreen undoes that.
+    private const string EnterScreen = "\e[?1049h\e[?25l\e[?7l", LeaveScreen = "\e[?7h\e[?25h\e[?1049l";
+    private const string CursorHome = "\e[H", ClearRestOfLine = "\e[K", ClearRestOfScreen = "\e[J";
+
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(100);
 
@@ -31,20 +35,23 @@ internal static class TopCommand
         command.SetAction((parseResult, cancellation) =>
         {
             var settings = NodeSettings.CreateForObserver(parseResult).WithRttProbes();
+            // With a single report, Ctrl+C is an error ("interrupted before ..."). For the live view, Ctrl+C is a normal exit.
             var interruptedBefore = ShouldPrintOnce(parseResult) ? "the report was printed" : null;
             return CommandContext.RunAsync(parseResult, settings with { InterruptedBeforeText = interruptedBefore }, RunAsync, cancellation);
         });
         return command;
     }
 
-    private static bool ShouldPrintOnce(ParseResult parseResult) => parseResult.GetValue(Once) || (!Terminal.SupportsCursorControl && !parseResult.GetValue(NodeOptions.Json));
+    private static bool ShouldPrintOnce(ParseResult parseResult) =>
+        parseResult.GetValue(Once) || (!Terminal.SupportsCursorControl && !parseResult.GetValue(NodeOptions.Json));
 
     private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
         await using var watcher = WatchOptions.StartWatcher(context);
         if (ShouldPrintOnce(context.ParseResult))
         {
-            var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, context.ParseResult.GetValue(Wait) ?? DefaultWait, cancellation).ConfigureAwait(false);
+            var maxWait = context.ParseResult.GetValue(Wait) ?? DefaultWait;
+            var overview = await WatchOptions.WaitForOverviewAsync(context, watcher, maxWait, cancellation).ConfigureAwait(false);
             var width = Console.IsOutputRedirected ? int.MaxValue : GetTerminalSize().Width;
             Console.WriteLine(context.IsJsonOutput ? OverviewJson.Format(overview) : string.Join('\n', OverviewRenderer.RenderLines(overview, width)));
             return ExitCode.Success;
@@ -61,9 +68,8 @@ internal static class TopCommand
     /// <summary>Draws on the alternate screen buffer, so that the terminal's content is restored on exit.</summary>
     private static async Task<int> ShowAsync(Watcher watcher, CancellationToken cancellation)
     {
-        const string enterScreen = "\e[?1049h\e[?25l\e[?7l", leaveScreen = "\e[?7h\e[?25h\e[?1049l";
         var isStyled = Environment.GetEnvironmentVariable("NO_COLOR") is null or "";
-        Console.Write(enterScreen);
+        Console.Write(EnterScreen);
         try
         {
             using var timer = new PeriodicTimer(RefreshInterval);
@@ -87,14 +93,14 @@ internal static class TopCommand
         }
         finally
         {
-            Console.Write(leaveScreen);
+            Console.Write(LeaveScreen);
         }
     }
 
     /// <summary>Overwrites the screen from the top. The health level selects the color of the headline, and null disables all styling.</summary>
     private static string RenderFrame(IReadOnlyList<string> lines, Level? level)
     {
-        var frame = new StringBuilder("\e[H");
+        var frame = new StringBuilder(CursorHome);
         for (var i = 0; i < lines.Count; i++)
         {
             var style = (level, i) switch
@@ -104,12 +110,12 @@ internal static class TopCommand
                 (Level.Unhealthy, 0) => "1;31", // bold red
                 _ => i == 0 || lines[i - 1].Length == 0 ? "1" : null, // bold for the first line of each section
             };
-            frame.Append(style is null ? lines[i] : $"\e[{style}m{lines[i]}\e[0m").Append("\e[K");
+            frame.Append(style is null ? lines[i] : $"\e[{style}m{lines[i]}\e[0m").Append(ClearRestOfLine);
             if (i + 1 < lines.Count)
                 frame.Append("\r\n");
         }
 
-        return frame.Append("\e[J").ToString();
+        return frame.Append(ClearRestOfScreen).ToString();
     }
 
     private static (int Width, int Height) GetTerminalSize()

@@ -30,7 +30,13 @@ internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder F
         }
 
         var queueAddress = store.GetAddress(queue);
-        GetRows(dbContext).Add(new(StringComparer.Ordinal) { [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)), [Queue] = queueAddress, [CreatedAt] = queue.QuorumUnixTimeMs, [Job] = job });
+        GetRows(dbContext).Add(new(StringComparer.Ordinal)
+        {
+            [Id] = ToGuid(OutboxForwarder.CreateRandomId(store.GroupsContext)),
+            [Queue] = queueAddress,
+            [CreatedAt] = queue.QuorumUnixTimeMs,
+            [Job] = job,
+        });
         _queuesByContext.GetOrCreateValue(dbContext).Add(queueAddress);
     }
 

@@ -15,10 +15,11 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 /// (<see cref="ReadAsync"/>), enqueues it in a work queue, and acknowledges it, which deletes the rows.
 /// </summary>
 /// <remarks>
-/// <para>An address is a string that identifies the destination queue and its cluster. The column Queue and every string parameter
-/// <c>queue</c> hold an address.</para>
+/// <para>Each job row names its destination by an address, which consists of the queue's name, the queue's id and the end of the cluster's
+/// id. The column Queue and every string parameter <c>queue</c> hold an address.</para>
 /// <para>A second table has one cursor per address: a random id of this outbox (column Source) and a token that identifies the last
 /// acknowledged batch. Acknowledging is a compare-and-swap on the cursor, so only one of several concurrent forwarders succeeds.</para>
+/// <para>Rows are EF Core property bags. <see cref="OutboxSchema"/> defines their column names, as in <c>row[Queue]</c>.</para>
 /// </remarks>
 internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext groupsContext) : IOutboxStore
 {
@@ -26,9 +27,10 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     private const int ClusterSuffixLength = 13;
 
     // The connection string keywords that select a database. Other keywords, such as the password, may differ between connections.
-    private static readonly string[] LocationKeywords = ["Host", "Server", "Port", "Data Source", "DataSource", "Filename", "Database", "Initial Catalog", "Search Path"];
+    private static readonly string[] LocationKeywords =
+        ["Host", "Server", "Port", "Data Source", "DataSource", "Filename", "Database", "Initial Catalog", "Search Path"];
 
-    private string? _location;
+    private string? _location; // identifies the database and table that this store reads
 
     public GroupsContext GroupsContext => groupsContext;
 
@@ -82,7 +84,8 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     {
         // Read the sizes first, so that the database does not send hundreds of large jobs of which only one fits into the batch.
         var oldest = GetRows(db).Where(row => (string)row[Queue] == queue).OrderBy(row => (long)row[Position]);
-        var sizes = await oldest.Select(row => EF.Property<byte[]>(row, Job).Length).Take(maxRows).ToListAsync(cancellationToken).ConfigureAwait(false);
+        var sizes = await oldest.Select(row => EF.Property<byte[]>(row, Job).Length).Take(maxRows)
+            .ToListAsync(cancellationToken).ConfigureAwait(false);
         if (sizes.Count == 0)
             return null;
         var cursor = await FindCursorAsync(db, queue, cancellationToken).ConfigureAwait(false)
@@ -108,7 +111,8 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         {
             // Move the cursor before deleting, because the lock on the cursor's row keeps concurrent forwarders from deadlocking.
             var updatedCount = await SelectCursor(db, ack.Queue, ack.ExpectedCursor)
-                .ExecuteUpdateAsync(set => set.SetProperty(row => EF.Property<long>(row, Token), (long)ack.Token), cancellationToken).ConfigureAwait(false);
+                .ExecuteUpdateAsync(set => set.SetProperty(row => EF.Property<long>(row, Token), (long)ack.Token), cancellationToken)
+                .ConfigureAwait(false);
             if (updatedCount == 0)
                 return false;
             var ids = ack.Ids.Select(ToGuid).ToList();
@@ -124,10 +128,12 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         return GetCursors(db).Where(row => (string)row[Queue] == queue && (Guid)row[Source] == source && (long)row[Token] == token);
     }
 
-    private static async Task<OutboxCursor?> FindCursorAsync(DbContext db, string queue, CancellationToken cancellationToken) =>
-        await GetCursors(db).AsNoTracking().SingleOrDefaultAsync(row => (string)row[Queue] == queue, cancellationToken).ConfigureAwait(false) is { } cursorRow
-            ? new OutboxCursor(FromGuid((Guid)cursorRow[Source]), (ulong)(long)cursorRow[Token])
-            : null;
+    private static async Task<OutboxCursor?> FindCursorAsync(DbContext db, string queue, CancellationToken cancellationToken)
+    {
+        var cursorRow = await GetCursors(db).AsNoTracking()
+            .SingleOrDefaultAsync(row => (string)row[Queue] == queue, cancellationToken).ConfigureAwait(false);
+        return cursorRow is null ? null : new OutboxCursor(FromGuid((Guid)cursorRow[Source]), (ulong)(long)cursorRow[Token]);
+    }
 
     // Only the values are compared, because a provider may replace a keyword with a synonym when it opens the connection.
     private static string GetLocation(DbContext context)

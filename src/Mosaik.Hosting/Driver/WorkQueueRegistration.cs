@@ -20,9 +20,13 @@ internal sealed class WorkQueueRegistration<T>
     public List<(ScheduleDeclaration Schedule, Func<DateTimeOffset, T> CreateValue)> Schedules { get; } = [];
 
     /// <summary>Runs the middleware from the given position, and then the handler.</summary>
-    public Task RunAsync(IServiceProvider scope, JobHandler<T> handler, Job<T> job, int middlewareIndex, CancellationToken cancellationToken) => middlewareIndex == Middleware.Count
-        ? handler.RunAsync(scope, job, cancellationToken)
-        : ((IJobMiddleware<T>)scope.GetRequiredService(Middleware[middlewareIndex])).RunAsync(job, () => RunAsync(scope, handler, job, middlewareIndex + 1, cancellationToken), cancellationToken);
+    public Task RunAsync(IServiceProvider scope, JobHandler<T> handler, Job<T> job, int middlewareIndex, CancellationToken cancellationToken)
+    {
+        if (middlewareIndex == Middleware.Count)
+            return handler.RunAsync(scope, job, cancellationToken);
+        var middleware = (IJobMiddleware<T>)scope.GetRequiredService(Middleware[middlewareIndex]);
+        return middleware.RunAsync(job, () => RunAsync(scope, handler, job, middlewareIndex + 1, cancellationToken), cancellationToken);
+    }
 }
 
 /// <summary>A registered handler of a queue.</summary>

@@ -11,13 +11,14 @@ namespace Mosaik.Quic.Driver;
 /// <remarks>
 /// <para>A thread that has work tries to acquire the lock and then calls the protocol code directly. If another thread holds the lock, the
 /// work is queued for that thread instead of blocking the caller. A packet is therefore usually decrypted, delivered and answered on the
-/// thread that received it.</para> <para>A <em>turn</em> is one run of the loop. A turn runs posted work, handles expired timers,
-/// dispatches events and sends datagrams. It repeats these steps until no work is left or its time budget is spent, and then arms the
-/// timer. <see cref="SendSchedulingPolicy"/> decides when and on which thread a turn runs.</para> <para>A <em>reader</em> is application code that
-/// awaits received data. No application code runs under the lock, because continuations are always deferred. The clock is read once per
-/// iteration.</para>
-/// <para>A <em>chain</em> (<see cref="ContinuationChain"/>) is a list of continuations that one thread runs in sequence instead of queuing
-/// them. <em>Node work</em> (<see cref="NodeWorkSlot"/>) is the library's own work, such as a turn, as opposed to application code.</para>
+/// thread that received it.</para>
+/// <para>A <em>turn</em> is one run of the loop. A turn runs posted work, handles expired timers, dispatches events and sends datagrams. It
+/// repeats these steps until no work is left or its time budget is spent, and then arms the timer.</para>
+/// <para>Callers acquire the lock with an <c>Enter</c> method and release it with a <c>Leave</c> method. On leaving,
+/// <see cref="SendSchedulingPolicy"/> decides whether to run a turn inline, or to schedule it so that further writes can share a packet.</para>
+/// <para>A <em>reader</em> is application code that awaits received data. Readers never run under the lock. The thread can run them
+/// afterwards from its <see cref="ContinuationChain"/>, a list of continuations that bypasses the thread pool. A turn can join that list too.
+/// <em>Node work</em> (<see cref="NodeWorkSlot"/>) is the library's own work, such as a turn, as opposed to application code.</para>
 /// </remarks>
 internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
 {
@@ -276,10 +277,11 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
             if (!madeProgress)
                 break;
             UpdateNow();
-            if (Now < deadline)
-                continue;
-            ScheduleTurn();
-            break;
+            if (Now >= deadline)
+            {
+                ScheduleTurn();
+                break;
+            }
         }
 
         if (!_steps.IsStopped)
@@ -303,11 +305,12 @@ internal sealed class EndpointEventLoop : IChainableContinuation, IDisposable
             if (work is null)
                 break;
             UpdateNow();
-            if (Now < deadline)
-                continue;
-            _remainingWork = work;
-            ScheduleTurn();
-            break;
+            if (Now >= deadline)
+            {
+                _remainingWork = work;
+                ScheduleTurn();
+                break;
+            }
         }
 
         return true;

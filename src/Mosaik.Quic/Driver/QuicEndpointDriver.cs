@@ -16,7 +16,8 @@ namespace Mosaik.Quic.Driver;
 /// </summary>
 /// <remarks>
 /// Public members are thread-safe, except for members whose comment says that they require the <see cref="DriverLock"/>. A turn is one
-/// iteration of the event loop. A shared socket serves all peers, a side socket one remote address, and a dedicated socket one connection.
+/// iteration of the event loop. Normally a shared socket serves all peers. A dedicated socket serves one outgoing connection. A side socket
+/// serves one remote address, whose packets the local NAT forwards only to that socket's port.
 /// </remarks>
 internal sealed class QuicEndpointDriver : IEventLoopSteps
 {
@@ -95,7 +96,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
                 next = _sender.RetryAt;
             if (_sockets.SideSockets.NextTimeout < next)
                 next = _sockets.SideSockets.NextTimeout;
-            return _sockets.ReopenAt < next ? _sockets.ReopenAt.Value : next;
+            return _sockets.ReopenAt is { } reopenAt && reopenAt < next ? reopenAt : next;
         }
     }
 
@@ -212,6 +213,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         socket.LastReceivedAt = Now;
         var path = new PathAddress(datagrams.Remote, datagrams.LocalAddress, socket.DedicatedSocketId) { SharedSocketId = socket.SharedSocketId };
         QuicConnectionCore? connection = null;
+        // With receive offload (GRO), the buffer holds several datagrams of SegmentSize bytes each.
         var segmentSize = datagrams.SegmentSize > 0 ? Math.Min(datagrams.SegmentSize, datagrams.Length) : datagrams.Length;
         try
         {

@@ -17,7 +17,9 @@ public sealed class CollectionWhen
     /// with the leader, and the collection's migration, if it has one, is complete.
     /// </summary>
     /// <returns>The condition.</returns>
-    public CollectionCondition Online() => _instance.IsMigrating ? CreateCondition(s => s.IsOnline && !_instance.IsMigrating) : new(_groupConditions.Online(), _instance.StoreId);
+    public CollectionCondition Online() => _instance.IsMigrating
+        ? CreateCondition(s => s.IsOnline && !_instance.IsMigrating)
+        : new(_groupConditions.Online(), _instance.StoreId);
 
     /// <summary>
     /// Returns a condition that is met while there is no leader, this node is catching up or a migration is incomplete, and after the
@@ -44,8 +46,7 @@ public sealed class CollectionWhen
     /// </summary>
     /// <param name="revision">The revision that a write returned, on any node.</param>
     /// <returns>The condition.</returns>
-    public CollectionCondition Reaches(Revision revision) =>
-        CreateCondition(s => (_instance.CustomStateMachine is null ? s.Committed.Index.Value : _instance.PublishedState.Revision) >= revision.Value && !_instance.IsMigrating);
+    public CollectionCondition Reaches(Revision revision) => CreateCondition(s => GetRevision(s) >= revision.Value && !_instance.IsMigrating);
 
     /// <summary>
     /// Returns a condition that is met while this node's tickets satisfy the collection's validators. It is always met
@@ -54,5 +55,10 @@ public sealed class CollectionWhen
     /// <returns>The condition.</returns>
     public CollectionCondition Authorized() => new(_groupConditions.Authorized(), _instance.StoreId);
 
-    private CollectionCondition CreateCondition(Func<GroupStatus, bool> predicate) => new(GroupCondition.Create(_groupConditions.Status, predicate), _instance.StoreId);
+    // An ordinary collection's revision is the commit index. A type with its own state machine, such as a table, publishes its revision.
+    private ulong GetRevision(GroupStatus status) =>
+        _instance.CustomStateMachine is null ? status.Committed.Index.Value : _instance.PublishedState.Revision;
+
+    private CollectionCondition CreateCondition(Func<GroupStatus, bool> predicate) =>
+        new(GroupCondition.Create(_groupConditions.Status, predicate), _instance.StoreId);
 }

@@ -37,20 +37,24 @@ public sealed partial class WorkQueue<T>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>False if the schedule does not exist.</returns>
     /// <exception cref="GroupOfflineException">The queue has no quorum, or a member runs an older version of Mosaik.</exception>
-    public ValueTask<bool> TriggerScheduleAsync(string name, CancellationToken cancellationToken = default) => DriverOrThrow.Schedules.TriggerAsync(name, cancellationToken);
+    public ValueTask<bool> TriggerScheduleAsync(string name, CancellationToken cancellationToken = default) =>
+        DriverOrThrow.Schedules.TriggerAsync(name, cancellationToken);
 
     /// <summary>Pauses a schedule. The pause survives restarts and deployments.</summary>
     /// <inheritdoc cref="TriggerScheduleAsync" path="/param|/returns|/exception"/>
-    public ValueTask<bool> PauseScheduleAsync(string name, CancellationToken cancellationToken = default) => DriverOrThrow.Schedules.PauseAsync(name, cancellationToken);
+    public ValueTask<bool> PauseScheduleAsync(string name, CancellationToken cancellationToken = default) =>
+        DriverOrThrow.Schedules.PauseAsync(name, cancellationToken);
 
     /// <summary>Resumes a schedule. The occurrences during the pause are skipped.</summary>
     /// <inheritdoc cref="TriggerScheduleAsync" path="/param|/returns|/exception"/>
-    public ValueTask<bool> ResumeScheduleAsync(string name, CancellationToken cancellationToken = default) => DriverOrThrow.Schedules.ResumeAsync(name, cancellationToken);
+    public ValueTask<bool> ResumeScheduleAsync(string name, CancellationToken cancellationToken = default) =>
+        DriverOrThrow.Schedules.ResumeAsync(name, cancellationToken);
 
     /// <summary>Deletes a schedule. The jobs that the schedule has already enqueued still run.</summary>
     /// <exception cref="InvalidOperationException">A running application declares the schedule with <c>AddRecurringJob</c>.</exception>
     /// <inheritdoc cref="TriggerScheduleAsync" path="/param|/returns|/exception"/>
-    public ValueTask<bool> RemoveScheduleAsync(string name, CancellationToken cancellationToken = default) => DriverOrThrow.Schedules.RemoveAsync(name, cancellationToken);
+    public ValueTask<bool> RemoveScheduleAsync(string name, CancellationToken cancellationToken = default) =>
+        DriverOrThrow.Schedules.RemoveAsync(name, cancellationToken);
 
     /// <inheritdoc cref="ScheduleCore.Declare"/>
     internal void DeclareSchedules(string? application, params IEnumerable<(ScheduleDeclaration Schedule, Func<DateTimeOffset, T> CreateValue)> declarations) =>

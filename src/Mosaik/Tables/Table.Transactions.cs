@@ -5,10 +5,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections;
 
-// Optimistic transactions. Each attempt yields a proposal: its writes, and the reads that must still be valid at commit. After a conflict,
-// or if a key is known to be contended, the transaction waits for its turn in a local queue for that key. The head of the queue may run the
-// waiting transactions and commit them with its own (a chain). Jobs that a transaction enqueues are committed to the table's outbox, and
-// forwarded to their work queues from there.
+// Optimistic transactions. An attempt runs the application's function on the local replica and yields a proposal: the function's writes,
+// and its reads as conditions. The proposal is committed through the Raft log, and is rejected (a conflict) if a condition no longer holds.
+//
+// After a conflict, or if a key is known to be contended, the transaction waits for its turn in a local queue for that key. The head of the
+// queue may run the waiting transactions too, and commit them together with its own. Such a combined commit is called a chain.
+//
+// A transaction can also enqueue jobs. They are committed to the table's outbox, and forwarded to their work queues from there.
 public sealed partial class Table<TKey, TValue>
 {
     /// <summary>
@@ -29,7 +32,8 @@ public sealed partial class Table<TKey, TValue>
     {
         ArgumentNullException.ThrowIfNull(transaction);
         var deadline = _context.Now + _writeTimeout;
-        ContentionManager.Waiter? waiter = null;
+        const ulong NothingChanged = 0; // reported in place of a revision
+        ContentionManager.Waiter? waiter = null; // this transaction's place in a key's queue
 
         // Whether the local state is known to contain all writes that were acknowledged before this call.
         var isCurrent = false;
@@ -38,7 +42,7 @@ public sealed partial class Table<TKey, TValue>
         {
             for (var conflictCount = 0u; ; conflictCount++)
             {
-                // 1. Run the function on the local replica. A read-only attempt is normally not validated by a commit, so it needs current data.
+                // 1. Run the function. If it writes nothing, no commit may validate its reads, so catch up and rerun it if the state changed.
                 if (!Instance.Group.IsOnline || Instance.IsMigrating)
                     await EnsureCurrentAsync().ConfigureAwait(false);
                 var historyDiscarded = _driver.HistoryDiscarded; // canceled if the table's log is replaced, which invalidates the reads
@@ -57,7 +61,7 @@ public sealed partial class Table<TKey, TValue>
                     var hasJobs = proposal.HasJobs();
                     if (hasJobs)
                         await _driver.Writer.ActivateOutboxAsync(cancellationToken).ConfigureAwait(false);
-                    ulong? outcome = 0; // the revision, 0 if nothing changed, or null after a conflict
+                    ulong? outcome = NothingChanged; // the committed revision, or null after a conflict
                     if (NeedsLogEntry(state, proposal, rejectedProposal))
                     {
                         var commit = waiter is null
@@ -71,7 +75,7 @@ public sealed partial class Table<TKey, TValue>
                         error?.Throw(); // the reads were valid, so stale data did not cause the function's exception
                         if (hasJobs)
                             _driver.Outbox.OnCommitted(proposal);
-                        return revision == 0 ? Revision : new Revision(revision);
+                        return revision == NothingChanged ? Revision : new Revision(revision);
                     }
 
                     isCurrent = true; // the replica has applied the log up to the rejection
@@ -84,9 +88,13 @@ public sealed partial class Table<TKey, TValue>
                     throw new TableConflictException(StoreId, _writeTimeout);
                 if (contention is { Pause.Ticks: > 0 } backoff)
                     await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(backoff.Pause, cancellationToken).ConfigureAwait(false);
-                waiter ??= _driver.Contention.JoinQueue(
-                    key: contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From,
-                    CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
+                if (waiter is null)
+                {
+                    // Queue on the contended key, or else on a key whose read is outdated, or else on the first key that was read.
+                    var queueKey = contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From;
+                    waiter = _driver.Contention.JoinQueue(queueKey, CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
+                }
+
                 if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chainedRevision)
                     return new Revision(chainedRevision); // an earlier waiter has committed this transaction together with its own
             }
@@ -103,8 +111,8 @@ public sealed partial class Table<TKey, TValue>
         {
             ThrowIfDisposed();
 
-            // If the table is unavailable, submit an empty write instead of using the read barrier. The call then waits or fails exactly as
-            // a real write would.
+            // The read barrier waits until the replica has caught up with the leader. If the table is unavailable, submit an empty write
+            // instead. The call then waits or fails exactly as a real write would.
             if (Instance.Group.IsOnline && !Instance.IsMigrating)
                 await Instance.ReadBarrier.WaitAsync(GetRemainingTime(), cancellationToken).ConfigureAwait(false);
             else

@@ -26,15 +26,19 @@ internal readonly record struct CallerScheduler(TaskScheduler Scheduler, Synchro
         if (!needsScheduler && (Context is null || Context == SynchronizationContext.Current))
             return await factory().ConfigureAwait(false);
 
-        var (factoryStarted, startCount, delay) = (new Completion<Task<T>>(), 0, needsScheduler ? MaxSchedulerDelay : MaxContextDelay);
+        // The caller's context and a fallback timer race to call StartOnce. Only the timer passes true (isBlocked) as the callback's state.
+        var factoryStarted = new Completion<Task<T>>();
+        var startCount = 0;
+        var delay = needsScheduler ? MaxSchedulerDelay : MaxContextDelay;
 #pragma warning disable VSTHRD001 // the timer prevents the deadlock that this rule is about
         if (needsScheduler)
-            _ = Task.Factory.StartNew(StartOnce, false, CancellationToken.None, TaskCreationOptions.DenyChildAttach, Scheduler);
+            _ = Task.Factory.StartNew(StartOnce, state: false, CancellationToken.None, TaskCreationOptions.DenyChildAttach, Scheduler);
         else
-            Context?.Post(StartOnce, false);
+            Context?.Post(StartOnce, state: false);
 #pragma warning restore VSTHRD001
-        await using var fallbackTimer = TimeProvider.System.CreateTimer(StartOnce, true, delay, Timeout.InfiniteTimeSpan).ConfigureAwait(false);
-        return await (await factoryStarted.WaitAsync().ConfigureAwait(false)).ConfigureAwait(false);
+        await using var timer = TimeProvider.System.CreateTimer(StartOnce, state: true, delay, Timeout.InfiniteTimeSpan).ConfigureAwait(false);
+        var factoryTask = await factoryStarted.WaitAsync().ConfigureAwait(false);
+        return await factoryTask.ConfigureAwait(false);
 
         async Task<T> InvokeAsync(object? isBlocked)
         {

@@ -23,7 +23,9 @@ internal sealed class MemoryHandover
     /// <param name="isStandalone">Whether only this provider can invalidate its entries. Once false, it must stay false.</param>
     public MemoryHandover(IMemoryCache memory, Generations generations, Func<bool> isStandalone)
     {
-        (_sharedState, _generations, _isStandalone) = (SharedStates.GetOrAdd(memory, static _ => new SharedState()), generations, isStandalone);
+        _sharedState = SharedStates.GetOrAdd(memory, static _ => new SharedState());
+        _generations = generations;
+        _isStandalone = isStandalone;
         lock (_sharedState.Lock)
         {
             if (_sharedState.LatestHandover is { } previous)
@@ -39,7 +41,8 @@ internal sealed class MemoryHandover
                 }
             }
 
-            (Epoch, _sharedState.LatestHandover) = (_sharedState.Epoch, this);
+            Epoch = _sharedState.Epoch;
+            _sharedState.LatestHandover = this;
         }
     }
 

@@ -7,6 +7,8 @@ namespace Mosaik.Caching.Protocol;
 /// <see cref="CacheTable"/> when a write is sent. Rewinding the send position resends writes.
 /// </summary>
 /// <remarks>
+/// Writes are numbered consecutively. A watermark is such a sequence number plus an upper bound on the timestamps of the writes up to it.
+/// The three watermarks are ordered Discarded ≤ Sent ≤ Written, and the ring holds the writes after Discarded.
 /// Writes are discarded only when their count exceeds the limit. When long keys use more than <see cref="MaxLongKeyBytes"/> in total, the
 /// oldest are replaced by digests, which are enough for a receiver to invalidate the right entries. A write that a caller is awaiting is
 /// exempt from both limits until it is acknowledged.
@@ -41,7 +43,7 @@ internal sealed class WriteLog(int maxWrites)
             Resize(_ring.Length * 2);
         WrittenWatermark = new WriteWatermark(version.Sequence, nowTimestamp);
         GetSlot(version.Sequence) = new LoggedWrite(key, version.Timestamp, nowTimestamp, match, isAwaited);
-        UpdateTotals(GetSlot(version.Sequence), 1);
+        UpdateTotals(GetSlot(version.Sequence), sign: 1);
         Trim();
     }
 
@@ -80,7 +82,7 @@ internal sealed class WriteLog(int maxWrites)
         while (WrittenWatermark.Sequence - DiscardedWatermark.Sequence > maxWrites + _awaitedWriteCount)
         {
             DiscardedWatermark = GetWatermark(DiscardedWatermark.Sequence + 1);
-            UpdateTotals(GetSlot(DiscardedWatermark.Sequence), -1);
+            UpdateTotals(GetSlot(DiscardedWatermark.Sequence), sign: -1);
             GetSlot(DiscardedWatermark.Sequence) = default;
         }
 
@@ -105,17 +107,19 @@ internal sealed class WriteLog(int maxWrites)
 
     private void Replace(long sequence, LoggedWrite item)
     {
-        UpdateTotals(GetSlot(sequence), -1);
+        UpdateTotals(GetSlot(sequence), sign: -1);
         GetSlot(sequence) = item;
-        UpdateTotals(item, 1);
+        UpdateTotals(item, sign: 1);
     }
 
     private void UpdateTotals(LoggedWrite item, int sign)
     {
         var bytes = item.Key.Length > CacheInvalidation.MaxShortKeyBytes ? sign * item.Key.Length : 0;
         _longKeyBytes += bytes;
-        if (item.IsAwaited)
-            (_awaitedWriteCount, _awaitedLongKeyBytes) = (_awaitedWriteCount + sign, _awaitedLongKeyBytes + bytes);
+        if (!item.IsAwaited)
+            return;
+        _awaitedWriteCount += sign;
+        _awaitedLongKeyBytes += bytes;
     }
 
     private WriteWatermark GetWatermark(long sequence) => new(sequence, GetSlot(sequence).AppendedAt);

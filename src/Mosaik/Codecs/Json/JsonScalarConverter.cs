@@ -120,8 +120,12 @@ internal abstract class JsonScalarConverter(bool isJsonString)
             return true;
         }
 
-        public override void Encode(JsonElement json, ref PostcardWriter writer) =>
-            WriteAndValidate<T>(json.GetRawText() is var raw && raw.Any(char.IsControl) ? JsonText.Write(json.WriteTo) : raw, ref writer);
+        public override void Encode(JsonElement json, ref PostcardWriter writer)
+        {
+            var rawText = json.GetRawText();
+            var singleLineText = rawText.Any(char.IsControl) ? JsonText.Write(json.WriteTo) : rawText;
+            WriteAndValidate<T>(singleLineText, ref writer);
+        }
     }
 
     private static void WriteAndValidate<T>(string text, ref PostcardWriter writer)

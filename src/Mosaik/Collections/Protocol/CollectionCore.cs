@@ -8,7 +8,8 @@ namespace Mosaik.Collections.Protocol;
 /// <remarks>
 /// Results must be identical on all members, so they never depend on the clock, <c>GetHashCode</c> or the culture. Commands modify the tree
 /// in place, and <see cref="Freeze"/> then publishes one immutable state per batch in constant time. An item consists of length-prefixed
-/// parts, such as a key and a value, and has a rank, which is its 64-bit sort key.
+/// parts, such as a key and a value, and has a rank, which is its 64-bit sort key. The tree's weight is the total size of its items in bytes.
+/// A command starts with a varint tag that selects the operation. The highest tag requests a snapshot; subclasses handle the others.
 /// </remarks>
 internal abstract partial class CollectionCore
 {

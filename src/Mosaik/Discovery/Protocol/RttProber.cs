@@ -19,9 +19,17 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
     private TimeSpan _nextRoundAt;
 
     /// <summary>The time at which <see cref="CollectDue"/> must be called next, or null if probing is disabled.</summary>
-    public TimeSpan? NextDueAt => options.RttProbe == RttProbe.Never ? null
-        : _runningProbes.Count < MaxConcurrentProbes && _scheduledProbes.TryPeek(out _, out var probeAt) && probeAt < _nextRoundAt ? probeAt
-        : _nextRoundAt;
+    public TimeSpan? NextDueAt
+    {
+        get
+        {
+            if (options.RttProbe == RttProbe.Never)
+                return null;
+            if (_runningProbes.Count < MaxConcurrentProbes && _scheduledProbes.TryPeek(out _, out var probeAt))
+                return TimeMath.Min(probeAt, _nextRoundAt);
+            return _nextRoundAt;
+        }
+    }
 
     public void Start(TimeSpan now) => _nextRoundAt = now + GetJitteredInterval();
 
@@ -55,9 +63,8 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
         while (_runningProbes.Count < MaxConcurrentProbes && _scheduledProbes.TryPeek(out var peer, out var time) && time <= now)
         {
             _scheduledProbes.Dequeue();
-            if (!isFresh(peer) || HasRecentSample(peer, now) || !_runningProbes.Add(peer))
-                continue;
-            probes.Add(peer);
+            if (isFresh(peer) && !HasRecentSample(peer, now) && _runningProbes.Add(peer))
+                probes.Add(peer);
         }
     }
 
@@ -66,5 +73,5 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
     private bool HasRecentSample(PeerId id, TimeSpan now) =>
         _lastSampledAt.TryGetValue(id, out var time) && now - time < options.RttProbeInterval;
 
-    private TimeSpan GetJitteredInterval() => KeepAliveSchedule.ComputeDelay(options.RttProbeInterval, 0.5, random.NextDouble());
+    private TimeSpan GetJitteredInterval() => KeepAliveSchedule.ComputeDelay(options.RttProbeInterval, jitter: 0.5, random.NextDouble());
 }

@@ -30,6 +30,8 @@ namespace Mosaik.Groups.Driver;
 /// user code only to apply commands and answer queries.</para>
 /// <para>Each bootstrap or restore of a quorum-based group starts an independent Raft log, called a history. Members name their history in
 /// a message called a claim. The <see cref="Gate"/> sits between the bonds and the core, and hides members with another history.</para>
+/// <para><see cref="LocalMemberManager"/> suspends this member (takes it offline), for example when its disk is full. It can also restart the
+/// member, which retires the core and creates a new one. <c>Journal</c>, <c>Gate</c> and <c>Backup</c> are null if unused.</para>
 /// <para>A failure stops only this group. The loop keeps running until each bond has reported that it is closed.</para>
 /// </remarks>
 internal sealed partial class GroupDriver : IBondObserver
@@ -78,9 +80,10 @@ internal sealed partial class GroupDriver : IBondObserver
         _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until StartMember creates the real core
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
-        _publisher = new StatusPublisher(context, log is InMemoryLogStore memoryLog
+        var logGauge = log is InMemoryLogStore memoryLog
             ? new LogGauge(memoryLog, sync is { RetainsFullLog: false }, context.Metrics, context.Logger, context.GroupId)
-            : null);
+            : null;
+        _publisher = new StatusPublisher(context, logGauge);
         _eventLog = new RaftEventLog(context);
         Traces = new GroupTraces(context, _bonds.PublicView, () => _core.Role == RaftRole.Leader);
     }
@@ -155,11 +158,16 @@ internal sealed partial class GroupDriver : IBondObserver
     {
         Invariant.Holds(_loop.IsCurrent);
         _context.ClockSampler?.OnBondUp(bond);
-        var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.AllowsVoter(bond.PeerId);
-        if (Gate is { } gate && !gate.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _effects.Current))
+
+        // The extension is the part of the peer's handshake that only .NET nodes send. Its traits are capability flags.
+        var extension = bond.Extension;
+        var isVoter = extension?.Role == GroupRole.Voter && _context.Options.Safety.AllowsVoter(bond.PeerId);
+        if (Gate is { } gate && !gate.Admit(bond.Number, bond.Member, isVoter, extension?.History, _context.Now, _effects.Current))
             return;
-        var traits = (bond.Extension?.Traits ?? BondTraits.None) | (bond.SharedHeartbeat is null ? BondTraits.None : BondTraits.SharedHeartbeat);
-        var profile = bond.Extension?.Profile ?? default;
+        var traits = extension?.Traits ?? BondTraits.None;
+        if (bond.SharedHeartbeat is not null)
+            traits |= BondTraits.SharedHeartbeat;
+        var profile = extension?.Profile ?? default;
         _core.OnBondUp(bond.Number, bond.Member, bond.SupportsExtensions, isVoter, _context.Now, _effects.Current, traits, profile);
     }
 
@@ -196,7 +204,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop.RunItems();
         ProcessCatalogChanges();
         if (IsWaitingForDisk)
-            _bonds.Advance();
+            _bonds.Advance(); // only maintain the connections; messages and calls stay queued until the disk has caught up
         else
             ProcessInputs();
 
@@ -223,6 +231,7 @@ internal sealed partial class GroupDriver : IBondObserver
         return _effects.Complete(_bonds.WithFeatureLevelSuspension(status));
     }
 
+    /// <summary>Passes received messages and queued calls to the core, and lets each component run its due timers (<c>Advance</c>).</summary>
     private void ProcessInputs()
     {
         _context.ClockSampler?.Advance(_core, Status.Current.Core, _bonds.All, _effects.Current);
@@ -276,7 +285,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _bonds.Enqueue(effects.Frames, Gate);
         var expectsMore = effects.CommandCompletions.Count > 0;
         if (!expectsMore)
-            _bonds.Flush(expectsMore);
+            _bonds.Flush(expectsMore: false);
         foreach (var (bond, code) in effects.BondsToClose)
             _bonds.Close(bond, code);
 
@@ -289,7 +298,7 @@ internal sealed partial class GroupDriver : IBondObserver
         // 3. Complete the calls, whose callers now see the new status.
         _calls.Complete(effects, this);
         if (expectsMore)
-            _bonds.Flush(expectsMore);
+            _bonds.Flush(expectsMore: true);
         foreach (var item in effects.Events)
             _eventLog.Write(item, _context.IsSuspended || effects.Status.Suspension is not null);
         if (effects.TerminationReason is { } reason)

@@ -12,7 +12,9 @@ namespace Mosaik.Jobs.Driver;
 /// </summary>
 /// <remarks>
 /// A <i>stored</i> schedule is the replicated record. It is either created with a fixed payload by <see cref="SetAsync"/>, or <i>declared</i>
-/// in code by <c>AddRecurringJob</c>, with a factory for the payloads. Feature levels 1 and 2 are the queue's old and new command formats.
+/// in code by <c>AddRecurringJob</c>, with a factory for the payloads. A declared schedule is <i>retired</i> when a new release omits it.
+/// <para>The queue has two command formats, feature levels 1 and 2. The first level 2 command activates that level, after which the library
+/// cannot be downgraded. Planned changes are therefore written at level 1 if possible. Explicit calls, such as a pause, need level 2.</para>
 /// </remarks>
 internal sealed class JobScheduler(JobDriver driver)
 {
@@ -187,7 +189,8 @@ internal sealed class JobScheduler(JobDriver driver)
                 change = change with { Job = declaration?.CreateJob?.Invoke(declaration.Cron.ToLocalTime(change.RunAt)) };
             if (schedules.ExceedsLevelOneCapacity(change) && driver.Context.LogLimiter.ShouldLog(nameof(JobsLog.ScheduleRecordsExhausted), out _))
                 JobsLog.ScheduleRecordsExhausted(driver.Logger, driver.Name);
-            // Prefer a command of feature level 1, because activating level 2 prevents a downgrade of the library.
+
+            // At level 1, a run is written as a job, and any other change as an operation. Two nulls mean that the change needs level 2.
             var reply = schedules.ToLevelOne(change, driver.QuorumUnixTimeMs, driver.Group.Time.NextTimestamp) switch
             {
                 ({ } job, _) => driver.EnqueueAsync(job, change.Job?.Details ?? default, CancellationToken.None),

@@ -9,7 +9,9 @@ namespace Mosaik.Jobs.Protocol;
 /// </remarks>
 internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 {
-    private readonly SortedSet<StoredJob>[] _jobsByListKind = [.. Enum.GetValues<JobListKind>().Select(static _ => new SortedSet<StoredJob>(StoredJob.DueTimeComparer))];
+    private readonly SortedSet<StoredJob>[] _jobsByListKind =
+        [.. Enum.GetValues<JobListKind>().Select(static _ => new SortedSet<StoredJob>(StoredJob.DueTimeComparer))];
+
     // In these two collections, a job's body stands for its ordering key: the comparer reads only the key inside the body.
     private readonly HashSet<byte[]> _ownedKeys = new(JobBody.OrderingKeyComparer);
     private readonly Dictionary<byte[], Queue<StoredJob>> _blockedByKey = new(JobBody.OrderingKeyComparer);
@@ -22,7 +24,7 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 
     public string Name => Counters.Name;
 
-    public GroupPolicy Policy { get; set; } = new(Subscription.Unrestricted, null, IsPaused: false, FormerTypes: []);
+    public GroupPolicy Policy { get; set; } = new(Subscription.Unrestricted, TypeRetentionDeadline: null, IsPaused: false, FormerTypes: []);
 
     /// <summary>The size of the group's jobs, including its running jobs.</summary>
     public long Bytes { get; set; }
@@ -36,7 +38,8 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 
     public bool HasReadyJobs => this[JobListKind.Ready].Count > 0;
 
-    public int WaitingCount => this[JobListKind.Ready].Count + this[JobListKind.Blocked].Count + this[JobListKind.Interrupted].Count + _unloadedWaitingCount;
+    public int WaitingCount =>
+        this[JobListKind.Ready].Count + this[JobListKind.Blocked].Count + this[JobListKind.Interrupted].Count + _unloadedWaitingCount;
 
     public int Delayed => this[JobListKind.Delayed].Count + this[JobListKind.Successor].Count + _unloadedDelayedCount; // a job count
 
@@ -56,12 +59,20 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     /// <summary>The jobs in one list, ordered by due time. Callers must not modify the set.</summary>
     public SortedSet<StoredJob> this[JobListKind list] => _jobsByListKind[(int)list];
 
-    public static JobState GetState(JobListKind list) =>
-        list switch { JobListKind.DeadLetters => JobState.DeadLetter, JobListKind.Delayed or JobListKind.Successor => JobState.Delayed, _ => JobState.Waiting };
+    public static JobState GetState(JobListKind list) => list switch
+    {
+        JobListKind.DeadLetters => JobState.DeadLetter,
+        JobListKind.Delayed or JobListKind.Successor => JobState.Delayed,
+        _ => JobState.Waiting,
+    };
 
     public IEnumerable<SortedSet<StoredJob>> GetLists(JobState state) => _jobsByListKind.Where((_, list) => GetState((JobListKind)list) == state);
 
-    public StoredJob? Find(long number) => (_jobsByNumber ??= _jobsByListKind.SelectMany(static jobs => jobs).ToDictionary(static job => job.Number)).GetValueOrDefault(number);
+    public StoredJob? Find(long number)
+    {
+        _jobsByNumber ??= _jobsByListKind.SelectMany(static jobs => jobs).ToDictionary(static job => job.Number);
+        return _jobsByNumber.GetValueOrDefault(number);
+    }
 
     public JobListKind GetListKind(StoredJob job) => (JobListKind)Array.FindIndex(_jobsByListKind, jobs => jobs.Contains(job));
 
@@ -83,7 +94,8 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     /// <summary>Adds a job to a list without acquiring the job's ordering key.</summary>
     public void AddToList(JobListKind list, StoredJob job)
     {
-        this[list == JobListKind.Ready && job.History?.CrashCount > 0 ? JobListKind.Interrupted : list].Add(job);
+        var isInterrupted = list == JobListKind.Ready && job.History is { CrashCount: > 0 };
+        this[isInterrupted ? JobListKind.Interrupted : list].Add(job);
         _jobsByNumber?.Add(job.Number, job);
         if (list == JobListKind.DeadLetters)
             DeadLetters.Add(job.Number, job);
@@ -103,6 +115,8 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
         _jobsByNumber?.Remove(job.Number);
         if (list == JobListKind.DeadLetters)
             DeadLetters.Remove(job.Number);
+
+        // A blocked job also leaves its key's queue. The queue is re-added under the next job's body, so that this body can be collected.
         if (list != JobListKind.Blocked || !_blockedByKey.Remove(job.Body, out var waiters))
             return job;
         if (waiters.Peek().Number == job.Number)
@@ -110,7 +124,7 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
         else
             waiters = Exclude(waiters, job.Number);
         if (waiters.TryPeek(out var next))
-            _blockedByKey.Add(next.Body, waiters); // the entry gets a new key so that the removed job's body can be collected
+            _blockedByKey.Add(next.Body, waiters);
         return job;
 
         static Queue<StoredJob> Exclude(Queue<StoredJob> jobs, long number) => new(jobs.Where(other => other.Number != number));
@@ -153,7 +167,9 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     /// </summary>
     public void Unload()
     {
-        (_unloadedWaitingCount, _unloadedDelayedCount, _jobsByNumber) = (WaitingCount, Delayed, null);
+        _unloadedWaitingCount = WaitingCount;
+        _unloadedDelayedCount = Delayed;
+        _jobsByNumber = null;
         foreach (var jobs in GetLists(JobState.Waiting).Concat(GetLists(JobState.Delayed)))
             jobs.Clear();
         _blockedByKey.Clear();
@@ -174,7 +190,11 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 
     private long GetEarliestDueTime(JobListKind list) => this[list].Min?.DueAt ?? long.MaxValue;
 
-    private void AddDueJob(StoredJob job) => AddToList(job.History is not null || TryAcquireKey(job) ? JobListKind.Ready : JobListKind.Blocked, job);
+    private void AddDueJob(StoredJob job)
+    {
+        var mayRun = job.History is not null || TryAcquireKey(job); // a retried job already owns its key
+        AddToList(mayRun ? JobListKind.Ready : JobListKind.Blocked, job);
+    }
 }
 
 internal enum JobListKind : byte

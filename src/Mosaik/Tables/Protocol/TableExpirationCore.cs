@@ -5,8 +5,10 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>Decides when the leader expires rows, and the leases that keep ephemeral rows alive (docs/protocol/tables.md#expiration).</summary>
 /// <remarks>
-/// Replicas expire rows only when they apply a command, so the leader must issue one (a sweep). A process that owns ephemeral rows renews its
-/// lease with every numbered batch that it commits. Rows expire by the table's clock, which is the timestamp of the last command.
+/// <para>Rows expire by the table's clock, which is the timestamp of the last applied command. The clock of an idle table stands still, so
+/// the leader must issue an Expire command (a sweep) when a row is due.</para>
+/// <para>An ephemeral row lives only as long as the process that owns it. Each write batch of the owner renews the owner's lease, and the table
+/// stores the number of the last batch. If that number stays the same for a lease duration, the leader revokes the lease.</para>
 /// </remarks>
 internal sealed class TableExpirationCore
 {
@@ -45,8 +47,8 @@ internal sealed class TableExpirationCore
 
         // First, revoke an expired lease. The tracker identifies a renewal by a TimeSpan, so the owner's batch number is passed as ticks. No
         // real time is needed, because these leases are not used for mutual exclusion.
-        foreach (var (owner, renewal) in table.Leases)
-            _leaseTracker.OnRenewed(owner, new TimeSpan((long)renewal), TableLimits.LeaseDuration, now);
+        foreach (var (owner, batchNumber) in table.Leases)
+            _leaseTracker.OnRenewed(owner, new TimeSpan((long)batchNumber), TableLimits.LeaseDuration, now);
         nextCheckAt = now;
         foreach (var (owner, renewal) in _leaseTracker.GetExpired(now).ToArray())
         {
@@ -55,11 +57,12 @@ internal sealed class TableExpirationCore
             _leaseTracker.Remove(owner);
         }
 
-        // Second, handle a clock that was set back, or that must be.
+        // Second, expire the rows whose TTL has elapsed although their stored time has not, because the table's clock was set back.
         if (Ttls.NextDeadline <= now)
             return new TableCommand.ExpireRows(Ttls.GetOverdueRows(now));
-        if (timestamp != AgreedClock.ClearRewindFlag(timestamp))
-            return new TableCommand.Expire(); // the table's clock must be set back, which only a command's timestamp can do
+        var mustSetClockBack = timestamp != AgreedClock.ClearRewindFlag(timestamp);
+        if (mustSetClockBack)
+            return new TableCommand.Expire(); // issued only to carry the flagged timestamp to the replicas
 
         // Third, expire rows at their stored times.
         nextCheckAt = Ttls.NextDeadline < _leaseTracker.NextExpiration ? Ttls.NextDeadline : _leaseTracker.NextExpiration;

@@ -10,6 +10,8 @@ namespace Mosaik.Tables.Protocol;
 /// <remarks>
 /// <para>The tracker remembers the clock offset (replicated time minus monotonic time) at which each revision was applied. A row's monotonic
 /// deadline is its stored expiration time minus that offset. Consecutive revisions with nearly the same offset share one entry, a run.</para>
+/// <para>Example: a row with a TTL of 60 is written at replicated time 1000 and monotonic time 10, so the offset is 990 and the stored
+/// expiration time is 1060. However far the clock is set back, the row is due at monotonic time 1060 - 990 = 70.</para>
 /// <para>Rows with an absolute expiration time, and rows that were loaded from a snapshot, have no offset and expire at their stored time.</para>
 /// </remarks>
 internal sealed class TtlTracker
@@ -33,14 +35,15 @@ internal sealed class TtlTracker
         long? offset = revision == _lastAbsoluteRevision ? null : QuorumClock.ToOffset(replicatedTime, now);
         var lastOffset = _runOffsets.Count == 0 ? null : _runOffsets[^1];
 
-        // A run covers offsets within the tolerance on either side of its first offset. A null offset continues only a null run.
+        // A run stores its first offset minus the tolerance, and covers offsets up to twice the tolerance above that stored value.
+        // Two null offsets are equal. If only one is null, the difference is null and a new run starts.
         var continuesRun = offset == lastOffset || offset - lastOffset is >= 0 and <= 2 * QuorumClock.ToleranceMs;
         if (continuesRun)
             return;
         if (_runStarts.Count == MaxRuns)
-            RemoveRuns(0, MaxRuns / 2);
+            RemoveRuns(first: 0, count: MaxRuns / 2);
         if (_runStarts.Count > 0 && _runStarts[^1] == revision)
-            RemoveRuns(_runStarts.Count - 1, 1);
+            RemoveRuns(first: _runStarts.Count - 1, count: 1); // the new run replaces a run of the same revision
         _runStarts.Add(revision);
         _runOffsets.Add(offset - QuorumClock.ToleranceMs);
     }
@@ -53,6 +56,7 @@ internal sealed class TtlTracker
         List<(TimeSpan Due, ReadCondition Row)> rows = [];
         foreach (var item in table.Freeze().Items)
         {
+            // A row is affected if the offset at its write exceeds the current offset.
             if (item is TableItem { ExpiresAt: > 0 } row && FindOffset(row.Revision) is { } offset && offset > QuorumClock.ToOffset(table.Time, now))
                 rows.Add((TimeSpan.FromMilliseconds(row.ExpiresAt - offset), ReadCondition.FromKey(row.KeyBytes.ToArray(), row.Revision)));
         }

@@ -27,8 +27,7 @@ internal sealed class CatalogIndex<TKey>
         // Walk both sorted lists in parallel to find the added and removed ids.
         while (!oldIds.IsEmpty || !newIds.IsEmpty)
         {
-            var order = oldIds.IsEmpty ? 1 : newIds.IsEmpty ? -1
-                : oldIds[..UniqueId.Length].SequenceCompareTo(newIds[..UniqueId.Length]);
+            var order = CompareFirstIds(oldIds, newIds);
             if (order < 0)
                 Remove(fromRaw(oldIds[..UniqueId.Length]), peer);
             else if (order > 0)
@@ -36,6 +35,14 @@ internal sealed class CatalogIndex<TKey>
             oldIds = order <= 0 ? oldIds[UniqueId.Length..] : oldIds;
             newIds = order >= 0 ? newIds[UniqueId.Length..] : newIds;
         }
+    }
+
+    // An exhausted list sorts last, so that the rest of the other list is consumed.
+    private static int CompareFirstIds(ReadOnlySpan<byte> oldIds, ReadOnlySpan<byte> newIds)
+    {
+        if (oldIds.IsEmpty)
+            return 1;
+        return newIds.IsEmpty ? -1 : oldIds[..UniqueId.Length].SequenceCompareTo(newIds[..UniqueId.Length]);
     }
 
     private static ReadOnlySpan<byte> GetEncodedIds(PeerEntry? entry, Func<PeerEntryLayout, PeerEntryLayout.IdSpan> selectIds)

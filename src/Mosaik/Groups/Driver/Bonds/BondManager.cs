@@ -14,15 +14,15 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// <summary>Opens, accepts and closes a group's bonds (its connections to other members), and routes outgoing frames to them.</summary>
 /// <remarks>
 /// The dial table (<see cref="BondTableCore"/>) decides which peers to dial and which duplicate bonds to close; this class executes those
-/// decisions, called effects. A peer entry is a node's signed discovery record. An extension is the handshake block that only .NET nodes send.
-/// All methods run on the group's event loop unless noted otherwise. Connection attempts, handshakes, and the validation of peer entries
-/// and tickets (credentials) run in background tasks. The results are posted to the loop and checked again against the current state.
+/// decisions, called effects.
+/// <para>A peer is dialed if there is evidence that it is a member. Either the peer is <i>listed</i>: its peer entry (its signed discovery
+/// record) names the group. Or the peer is <i>hinted</i>: another member has sent that entry in a handshake or a BondFormed message.</para>
+/// <para>A handshake between .NET nodes includes an <i>extension</i> with each side's role and capabilities. Rust nodes send none.</para>
+/// <para>All methods run on the group's event loop unless noted otherwise. Connection attempts, handshakes, and the validation of peer entries
+/// and tickets (credentials) run in background tasks. The results are posted to the loop and checked again against the current state.</para>
 /// </remarks>
 internal sealed partial class BondManager
 {
-    /// <summary>
-    /// The maximum number of peers to track based on hints. A hint is another member's report that a peer belongs to the group.
-    /// </summary>
     internal const int MaxHintedPeers = 4096;
 
     /// <summary>
@@ -263,8 +263,10 @@ internal sealed partial class BondManager
         SharedFrame? frame = null;
         foreach (var bond in All)
         {
-            if (bond != newBond && ShouldSendHint(bond.Link, newBond.Peer))
-                bond.Send(frame ??= BondMessage.CreateFrame(BondMessage.BondFormed, newBond.Peer.Bytes), FrameKind.Message);
+            if (bond == newBond || !ShouldSendHint(bond.Link, newBond.Peer))
+                continue;
+            frame ??= BondMessage.CreateFrame(BondMessage.BondFormed, newBond.Peer.Bytes);
+            bond.Send(frame, FrameKind.Message);
         }
 
         frame?.Release();
@@ -321,7 +323,8 @@ internal sealed partial class BondManager
     /// </summary>
     private bool LacksRequiredResizeSupport(PeerId peer, BondExtension? extension)
     {
-        if (!_observer.IsResized || extension?.Profile.DesiredVoters is not null)
+        var peerSupportsResize = extension?.Profile.DesiredVoters is not null;
+        if (!_observer.IsResized || peerSupportsResize)
             return false;
         if (_context.LogLimiter.ShouldLog("outdated member", out _))
             GroupsLog.OutdatedMember(_context.Logger, _context.GroupId, peer);

@@ -13,8 +13,10 @@ namespace Mosaik.Groups.Driver.Calls;
 /// frees its queue capacity. Weak queries (local reads) bypass the core, but are deferred until the node is online.
 /// </summary>
 /// <remarks>
-/// Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop. A feed is a call that
-/// completes when its commands are appended, but occupies queue capacity until they are committed.
+/// <para>A command call waits either for the commit or, if it is a <i>feed</i> (<c>WaitForAppend</c>), only until its commands are appended.
+/// Both kinds occupy queue capacity until the commit. A command call with a <c>Retry</c> state is submitted and resubmitted by the retrier.
+/// Other command calls are resubmitted only after a redirect, which is a rejection during a leadership transfer.</para>
+/// <para>Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop.</para>
 /// </remarks>
 internal sealed class GroupCalls(GroupContext context, RaftCore core)
 {
@@ -34,21 +36,27 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
     private readonly List<GroupCall> _redirectedCalls = [];
     private RaftCore _core = core;
     private Completion? _drainCompletion;
-    private bool _isWaitingForPauseToEnd;
+    private bool _isWaitingForPauseToEnd; // if true, the end of the command pause wakes the loop, and new commands do not
 
     public CallQueue Queue { get; } = new(context.Options.CommandQueueCapacity, context.Loop.Wake);
 
     private bool CanResubmit => _redirectedCalls.Count > 0 && !_core.ShouldPauseCalls;
 
     /// <inheritdoc cref="CallRetrier.Attach"/>
-    public void Attach(RaftCore core, RaftEffects effects) => _retrier.Attach(_core = core, effects);
+    public void Attach(RaftCore core, RaftEffects effects)
+    {
+        _core = core;
+        _retrier.Attach(core, effects);
+    }
 
     /// <summary>Returns the next time at which paused commands may be submitted or a waiting call may time out.</summary>
     public TimeSpan GetNextDeadline(VoterPromotion voterPromotion)
     {
         var next = TimeMath.Min(_deferredQueries.NextDeadline, _retrier.NextDeadline);
-        var resumeAt = voterPromotion.ReconnectDeadline ?? _pacer.NextBatchAt;
-        return _isWaitingForPauseToEnd && !_core.ShouldPauseCalls && resumeAt < next ? resumeAt : next;
+        if (!_isWaitingForPauseToEnd || _core.ShouldPauseCalls)
+            return next; // no pause that ends at a known time
+        var pauseEndsAt = voterPromotion.ReconnectDeadline ?? _pacer.NextBatchAt;
+        return TimeMath.Min(next, pauseEndsAt);
     }
 
     /// <summary>Resubmits the calls that can continue, and starts a bounded number of queued calls.</summary>
@@ -59,7 +67,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
             Resubmit(effects);
         _retrier.TimeoutsStartAt = context.Loop.TimeoutsStartAt;
         _retrier.Advance(context.Now, effects);
-        Queue.IgnoresLimits = _retrier.WaitsIndefinitely;
+        Queue.IgnoresLimits = _retrier.WaitsIndefinitely; // a call without a timeout may never free its capacity, and must not block others
         Queue.DequeueBatch(_dequeuedCalls, MaxCallsPerStep, areCommandsPaused);
         foreach (var call in _dequeuedCalls)
             call.Start(driver);
@@ -75,7 +83,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
         || voterPromotion.ShouldPauseCalls(context.Now)
         || (core.Role == RaftRole.Leader && !_pacer.CanStartBatch(core.Committed.Index, context.Now));
 
-    /// <summary>Returns whether a call can be started or retried now.</summary>
+    /// <summary>Returns whether a call can be started or retried now. Also decides what wakes the loop while commands are paused.</summary>
     public bool HasWork(bool areCommandsPaused)
     {
         // A leader with at most one caller rarely receives a command while a batch is in flight. It therefore sets no pacing timer, and
@@ -129,6 +137,8 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
             + "calls of its batch complete");
         if (driver.Status.Current.HasState)
             _deferredQueries.RunAll(driver);
+
+        // Complete the commands, and add up the queue capacity that they free.
         var (commands, bytes) = (0L, 0L);
         foreach (var completion in effects.CommandCompletions)
         {
@@ -181,6 +191,7 @@ internal sealed class GroupCalls(GroupContext context, RaftCore core)
 
     private void SubmitOnce(CommandCall call, RaftEffects effects)
     {
+        // A call with a LeaderTerm may be appended only by this node, as the leader of that term.
         if (call.LeaderTerm is { } term && (_core.Role != RaftRole.Leader || _core.Term != term))
             effects.CommandCompletions.Add(new(call, new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader), AssignedRange: null));
         else

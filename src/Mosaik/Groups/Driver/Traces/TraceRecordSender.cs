@@ -45,8 +45,9 @@ internal sealed class TraceRecordSender(LocalNode node, GroupsContext context) :
         }
 
         // A member that does not receive the records in time reports the affected commands as separate traces.
-        using var deadline = new Deadline(context.TimeProvider, FlushTimeout, "Sending trace context", null, null, cancellationToken);
-        using var registration = deadline.Token.UnsafeRegister(static state => ((CancellationTokenSource)state!).Cancel(), _cancellation); // the state is _cancellation
+        using var deadline = new Deadline(context.TimeProvider, FlushTimeout, "Sending trace context", cancellationToken: cancellationToken);
+        using var registration = deadline.Token.UnsafeRegister(
+            static state => ((CancellationTokenSource)state!).Cancel(), _cancellation); // the state is _cancellation
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 

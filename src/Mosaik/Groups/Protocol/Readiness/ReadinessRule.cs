@@ -10,9 +10,11 @@ namespace Mosaik.Groups.Protocol.Readiness;
 /// <remarks>
 /// <para>A rolling update replaces the next replica as soon as this replica is ready. The node therefore normally stays unready until it
 /// has <i>settled</i>: it has caught up and, if it must replace a missing voter, has become a voter.</para>
-/// <para>That rule would block the update forever if the group needs replicas whose release does not open it: the group is either new, or
-/// <i>closed</i> on its other voters. Such a group reports AwaitingReplicas, and then Bootstrapping during its election. Both states count
-/// as ready. They require evidence, because an isolated node also sees too few voters.</para>
+/// <para>That rule can deadlock. Suppose that release 2 adds a group that needs two of three replicas. The first updated replica is the only
+/// one that opens the group, so it never settles, and the second replica is never updated. A rollback to a release that uses a group which
+/// the other voters have <i>closed</i> (no longer open) has the same problem.</para>
+/// <para>Such a group reports AwaitingReplicas, and then Bootstrapping during its election. Both states count as ready. An isolated node
+/// also sees too few voters, so these states need evidence, such as another group of this node having a quorum (HasMultiVoterQuorum).</para>
 /// </remarks>
 internal static class ReadinessRule
 {
@@ -24,7 +26,8 @@ internal static class ReadinessRule
     /// <summary>The time after which a member that has not connected, or an election that has not finished, counts as failed.</summary>
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
-    private static readonly ComponentReadiness ClosedOnOtherVoters = new(ComponentState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
+    private static readonly ComponentReadiness ClosedOnOtherVoters =
+        new(ComponentState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
     private static readonly ComponentReadiness Reopening = new(ComponentState.Bootstrapping, "is electing a leader");
     private static readonly ComponentReadiness Bootstrapping = new(ComponentState.Bootstrapping, "is electing its first leader");
 
@@ -50,7 +53,10 @@ internal static class ReadinessRule
         }
 
         if (!group.HasSettled)
-            return ComponentReadiness.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(status.VoterRecords)}");
+            return ComponentReadiness.NotReady(
+                $"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(status.VoterRecords)}");
+
+        // A group that needs no quorum is online even on a lone node, so at startup the node must also have found its peers.
         return group.RequiresQuorum || group.WasReady ? ComponentReadiness.Ready : node.EvaluateJoining(group.Age, group.HasUnreachedMembers);
     }
 
@@ -58,8 +64,12 @@ internal static class ReadinessRule
     /// Whether a member that has been serving has evidence that the other members have no leader either. An unresponsive voter proves
     /// nothing, because it may be part of a working quorum on the other side of a partition.
     /// </summary>
-    private static bool IsLeaderlessEverywhere(GroupReadinessInputs group) => group is { RequiresQuorum: true, HasSettled: true, Status.Leader: null }
-        && (group.Status.QuorumStatus.LacksQuorum ? group.AreAllVotersAccountedFor : group.TimeWithoutLeader < GracePeriod);
+    private static bool IsLeaderlessEverywhere(GroupReadinessInputs group)
+    {
+        if (group is not { RequiresQuorum: true, HasSettled: true, Status.Leader: null })
+            return false;
+        return group.Status.QuorumStatus.LacksQuorum ? group.AreAllVotersAccountedFor : group.TimeWithoutLeader < GracePeriod;
+    }
 
     /// <summary>
     /// Returns the readiness of a group that is offline because a rolling update is incomplete, or null if it may be offline for another
@@ -79,15 +89,18 @@ internal static class ReadinessRule
         var lacksVoters = group.Status.Leader is null && quorum.LacksQuorum;
         var hasWaitedForMembers = wasAwaitingGroupStart || HasWaitedForMembers(group, node);
 
-        // Detect a group that the other voters have closed. This happens when the application is rolled back to a version that uses a group
-        // which the newer version no longer opens. The voters can be temporarily absent while the rollout restarts them. An election can
-        // also fail because the voter set on this node's disk is outdated.
-        var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasMultiVoterQuorum) || (wasClosed && lacksVoters);
+        // Case 1: the other voters have closed the group. Either a peer reports that, or the voters run without having joined the group.
+        // The result is kept while voters are missing, because the rollout restarts them.
+        var areVotersRunningWithoutGroup = group.AbsentVotersAreRunning && node.HasMultiVoterQuorum;
+        var isStillClosed = wasClosed && lacksVoters;
+        var isClosed = group.IsClosedOnPeer || areVotersRunningWithoutGroup || isStillClosed;
+
+        // An election can fail even with enough voters present, because the voter set on this node's disk may be outdated.
         if (isClosed && hasWaitedForMembers && (lacksVoters || group.TimeWithoutLeader >= GracePeriod))
             return ClosedOnOtherVoters;
 
-        // Replicas that were ready while waiting for the group stay ready during its election. Otherwise all replicas would become unready
-        // together.
+        // Case 2: enough voters have arrived. Replicas that were ready while waiting for the group stay ready during its election.
+        // Otherwise all replicas would become unready together.
         if (!lacksVoters)
         {
             if (!wasAwaitingGroupStart || group.BootstrapDuration >= StallTimeout)
@@ -95,7 +108,7 @@ internal static class ReadinessRule
             return wasClosed ? Reopening : Bootstrapping;
         }
 
-        // Detect a new group that too few replicas have opened so far.
+        // Case 3: the group is new, and too few replicas have opened it so far.
         return group.IsNew && hasWaitedForMembers && (wasAwaitingGroupStart || node.HasFoundAllReplicas(group.Age))
             ? new(
                 ComponentState.AwaitingReplicas,

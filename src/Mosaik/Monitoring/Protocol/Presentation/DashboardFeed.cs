@@ -51,7 +51,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         '\n',
         [
             .. overview.Health.Problems.Concat(overview.Health.Notices).Select(static problem => problem.Summary + problem.Fix),
-            string.Concat(overview.Nodes.Select(static node => (char)('0' + node.State))),
+            string.Concat(overview.Nodes.Select(static node => (char)('0' + node.State))), // one digit per node
             .. overview.Groups.Select(static group => $"{group.Leader:S}{ToKey(group.PresentVoterCount)}"),
             ToKey(overview.Streams.Count),
             ToKey(overview.Paths.Count(static path => path.State == PeerProbeState.Unresponsive)),
@@ -131,7 +131,10 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         return tree;
     }
 
-    /// <summary>Builds the whole document. The dashboard's scripts depend on the field names.</summary>
+    /// <summary>
+    /// Builds the whole document. The dashboard's scripts depend on the field names. Lists are written as keyed objects, because a merge
+    /// patch cannot update part of an array. A node's key is its short number, by which other items refer to the node.
+    /// </summary>
     private JsonTree BuildDocument(NetworkOverview overview)
     {
         var health = overview.Health;

@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// Tracks the match index of the leader and every connected member in Available mode. Members that abstain (opt out of the quorum) are
-/// excluded.
+/// Computes the leader's commit index in Available mode, where a quorum is a majority of the connected members, so that each side of a
+/// partition can commit. A member counts from its first acknowledgement until it abstains or its bond (connection) closes.
 /// </summary>
 /// <param name="leaderId">The leader.</param>
 /// <param name="lastEntryAtElection">The leader's last log position at the time of its election.</param>
@@ -46,6 +46,7 @@ internal sealed class AvailableProgressTracker(PeerId leaderId, LogCursor lastEn
             Remove(bond.Peer);
     }
 
+    // A vote that arrives after the election was won counts as an acknowledgement of the log that the leader had at its election.
     public override void OnLateVote(BondView bond, Vote vote) => OnResponse(bond, vote, lastEntryAtElection.Index.Value, 0);
 
     public override void OnBondDown(BondView bond) => Remove(bond.Peer);

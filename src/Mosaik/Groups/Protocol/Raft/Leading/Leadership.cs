@@ -9,9 +9,13 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <summary>
 /// The Raft leader's state and logic for one term (docs/protocol/groups.md#leading). During a step (one iteration of the group's event
 /// loop), the leader only queues calls and reads and records responses. <see cref="TryFlush"/> then appends, commits and answers.
-/// A bond is the connection to another member. A leaving member awaits its release: the leader's permission to stop. Only Majority mode has
-/// a voter set and membership changes; in Available mode, each side of a partition can commit.
 /// </summary>
+/// <remarks>
+/// <para>A group runs in one of two modes. Majority mode is standard Raft, with a voter set that is changed through config entries. Available
+/// mode has no voter set, so each side of a partition can commit. The progress tracker implements the quorum rules of the mode.</para>
+/// <para>A bond is the connection to another member. A member that shuts down announces its departure, and then awaits its release: the
+/// leader's permission to stop. A departing leader first transfers leadership to another member, the successor.</para>
+/// </remarks>
 internal sealed class Leadership
 {
     private readonly RaftSettings _settings;
@@ -37,8 +41,13 @@ internal sealed class Leadership
         RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PendingCalls pendingCalls, ProgressTracker progress,
         PartitionTieBreak tieBreak, DepartureTracker departure, Term term)
     {
-        (_step, _bonds, _log, _term, _progress, _departure) = (step, bonds, log, term, progress, departure);
         _settings = settings;
+        _step = step;
+        _bonds = bonds;
+        _log = log;
+        _term = term;
+        _progress = progress;
+        _departure = departure;
         _replicator = new Replicator(settings, step, bonds, log, tieBreak, term);
         _calls = new QueuedCalls(settings, step, pendingCalls);
         _reads = new QueuedReads(step, log);
@@ -73,8 +82,11 @@ internal sealed class Leadership
     // ensures that no uncommitted change from an earlier leader can still take effect.
     private bool IsConfigCommitted => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
-    private bool IsMembershipStable => _settings.IsMajorityMode && !_isTransferringLeadership && !_departure.IsAnyAwaitingRelease
-        && _log.Committed.Index.Value > _log.Configs.LastIndex && _progress.AreAllVotersPresent;
+    private bool IsHandoverPending => _isTransferringLeadership || _departure.IsAnyAwaitingRelease;
+
+    private bool HasCommittedPastConfig => _log.Committed.Index.Value > _log.Configs.LastIndex;
+
+    private bool IsMembershipStable => _settings.IsMajorityMode && !IsHandoverPending && HasCommittedPastConfig && _progress.AreAllVotersPresent;
 
     /// <summary>Sends the first messages of the term.</summary>
     public void Start()
@@ -85,6 +97,7 @@ internal sealed class Leadership
             return;
         }
 
+        // Nodes of the Rust implementation acknowledge entries but not heartbeats, so only an entry reveals how far their logs match.
         _replicator.ResendLastEntryToRustPeers();
         _replicator.BroadcastHeartbeat();
     }
@@ -106,7 +119,9 @@ internal sealed class Leadership
     /// <summary>Appends the entry that activates a feature level (state machine version), if that is possible now.</summary>
     public void ActivateFeatureLevel(int level, RaftSettings settings)
     {
-        if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted || _isTransferringLeadership
+        if (level <= _log.Configs.Level || _log.Configs.Current is not { } voterSet || !IsConfigCommitted)
+            return;
+        if (_isTransferringLeadership
             || !voterSet.Contains(settings.Member) || FeatureLevelBlocker.Find(level, settings, _bonds, _log.Configs) is not null)
             return;
         Quiescence.End();
@@ -172,7 +187,7 @@ internal sealed class Leadership
         _reads.FailExpired();
         if (_step.Now < _replicator.NextHeartbeatAt)
             return true;
-        var isBusy = QueuedCount > 0 || _isTransferringLeadership || _departure.IsAnyAwaitingRelease;
+        var isBusy = QueuedCount > 0 || IsHandoverPending;
         if (isBusy || !Quiescence.TryBegin())
             _replicator.BroadcastHeartbeat();
         _progress.OnHeartbeat(_log.Committed.Index.Value);
@@ -196,13 +211,14 @@ internal sealed class Leadership
         if (needsReadRound && !_progress.HasFastestQuorum)
             _replicator.RequestHeartbeat();
 
-        // 2. Reject or append the queued calls.
+        // 2. Append the queued calls, or reject them if too few voters remain or the group is read-only for a migration.
         if (_log.Configs.IsBelowMajority)
             _calls.RejectWrites();
         if (_log.Configs.IsSealed)
             _calls.RejectWrites(OfflineReason.MigrationPending);
         // While no read or membership change needs their responses, followers may omit responses that report nothing new.
-        _replicator.IsOnlyReplicating = (_calls.Count > 0 || _replicator.HasUnannouncedCommit) && _reads.Count == 0 && IsMembershipStable;
+        var hasNewsToSend = _calls.Count > 0 || _replicator.HasUnannouncedCommit;
+        _replicator.IsOnlyReplicating = hasNewsToSend && _reads.Count == 0 && IsMembershipStable;
         if (!_isTransferringLeadership && !_isDraining && _progress.AcceptsCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
