@@ -12,7 +12,7 @@ namespace Mosaik.DistributedLock;
 public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
 {
     private readonly LockDriver _driver;
-    private readonly Claim _claim;
+    private readonly Claim _claim; // this process's request in the replicated lock table
     private readonly LockCaller _caller;
     private int _isDisposed;
 
@@ -64,7 +64,9 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
         _driver.Close(_claim);
         try
         {
-            await _caller.Removal.WaitAsync().AsTask().WaitAsync(_driver.Group.IsOnline ? _driver.LeaseDuration / 2 : TimeSpan.Zero, _driver.Time).ConfigureAwait(false);
+            var releaseRecorded = _caller.Removal.WaitAsync().AsTask();
+            var timeout = _driver.Group.IsOnline ? _driver.LeaseDuration / 2 : TimeSpan.Zero;
+            await releaseRecorded.WaitAsync(timeout, _driver.Time).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {

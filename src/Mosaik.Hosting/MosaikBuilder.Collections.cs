@@ -60,7 +60,8 @@ public sealed partial class MosaikBuilder
         string name, Func<CollectionOptions, CollectionOptions>? configure = null)
         where TPriority : notnull
         where TKey : notnull =>
-        AddCollection("queue", name, configure, static (collections, store, options) => collections.PriorityQueue<TPriority, TKey, TValue>(store, options: options));
+        AddCollection("queue", name, configure, static (collections, store, options) =>
+            collections.PriorityQueue<TPriority, TKey, TValue>(store, options: options));
 
     /// <summary>
     /// Adds a distributed cache, injected as <see cref="Cache{TKey, TValue}"/>. The node reports ready only after the
@@ -87,17 +88,24 @@ public sealed partial class MosaikBuilder
     internal static CollectionOptions ReadCollectionOptions(NodeStarter starter, string name, Func<CollectionOptions, CollectionOptions>? configure)
     {
         var section = starter.Section.GetSection("Collections").GetSection(name);
-        var options = new CollectionOptions { Format = ReadFormat(starter, section), IgnoreLateWrites = section.GetValue("IgnoreLateWrites", SwitchText.Parse, false) };
+        var options = new CollectionOptions
+        {
+            Format = ReadFormat(starter, section),
+            IgnoreLateWrites = section.GetValue("IgnoreLateWrites", SwitchText.Parse, false),
+        };
         options = Bind(starter, section, options, "IgnoreLateWrites");
         options = configure?.Invoke(options) ?? options;
 
-        // A map that holds live settings (replicated configuration) is read as Postcard, even though AddMosaikCluster (IsStrict) defaults to
-        // JSON. An application that opens the same map to write settings must use the same format.
-        if (options.Format is null && starter.Options is { Policy.IsStrict: true } && LiveSettings.FindAll(starter.Services).Any(settings => settings.Name == name))
+        // AddMosaikCluster sets a strict policy, under which collections default to JSON. But a map that backs the replicated configuration
+        // (live settings) is read in the binary Postcard format, so an application that opens this map must use Postcard too.
+        var wouldDefaultToJson = options.Format is null && starter.Options is { Policy.IsStrict: true };
+        if (wouldDefaultToJson && LiveSettings.FindAll(starter.Services).Any(settings => settings.Name == name))
             options = options with { Format = DatumFormat.Postcard };
+
+        // A migration copies its data from an older collection, which has its own configuration section.
         if (options.Migration?.Source.Name is not { } source)
             return options;
         starter.AddMigrationSource(source);
-        return options with { MigrationSourceOptions = ReadCollectionOptions(starter, source, static (CollectionOptions sourceOptions) => sourceOptions) };
+        return options with { MigrationSourceOptions = ReadCollectionOptions(starter, source, configure: null) };
     }
 }

@@ -10,7 +10,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Cluster;
 
-/// <summary>Finds the running nodes of a network, and queries the state of their quorum-based groups.</summary>
+/// <summary>
+/// Finds the running nodes of a network and queries their Raft groups, for the <c>mosaik cluster</c> commands that inspect and repair them.
+/// </summary>
 internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTimeout, UniqueId? collectionSecret, GroupKey? groupKey) : IAsyncDisposable
 {
     private readonly Watcher _watcher = context.Network.Monitor.CreateWatcher(new WatchSettings { Interval = TimeSpan.FromMilliseconds(200) });
@@ -26,7 +28,8 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
     public string GetNodeName(PeerId peer) => _watcher.Overview.GetNodeName(peer);
 
     /// <summary>Whether <paramref name="text"/> is the peer's name, or a prefix of the peer's id with at least six digits.</summary>
-    public bool MatchesNameOrId(PeerId peer, string text) => GetNodeName(peer) == text || (text.Length >= 6 && $"{peer}".StartsWith(text, StringComparison.OrdinalIgnoreCase));
+    public bool MatchesNameOrId(PeerId peer, string text) =>
+        GetNodeName(peer) == text || (text.Length >= 6 && $"{peer}".StartsWith(text, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>
     /// Queries all running nodes and returns their member reports, one array per group. <paramref name="group"/> filters the groups by name
@@ -35,7 +38,8 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
     public async Task<List<MemberReport[]>> QueryMembersAsync(string? group, CancellationToken cancellation)
     {
         var overview = await WatchOptions.WaitForOverviewAsync(context, _watcher, defaultTimeout, cancellation);
-        RunningNodes = [.. overview.Nodes.Where(peer => peer.State != NodeState.Unresponsive && peer.Id != context.Network.Local.Id).Select(static peer => peer.Id)];
+        var runningPeers = overview.Nodes.Where(peer => peer.State != NodeState.Unresponsive && peer.Id != context.Network.Local.Id);
+        RunningNodes = [.. runningPeers.Select(static peer => peer.Id)];
         var responses = await Task.WhenAll(RunningNodes.Select(TryQueryNodeAsync));
         _unresponsiveNodes = [.. RunningNodes.Where((_, i) => responses[i] is null)];
         if (_unresponsiveNodes.Length == RunningNodes.Length)
@@ -70,14 +74,15 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
     public async Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, TimeSpan timeout, CancellationToken cancellation)
     {
         var startedAt = TimeProvider.System.GetTimestamp();
-        while ((await QueryMembersAsync(null, cancellation)).Count(members => groups.Contains(members[0].Group) && isDone(members)) < groups.Count)
+        while (true)
         {
+            var reportsByGroup = await QueryMembersAsync(group: null, cancellation);
+            if (reportsByGroup.Count(members => groups.Contains(members[0].Group) && isDone(members)) >= groups.Count)
+                return true;
             if (TimeProvider.System.GetElapsedTime(startedAt) > timeout)
                 return false;
             await _watcher.WaitForNextAsync(cancellation);
         }
-
-        return true;
     }
 
     /// <summary>Returns the reason why the member's group must not be changed, or null if the change is allowed.</summary>
@@ -89,15 +94,18 @@ internal sealed class ClusterSession(CommandContext context, TimeSpan defaultTim
             return "its secret is missing or wrong; pass --collection-secret-file or --group-key-file";
 
         // A running member that did not respond makes the change unsafe. It may be part of a quorum, hold newer writes, or run an older
-        // Mosaik version that would not adopt the repaired history.
-        return context.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _unresponsiveNodes.Contains(peer.Id)) is { } unresponsivePeer
-            ? $"its member {GetNodeName(unresponsivePeer.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; correct that, or stop it"
-            : null;
+        // Mosaik version that would not adopt the repaired log.
+        var groupPeers = context.Network.Discovery.Catalog.PeersOf(member.Group);
+        if (groupPeers.FirstOrDefault(peer => _unresponsiveNodes.Contains(peer.Id)) is not { } unresponsivePeer)
+            return null;
+        return $"its member {GetNodeName(unresponsivePeer.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; "
+            + "correct that, or stop it";
     }
 
     public ValueTask DisposeAsync() => _watcher.DisposeAsync();
 
     /// <summary>Returns whichever credential from the command line matches the key fingerprint that the member reports, or null.</summary>
     private GroupKey? FindGroupKey(MemberReport member) => Array.Find<GroupKey?>(
-        [GroupKey.FromName(member.Store, collectionSecret), groupKey], key => key is not null && MemberReport.ComputeFingerprint(key) == member.KeyFingerprint);
+        [GroupKey.FromName(member.Store, collectionSecret), groupKey],
+        key => key is not null && MemberReport.ComputeFingerprint(key) == member.KeyFingerprint);
 }

@@ -65,13 +65,16 @@ internal static class StatusCommand
         foreach (var group in groups)
         {
             var members = GetMembers(group);
-            foreach (var line in context.IsJsonOutput ? FormatJson(group, members, overview) : FormatText(group, members, overview, isFirst: group == groups[0]))
+            var lines = context.IsJsonOutput
+                ? FormatJson(group, members, overview)
+                : FormatText(group, members, overview, isFirst: group == groups[0]);
+            foreach (var line in lines)
                 await context.ParseResult.InvocationConfiguration.Output.WriteLineAsync(line);
         }
 
-        return groups.Find(static group => FindWriteBlocker(group) is not null) is { } unavailableGroup
-            ? throw new ToolException($"group {unavailableGroup.Id:S} cannot accept writes: {FindWriteBlocker(unavailableGroup)}")
-            : ExitCode.Success;
+        if (groups.Find(static group => FindWriteBlocker(group) is not null) is { } unavailableGroup)
+            throw new ToolException($"group {unavailableGroup.Id:S} cannot accept writes: {FindWriteBlocker(unavailableGroup)}");
+        return ExitCode.Success;
     }
 
     private static bool MatchesFilter(GroupView group, string filter) =>

@@ -215,7 +215,8 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         {
             var next = source + 1;
             var length = GetFragment(source).Length;
-            while (next < _fragmentCount && GetFragment(next).Offset == GetFragment(next - 1).End && length + GetFragment(next).Length <= MaxFragmentSize)
+            while (next < _fragmentCount && GetFragment(next).Offset == GetFragment(next - 1).End
+                && length + GetFragment(next).Length <= MaxFragmentSize)
                 length += GetFragment(next++).Length;
             var mergedFragment = GetFragment(source);
             var isOversized = mergedFragment.Buffer.Length > Math.Max(BlockPool.MinBlockSize, 2 * length);

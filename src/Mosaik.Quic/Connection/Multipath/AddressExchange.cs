@@ -37,7 +37,9 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
 
     public bool HasPendingFrames => _advertisements.Exists(static item => item.IsPending);
 
-    private int AdvertisementLimit => Math.Min(peerLimit, isClient && peerLimit <= LegacyIrohAddressLimit ? LegacyIrohMaxProbes : MaxAdvertisements);
+    private bool IsPeerLegacyIrohServer => isClient && peerLimit <= LegacyIrohAddressLimit;
+
+    private int AdvertisementLimit => Math.Min(peerLimit, IsPeerLegacyIrohServer ? LegacyIrohMaxProbes : MaxAdvertisements);
 
     /// <summary>Replaces the local addresses. Returns true if any address was removed.</summary>
     public bool SetLocalAddresses(IReadOnlyList<IPEndPoint> addresses)
@@ -131,7 +133,8 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
             (item.Kind, item.IsPending) = (SentFrameKind.RemoveAddress, true);
         foreach (var address in desiredAddresses)
         {
-            if (_advertisements.Count < peerLimit && !_advertisements.Exists(item => item.Kind == SentFrameKind.AddAddress && item.Address.Equals(address)))
+            if (_advertisements.Count < peerLimit
+                && !_advertisements.Exists(item => item.Kind == SentFrameKind.AddAddress && item.Address.Equals(address)))
                 _advertisements.Add(new Advertisement(_nextSequenceNumber++, address, SentFrameKind.AddAddress));
         }
     }

@@ -55,12 +55,18 @@ internal sealed class JsonView
     };
 
     /// <summary>The fingerprint of the property <c>Id</c>; null if the JSON has none.</summary>
-    public string? Id => KnownProperties.FirstOrDefault(static member => member.Key.Equals("id", StringComparison.OrdinalIgnoreCase)).Value
-        is { Json.ValueKind: not (JsonValueKind.Undefined or JsonValueKind.Null) } id ? id.Fingerprint : null;
+    public string? Id
+    {
+        get
+        {
+            var id = KnownProperties.FirstOrDefault(static member => member.Key.Equals("id", StringComparison.OrdinalIgnoreCase)).Value;
+            return id is null || id.Json.ValueKind is JsonValueKind.Undefined or JsonValueKind.Null ? null : id.Fingerprint;
+        }
+    }
 
     /// <summary>The fingerprint of the first declared property, which usually identifies an object that has no id.</summary>
-    public string FirstPropertyFingerprint =>
-        field ??= KnownProperties.FirstOrDefault(member => TypeInfo is null || TypeInfo.FindProperty(member.Key) is not null).Value?.Fingerprint ?? "";
+    public string FirstPropertyFingerprint => field ??= KnownProperties
+        .FirstOrDefault(member => TypeInfo is null || TypeInfo.FindProperty(member.Key) is not null).Value?.Fingerprint ?? "";
 
     private bool UsesCustomConverter { get; init; }
 
@@ -90,8 +96,13 @@ internal sealed class JsonView
         // The scalars differ. Ignore the difference if this scalar is not stored and has a nondeterministic default.
         return Json.ValueKind == JsonValueKind.Undefined && Fingerprint != secondDecoding.Fingerprint && !UsesCustomConverter;
 
-        bool PropertyMatches(string name, JsonView value) => expected.KnownProperties.TryGetValue(name, out var other)
-            && (value.Matches(other, secondDecoding.KnownProperties.GetValueOrDefault(name) ?? value) || HasEqualDeserializedScalar(name, expected));
+        bool PropertyMatches(string name, JsonView value)
+        {
+            if (!expected.KnownProperties.TryGetValue(name, out var expectedValue))
+                return false;
+            var secondValue = secondDecoding.KnownProperties.GetValueOrDefault(name) ?? value;
+            return value.Matches(expectedValue, secondValue) || HasEqualDeserializedScalar(name, expected);
+        }
 
         bool ElementMatches(int index, JsonView element) =>
             element.Matches(expected.Elements[index], secondDecoding.Elements.ElementAtOrDefault(index) ?? element);
@@ -115,8 +126,14 @@ internal sealed class JsonView
         return getter(storedObject) is IConvertible scalar && scalar.Equals(getter(expectedObject));
     }
 
-    private bool IsUnknown(string name) => _roundTripJson.ValueKind == JsonValueKind.Object && !KnownProperties.ContainsKey(name)
-        && (TypeInfo is null || (TypeInfo.HasProperties() && TypeInfo.FindProperty(name) is null));
+    private bool IsUnknown(string name)
+    {
+        if (_roundTripJson.ValueKind != JsonValueKind.Object || KnownProperties.ContainsKey(name))
+            return false;
+
+        // A declared property can be missing from KnownProperties, for example if it is computed. Such a property is not unknown.
+        return TypeInfo is null || (TypeInfo.HasProperties() && TypeInfo.FindProperty(name) is null);
+    }
 
     private OrderedDictionary<string, JsonView> ReadKnownProperties()
     {

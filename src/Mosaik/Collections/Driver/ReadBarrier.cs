@@ -31,7 +31,8 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     /// <summary>Waits until the local state is current. If the group is online, the timeout is at least the group's query timeout.</summary>
     public async ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var (group, startedAt) = (instance.Group, context.Now);
+        var group = instance.Group;
+        var startedAt = context.Now;
         var queryTimeout = group.IsOnline ? group.Options.Consensus.QueryTimeout : TimeSpan.Zero;
         using var deadline = new Deadline(context.TimeProvider, TimeMath.Max(timeout, queryTimeout), "The read", cancellationToken: cancellationToken);
         try
@@ -42,13 +43,15 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         }
         catch (OperationCanceledException) when (deadline.IsExpired && group.Loop.TimeoutsStartAt > startedAt)
         {
-            await WaitAsync(timeout, cancellationToken).ConfigureAwait(false); // a delayed bootstrap has restarted the timeout
+            // The group has postponed all timeouts, because its creation is waiting for an unresponsive peer. Start again.
+            await WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is GroupQueryOfflineException<Unit> || (error is OperationCanceledException && deadline.IsExpired))
         {
             instance.ThrowIfFailed();
-            var reason = (error as GroupQueryOfflineException<Unit>)?.Reason ?? (group.Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout);
-            throw new CollectionOfflineException<Unit>(instance.StoreId, default, reason, group.MissingVoters, error);
+            var reason = (error as GroupQueryOfflineException<Unit>)?.Reason;
+            reason ??= group.Leader is null ? OfflineReason.NoLeader : OfflineReason.QueryTimeout;
+            throw new CollectionOfflineException<Unit>(instance.StoreId, default, reason.Value, group.MissingVoters, error);
         }
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {

@@ -9,7 +9,8 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// Saves and restores a collection's on-disk snapshot (docs/protocol/storage.md#snapshots). The first chunk holds the
-/// <see cref="CausalHistory"/>. The other chunks hold the items in tree order, encoded as in snapshot transfers.
+/// <see cref="CausalHistory"/>, which lists the log entries that the state includes, for a merge after a network partition. The other chunks
+/// hold the items in the order of the collection's tree, encoded as in snapshot transfers.
 /// </summary>
 internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 {
@@ -23,7 +24,8 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 
     public void Restore(IEnumerable<ReadOnlyMemory<byte>> chunks, LogCursor cursor)
     {
-        var items = new OrderedSnapshotBuilder(replica.Core, shouldPack: false); // the log replay that follows would unpack most leaves
+        // Do not pack the tree's leaves into their compact form, because the log replay that follows would unpack most of them.
+        var items = new OrderedSnapshotBuilder(replica.Core, shouldPack: false);
         foreach (var chunk in chunks.Skip(1))
         {
             var reader = new CommandReader(chunk.Span, validateOnly: false);

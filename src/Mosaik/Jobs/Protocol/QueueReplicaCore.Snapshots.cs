@@ -5,11 +5,13 @@ using PolyType;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Saves and loads the Raft snapshot of a work queue (docs/protocol/jobs.md#snapshots). A snapshot is a sequence of chunks:
+// Saves and loads the Raft snapshot of a work queue (docs/protocol/jobs.md#snapshots). Each consumer group of the queue has its own copy
+// of every job. A job has a Number, which the queue assigns, and optionally an Id, which the application chooses for deduplication.
+// The queue's feature level (1 or 2) is its format version. A snapshot is a sequence of chunks:
 // 1. The client sessions, which deduplicate retried commands.
 // 2. SavedChunks: a header, each worker process with its running jobs, and the job lists of each consumer group.
-// 3. At feature level (format version) 1, SavedChunks with the application's job ids. At level 2, SavedExtensions instead, which hold the
-//    ids and all state that level 2 adds. The byte prefix CommandExtension.Marker distinguishes a SavedExtension from a SavedChunk.
+// 3. At level 1, SavedChunks with the ids. At level 2, SavedExtensions instead, which hold the ids and all state that level 2 adds.
+//    The byte prefix CommandExtension.Marker distinguishes a SavedExtension from a SavedChunk.
 internal sealed partial class QueueReplicaCore
 {
     private const int TargetChunkBytes = 256 * 1024;
@@ -26,7 +28,8 @@ internal sealed partial class QueueReplicaCore
         foreach (var process in Processes)
         {
             parts.Add([new SavedChunk { Process = new SavedProcess(process.Session, process.Heartbeat, process.LastSeenAt) }]);
-            parts.Add(Split(process.RunningJobs.Values.ToArray(), static attempt => attempt.Job.CountBytes()).Select(static chunk => new SavedChunk { RunningJobs = chunk }));
+            parts.Add(Split(process.RunningJobs.Values.ToArray(), static attempt => attempt.Job.CountBytes())
+                .Select(static chunk => new SavedChunk { RunningJobs = chunk }));
         }
 
         foreach (var (index, group) in _groups.Index())
@@ -45,7 +48,8 @@ internal sealed partial class QueueReplicaCore
 
         static LevelOneIdEntry ToLevelOne(IdEntry entry) => new(entry.Id, entry.CopyCount, entry.WindowOrExpiresAt);
 
-        static ReadOnlyMemory<byte> EncodeExtension(SavedExtension chunk) => new([.. CommandExtension.Marker, .. PostcardSerializer.Default.Encode(chunk)]);
+        static ReadOnlyMemory<byte> EncodeExtension(SavedExtension chunk) =>
+            new([.. CommandExtension.Marker, .. PostcardSerializer.Default.Encode(chunk)]);
     }
 
     /// <summary>Loads a snapshot into this empty replica. Each chunk is dequeued as it is read, so that it can be garbage-collected.</summary>
@@ -60,7 +64,7 @@ internal sealed partial class QueueReplicaCore
             if (bytes.Span.StartsWith(CommandExtension.Marker))
                 LoadExtension(PostcardSerializer.Default.Decode<SavedExtension>(bytes.Span[CommandExtension.Marker.Length..], PostcardForm.Canonical));
             else
-                Load(PostcardSerializer.Default.Decode<SavedChunk>(bytes.Span, PostcardForm.Canonical), bodies, jobNumbersById);
+                LoadChunk(PostcardSerializer.Default.Decode<SavedChunk>(bytes.Span, PostcardForm.Canonical), bodies, jobNumbersById);
         }
 
         return this;
@@ -78,8 +82,10 @@ internal sealed partial class QueueReplicaCore
 
     private static IEnumerable<T[]> Split<T>(T[] items, Func<T, long> getSize)
     {
-        for (var (start, end) = (0, 0); start < items.Length; start = end)
+        var end = 0;
+        while (end < items.Length)
         {
+            var start = end;
             for (var bytes = 0L; end < items.Length && bytes < TargetChunkBytes; end++)
                 bytes += getSize(items[end]);
             yield return items[start..end];
@@ -121,9 +127,19 @@ internal sealed partial class QueueReplicaCore
     private void LoadExtension(SavedExtension chunk)
     {
         if (chunk.Queue is { } queue)
-            (FeatureLevel, IsPaused, ConcurrencyLimit) = (2, queue.IsPaused, queue.ConcurrencyLimit);
-        if (chunk.Group is { } group)
-            (FindGroup(group.Name) ?? throw new InvalidDataException("The snapshot of the work queue refers to an unknown consumer group.")).Policy = group.Policy;
+        {
+            FeatureLevel = 2; // every snapshot of level 2 has this chunk
+            IsPaused = queue.IsPaused;
+            ConcurrencyLimit = queue.ConcurrencyLimit;
+        }
+
+        if (chunk.Group is { } savedGroup)
+        {
+            var group = FindGroup(savedGroup.Name)
+                ?? throw new InvalidDataException("The snapshot of the work queue refers to an unknown consumer group.");
+            group.Policy = savedGroup.Policy;
+        }
+
         if (chunk.Worker is { } worker)
         {
             var process = FindProcess(worker.Session) ?? throw new InvalidDataException("The snapshot of the work queue refers to an unknown worker.");
@@ -140,11 +156,13 @@ internal sealed partial class QueueReplicaCore
 
     private int LoadSessions(Queue<ReadOnlyMemory<byte>> chunks) => Sessions.Load([.. chunks]);
 
-    private void Load(SavedChunk chunk, Dictionary<long, byte[]> bodies, Dictionary<string, long> jobNumbersById)
+    private void LoadChunk(SavedChunk chunk, Dictionary<long, byte[]> bodies, Dictionary<string, long> jobNumbersById)
     {
         if (chunk.Header is { } header)
         {
-            (Time, _lastJobNumber, _lastFencingToken) = (header.Time, header.LastNumber, header.LastToken);
+            Time = header.Time;
+            _lastJobNumber = header.LastNumber;
+            _lastFencingToken = header.LastToken;
             _groups.AddRange(header.Groups.Select(static counters => new ConsumerGroupState(counters)));
             foreach (var schedule in header.Schedules)
                 _levelOneSchedules[schedule.Name] = schedule;
@@ -166,9 +184,11 @@ internal sealed partial class QueueReplicaCore
             _groups[chunk.Group].AddFromSnapshot(chunk.ListKind, RegisterJob(_groups[chunk.Group], job));
         }
 
-        // Level 1 stores no outcome. An unfinished job starts as Completed, as on enqueuing; the outcome of a finished job is unknown.
+        // An id records the worst outcome of its job's copies so far, but level 1 does not store that outcome. While copies are still
+        // queued, start from the best outcome (Completed), as for a new job. Otherwise the outcome is unknown.
         foreach (var (id, copies, time) in chunk.Ids)
-            _ids.Set(new IdEntry(id, copies, time, jobNumbersById.GetValueOrDefault(id), copies > 0 ? JobState.Completed : JobState.Unknown, FinishedAt: Time));
+            _ids.Set(new IdEntry(
+                id, copies, time, jobNumbersById.GetValueOrDefault(id), copies > 0 ? JobState.Completed : JobState.Unknown, FinishedAt: Time));
 
         // The copies of a job in all consumer groups share one body.
         StoredJob RegisterJob(ConsumerGroupState group, StoredJob job)

@@ -74,9 +74,15 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     /// <returns>False if the stream ends before the buffer is full.</returns>
     private static async ValueTask<bool> TryReadExactlyAsync(ITransportStream stream, Memory<byte> buffer, CancellationToken token)
     {
-        while (!buffer.IsEmpty && await stream.ReadAsync(buffer, token).ConfigureAwait(false) is > 0 and var bytesRead)
+        while (!buffer.IsEmpty)
+        {
+            var bytesRead = await stream.ReadAsync(buffer, token).ConfigureAwait(false);
+            if (bytesRead <= 0)
+                return false;
             buffer = buffer[bytesRead..];
-        return buffer.IsEmpty;
+        }
+
+        return true;
     }
 
     /// <summary>Fills the buffer, and verifies that the stream ends immediately afterwards.</summary>

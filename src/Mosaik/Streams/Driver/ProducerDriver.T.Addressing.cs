@@ -2,14 +2,15 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <content>Sends messages to selected subscriptions.</content>
+// Addressed sends: messages for selected subscriptions instead of all of them. Each subscription has a bounded buffer, its backlog. A send
+// that cannot be buffered yet waits in the producer's _sendQueue (backpressure).
 internal sealed partial class ProducerDriver<T>
 {
     private int _queuedAddressedSendCount;
 
     /// <summary>
-    /// Sends a message to selected subscriptions, identified by their backlogs (outgoing queues), and completes once it is buffered. The
-    /// send may overtake queued sends to other recipients, so that a consumer with a full buffer does not block the others.
+    /// Sends a message to the subscriptions with the given backlogs, and completes once it is buffered. The send may overtake queued sends
+    /// to other recipients, so that a consumer with a full backlog does not block the others.
     /// </summary>
     public ValueTask SendToAsync(List<Backlog> recipients, T message, ProducerHandle handle)
     {
@@ -17,15 +18,14 @@ internal sealed partial class ProducerDriver<T>
             return ValueTask.FromException(CreateClosedException());
         if (recipients.Count == 0)
             return ValueTask.CompletedTask;
-        PublishEffects deferredEffects = default;
+        PublishEffects deferredEffects = default; // wakes the subscriptions' writers after the lock is released
         PendingSend<T>? pendingSend = null;
         var frame = Encode(message);
         bool isClosed;
         lock (_lock)
         {
             isClosed = _isClosed || handle.IsClosed;
-            // Overtake only if every queued send is addressed (has a recipient list), and none shares a recipient with this send.
-            if (!isClosed && _sendQueue.Count == _queuedAddressedSendCount && !recipients.Exists(static backlog => backlog.QueuedSendCount > 0) && _core.HasCapacityFor(recipients))
+            if (!isClosed && CanOvertakeQueuedSends(recipients) && _core.HasCapacityFor(recipients))
             {
                 _core.PublishTo(recipients, frame, ref deferredEffects);
                 if (deferredEffects.HasWritersToWake)
@@ -35,7 +35,7 @@ internal sealed partial class ProducerDriver<T>
             {
                 pendingSend = new PendingSend<T>(message, frame, handle, _context.Scheduler) { Recipients = recipients };
                 pendingSend.QueueNode = _sendQueue.AddLast(pendingSend);
-                OnSendQueueChanged(recipients, 1);
+                OnSendQueueChanged(recipients, delta: 1);
                 OnSenderBlocked();
             }
         }
@@ -46,6 +46,10 @@ internal sealed partial class ProducerDriver<T>
         frame.Release();
         return isClosed ? ValueTask.FromException(CreateClosedException()) : ValueTask.CompletedTask;
     }
+
+    // Overtaking preserves each subscription's order only if every queued send is addressed, and none shares a recipient with the new send.
+    private bool CanOvertakeQueuedSends(List<Backlog> recipients) =>
+        _sendQueue.Count == _queuedAddressedSendCount && !recipients.Exists(static backlog => backlog.QueuedSendCount > 0);
 
     /// <summary>Updates the counters after a send enters (+1) or leaves (-1) the send queue. The caller must hold the lock.</summary>
     private void OnSendQueueChanged(List<Backlog>? recipients, int delta)

@@ -45,14 +45,16 @@ internal sealed class TableState(
     /// <param name="checkpointState">The state at the checkpoint, which avoids visiting all rows. Null if the reader is just resuming.</param>
     public IEnumerable<(TableItem? Row, TableCheckpoint Checkpoint)> GetChangesAfter(TableCheckpoint checkpoint, TableState? checkpointState)
     {
-        // ScanStart is the revision at which an unfinished scan began, or 0. The reader has no rows that were removed before then.
+        // 1. Reset the reader if it needs tombstones that were discarded. During a scan, it needs none from before the revision at which the
+        // scan began (ScanStart, otherwise 0), because it never received those rows.
         var removalCutoff = Math.Max(checkpoint.DeliveredRevision, checkpoint.ScanStart);
         var isReset = removalCutoff < lastTrimmedRevision || !DescendsFrom(checkpoint);
         var deliveredRevision = isReset ? 0 : checkpoint.DeliveredRevision;
         var scanStart = checkpoint.ScanStart;
         if (isReset)
-            scanStart = lastTrimmedRevision > 0 ? Revision : 0; // while all tombstones exist, a scan can resume without it
+            scanStart = lastTrimmedRevision > 0 ? Revision : 0; // not needed as long as no tombstone has been discarded
 
+        // 2. Collect the rows and tombstones that the reader lacks, in revision order.
         var knownRows = isReset || checkpointState is null ? default : checkpointState.Items;
         var changes = TreeDifference.EnumerateChanges(knownRows, Items, StoredItem.CompareKeys)
             .Select(static change => change.After).OfType<TableItem>().Where(row => row.Revision > deliveredRevision).ToList();
@@ -63,18 +65,21 @@ internal sealed class TableState(
         changes.Sort(static (left, right) =>
             left.Revision != right.Revision ? left.Revision.CompareTo(right.Revision) : StoredItem.CompareKeys(left, right));
 
-        // All rows of a transaction share one revision. A reader that resumes in mid-transaction would start that transaction again, and with
-        // small pages might never get past it. Checkpoints in the first transaction after resuming therefore record how many rows remain.
-        // Counting from the end skips no row, because later writes can only take rows out of that revision.
+        // 3. Skip the delivered part of a transaction. All its rows share one revision, so a reader that resumes in mid-transaction would
+        // start it again, and with small pages might never finish. Checkpoints in the first transaction after resuming therefore record how
+        // many rows remain: with 5 rows and a RemainingCount of 2, delivery starts at index 3. Counting from the end loses no row, because
+        // later writes can only take rows out of that revision.
         var isResuming = !isReset && checkpointState is null;
         var firstTransactionRowCount = isResuming ? changes.TakeWhile(row => row.Revision == changes[0].Revision).Count() : 0;
         var continuesTransaction = firstTransactionRowCount > 0 && checkpoint.RemainingCount > 0 && changes[0].Revision == deliveredRevision + 1;
         var startIndex = continuesTransaction ? Math.Max(0, firstTransactionRowCount - checkpoint.RemainingCount) : 0;
 
-        // After each change, every revision before that of the next change has been delivered completely.
+        // 4. Yield each change with its checkpoint. Every revision before that of the next change has then been delivered completely.
         for (var i = startIndex; i < changes.Count; i++)
             yield return (changes[i], CreateCheckpoint(
-                i + 1 < changes.Count ? changes[i + 1].Revision - 1 : Revision, scanStart, Math.Max(0, firstTransactionRowCount - i - 1)));
+                i + 1 < changes.Count ? changes[i + 1].Revision - 1 : Revision,
+                scanStart,
+                Math.Max(0, firstTransactionRowCount - i - 1)));
     }
 
     private void AddTombstonesAfter(ulong cutoffRevision, List<TableItem> changes)

@@ -8,7 +8,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// The two collections that a migration keeps open in addition to its target: the source, and the register that records progress.
+/// A migration copies an old collection (the source) into a new one (the target). This record holds the two collections that the migration
+/// keeps open besides the target: the source, and a register (a single replicated value) that records the progress.
 /// </summary>
 /// <param name="Source">The old collection.</param>
 /// <param name="ProgressRegister">
@@ -17,8 +18,12 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// </param>
 internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<string> ProgressRegister) : IAsyncDisposable
 {
-    public MigrationRecord? ReadRecord() =>
-        ProgressRegister.SharedInstance is { BlockingSuspension: null, State.Items.Count: > 0 } && ProgressRegister.TryRead(out var text) ? MigrationRecord.Parse(text) : null;
+    /// <summary>Returns the recorded progress, or null if there is none or the register is suspended and cannot be read.</summary>
+    public MigrationRecord? ReadRecord()
+    {
+        var hasReadableValue = ProgressRegister.SharedInstance is { BlockingSuspension: null, State.Items.Count: > 0 };
+        return hasReadableValue && ProgressRegister.TryRead(out var text) ? MigrationRecord.Parse(text) : null;
+    }
 
     /// <summary>
     /// Returns the peers that can write to a collection but are not configured with the migration. Such peers have not opened the progress
@@ -28,16 +33,25 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
     /// <param name="context">The local node's context.</param>
     /// <param name="includesUnbonded">
     /// Whether to include peers that advertise the collection but have no bond (group connection) to this node. Such peers may have crashed
-    /// long ago. Earlier releases and Rust nodes announce no role (<c>Inferred</c>), and are assumed to be writers.
+    /// long ago.
     /// </param>
     public List<PeerId> FindWritersWithoutMigration(CollectionInstance collection, GroupsContext context, bool includesUnbonded)
     {
-        var peers = context.Definitions.Peers;
-        var peersWithMigration = peers.Find(ProgressRegister.SharedInstance.Group.Definition, includeInferred: false).Where(static s => !s.HasFlags(GroupStateFlags.Suspended)).Select(static s => s.Peer);
-        var bondedWriters = collection.Group.Bonds.Where(static bond => bond.Connection.Extension?.Role != GroupRole.Learner).Select(static bond => (PeerId?)bond.PeerId);
-        var advertisedWriters = !includesUnbonded ? [] : peers.Find(collection.Group.Definition, includeInferred: true)
-            .Where(s => s.Id == collection.Group.Id && (s.HasFlags(GroupStateFlags.Voter) || s.HasFlags(GroupStateFlags.Inferred)) && !s.HasFlags(GroupStateFlags.Suspended))
-            .Select(static s => s.Peer);
+        // Every peer advertises the Raft groups that it has open, one per collection. Writers are voters, and readers are learners.
+        var advertisedGroups = context.Definitions.Peers;
+        var peersWithMigration = advertisedGroups.Find(ProgressRegister.SharedInstance.Group.Definition, includeInferred: false)
+            .Where(static group => !group.HasFlags(GroupStateFlags.Suspended))
+            .Select(static group => group.Peer);
+
+        // Earlier releases and Rust nodes announce no role (they send no Extension, or are flagged Inferred). Assume that they write.
+        var bondedWriters = collection.Group.Bonds
+            .Where(static bond => bond.Connection.Extension is not { Role: GroupRole.Learner })
+            .Select(static bond => (PeerId?)bond.PeerId);
+        var candidates = includesUnbonded ? advertisedGroups.Find(collection.Group.Definition, includeInferred: true) : [];
+        var advertisedWriters = candidates
+            .Where(group => group.Id == collection.Group.Id && !group.HasFlags(GroupStateFlags.Suspended))
+            .Where(static group => group.HasFlags(GroupStateFlags.Voter) || group.HasFlags(GroupStateFlags.Inferred))
+            .Select(static group => group.Peer);
         return [.. bondedWriters.Union(advertisedWriters).Except(peersWithMigration).OfType<PeerId>().Order()];
     }
 
@@ -48,5 +62,6 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
     public static bool HasSourceChanged(CollectionState source, MigrationRecord record) =>
         (source.Items.Count > 0 || source.Revision >= record.SourceRevision) && MigrationPlan.ComputeDigest(source) != record.Digest;
 
-    public async ValueTask DisposeAsync() => await Task.WhenAll(Source.DisposeAsync().AsTask(), ProgressRegister.DisposeAsync().AsTask()).ConfigureAwait(false);
+    public async ValueTask DisposeAsync() =>
+        await Task.WhenAll(Source.DisposeAsync().AsTask(), ProgressRegister.DisposeAsync().AsTask()).ConfigureAwait(false);
 }

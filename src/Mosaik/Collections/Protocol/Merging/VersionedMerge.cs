@@ -3,19 +3,23 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Merges a keyed collection after a network partition, by deciding for each key whether the rolled-back local log or the winning remote log
-/// has the newer value. An overwritten value never reappears, and a write is discarded only in favor of a concurrent write. If the required
-/// log entries are no longer retained, the values are treated as concurrent, and the merge is reported as incomplete.
+/// Merges a keyed collection after a network partition in which both sides accepted writes. Raft keeps the other side's (remote) log and
+/// rolls back this side's (local) log. This class finds the keys whose local value is newer, so that the base class can write them again.
 /// </summary>
 /// <remarks>
-/// <para>A write is identified by its term and index. A key's <i>version</i> consists of the write that produced its value (the
-/// <i>origin</i>) and the last write of each term that the log has seen. A version <i>covers</i> those writes and the earlier ones of their
-/// terms. A value is newer if its log has seen the other value's origin. Members <i>announce</i> versions in <i>markers</i> (log entries
-/// that change no data), so that a value keeps its version when a merge copies it to another log.</para>
-/// <para><see cref="FindChanges"/> replays both logs to compute the versions, and <see cref="Resolve"/> picks each key's value. The results
-/// form the <i>preview</i> in <c>Core</c>: the committed state plus the pending changes, which the base class then proposes in batches.
-/// <c>Scope.LocalEntries</c> and <c>Scope.RemoteEntries</c> are the writes that each side's state included when the merge began. A key is
-/// passed as any stored item with that key. Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.</para>
+/// <para>A write is identified by (term, index). In each log, a key's <i>version</i> consists of <c>Origin</c>, the write that produced
+/// the value, and <c>SeenWrites</c>, the last write to the key in each term. For example, SeenWrites [(3, 10), (5, 14)] <i>covers</i> (has
+/// seen) the write (3, 8), but not (3, 11). A value is newer if its log has seen the other value's origin. If neither log has, or the
+/// required entries are no longer retained, the values are concurrent. The steps are:</para>
+/// <para>1. <see cref="FindChanges"/> replays both logs to compute the versions.</para>
+/// <para>2. <see cref="Resolve"/> picks each key's value. The results form the <i>preview</i> (<c>Core</c>), the state that the collection
+/// will have after the merge. A key is pending while its preview differs from its committed value.</para>
+/// <para>3. The base class proposes the pending values as batches of merge commands. A <i>marker</i>, a log entry that changes no data,
+/// precedes each batch and <i>announces</i> the original versions, so that the copied values do not look like new writes.</para>
+/// <para>4. Meanwhile, the application and other members' merges keep writing to the log. <see cref="OnMarker"/>, <see cref="IsStale"/>
+/// and <see cref="ApplyToPreview"/> handle their entries, so that an overwritten value never reappears.</para>
+/// <para><c>Scope.LocalEntries</c> and <c>Scope.RemoteEntries</c> are the writes that each side's state included when the merge began. A key
+/// is passed as any stored item with that key. Iterators of <c>int</c> yield the cost of each step, so that the work can run in slices.</para>
 /// </remarks>
 internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
     : KeyedMerge(core, localPeer, scope, replay)
@@ -87,7 +91,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         var keys = new List<StoredItem>();
         foreach (var (keyHash, version) in _versions.All)
         {
-            if ((version.ItemWithKey ?? _remoteVersions.Find(keyHash)?.ItemWithKey) is { } key)
+            var key = version.ItemWithKey ?? _remoteVersions.Find(keyHash)?.ItemWithKey;
+            if (key is not null)
                 keys.Add(key);
             else if (!Array.TrueForAll(version.SeenWrites, Scope.RemoteEntries.Contains))
                 _unannouncedKeyHashes.Add(keyHash);
@@ -119,16 +124,24 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         var isValueFromLocalLog = prefersLocal && Core.CanReplace(remote);
         var result = isValueFromLocalLog ? local : remote;
 
-        // Decide when to announce the local version. It normally accompanies the key's command, but there is none if the local value lost
-        // (a conflict) or the result is already stored. The merge base, the state before the local changes, is inexact if not retained.
+        // A version is normally announced together with the key's merge command. There is no command if the local value has lost (a
+        // conflict) or the result is already stored, so decide here whether the version needs an announcement of its own.
         var isConflict = ReportOutcome(key, local, result, wasMerged: localVersion.Origin.IsCoveredBy(remoteVersion.SeenWrites));
         if (isConflict && !Replay.IsBaseExact)
-            localVersion.ClearSeenWrites(); // a member with the exact merge base may find no conflict; do not treat its command as stale
+        {
+            // This member no longer has the state from before the local changes, so the conflict may be false. Announce nothing, so that
+            // a member that has that state can still merge the value.
+            localVersion.ClearSeenWrites();
+        }
         else if (isConflict && Array.TrueForAll(localVersion.SeenWrites, Scope.LocalEntries.Contains))
-            _conflictingKeyHashes.Add(keyHash); // the marker that ends the merge (Done) covers these writes, so do not announce yet
+        {
+            _conflictingKeyHashes.Add(keyHash); // the marker that ends the merge covers these writes, so do not announce yet
+        }
         else if (isConflict || (StoredItem.AreEqual(result, storedValue)
-            && !localVersion.SeenWrites.All(write => Scope.RemoteEntries.Contains(write) || write.IsCoveredBy(remoteVersion.SeenWrites))))
+            && !localVersion.SeenWrites.All(HasRemoteSeen)))
+        {
             _unannouncedKeyHashes.Add(keyHash);
+        }
 
         // Turn the local version into the version of the result.
         localVersion.ItemWithKey = key;
@@ -144,6 +157,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         localVersion.AddSeenWrites(remoteVersion.SeenWrites);
         localVersion.SetOrigin(origin);
         return result;
+
+        bool HasRemoteSeen(EntryId write) => Scope.RemoteEntries.Contains(write) || write.IsCoveredBy(remoteVersion.SeenWrites);
     }
 
     /// <summary>Whether a committed merge command has overwritten a newer value, which must then be proposed again.</summary>
@@ -156,14 +171,17 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
         var isValueFromLocalLog = Scope.LocalEntries.Contains(writes[^1]); // the last announced write is the origin of the command's value
         var isConcurrent = state.IsFromApplication && !Array.Exists(writes, state.Origin.MayPrecede);
 
-        // The command is stale in three cases:
-        // 1. Its version was already outdated when it was announced.
-        // 2. The application wrote the key during the merge, and the command's value is from the local log. This holds even if the sender has
-        //    seen that write, because a local caller may have written the same value again, which the versions do not record.
-        // 3. Its value is concurrent or from the local log, and neither the sender nor the remote side had seen the preview's origin.
-        return isStale
-            || (state.IsFromApplication && isValueFromLocalLog)
-            || ((isConcurrent || isValueFromLocalLog) && !state.Origin.IsCoveredBy(writes) && !Scope.RemoteEntries.Contains(state.Origin));
+        // The command's version may already have been outdated when it was announced. Also, a write that the application made during the
+        // merge beats every value from the local log. This holds even if the command's sender has seen that write, because a local caller
+        // may have written the same value again, which the versions do not record.
+        if (isStale
+            || (state.IsFromApplication && isValueFromLocalLog))
+            return true;
+        if (!isConcurrent && !isValueFromLocalLog)
+            return false;
+
+        // The preview's value must survive if neither the command's sender nor the remote side had seen it.
+        return !state.Origin.IsCoveredBy(writes) && !Scope.RemoteEntries.Contains(state.Origin);
     }
 
     protected override void ApplyToPreview(AppliedEntry entry, StoredItem key, StoredItem? value)
@@ -180,17 +198,21 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId localPeer, Merg
     protected override bool DropMergedChanges(VersionVector mergedEntries) =>
         base.DropMergedChanges(mergedEntries) && _unannouncedKeyHashes.Count == 0;
 
-    // If both logs are available, the versions already show which writes another member has merged. That member's done marker then matters
-    // only for keys that conflict with a remote application write.
+    // Whether a pending key can be dropped because another member has finished merging mergedEntries. With both logs, the versions already
+    // show which writes that member has copied. Only a local write that conflicted with a remote application write remains to be dropped.
     protected override bool IsResolvedByOtherMerge(StoredItem key, VersionVector mergedEntries)
     {
         var origin = _versions[HashKey(key)].Origin;
         return Replay.HasBothLogs
             ? mergedEntries.Contains(origin) && !Scope.RemoteEntries.Contains(origin)
-                && _remoteVersions[HashKey(key)] is { IsFromApplication: true } remoteVersion && !Scope.LocalEntries.Contains(remoteVersion.Origin)
+                && HasUnseenRemoteApplicationWrite()
             : mergedEntries.Covers(Scope.MissingEntries) || (origin.Index > 0 && mergedEntries.Contains(origin));
+
+        bool HasUnseenRemoteApplicationWrite() =>
+            _remoteVersions[HashKey(key)] is { IsFromApplication: true } remoteVersion && !Scope.LocalEntries.Contains(remoteVersion.Origin);
     }
 
+    // Once no merge commands remain, announces the versions of the keys that needed no command.
     protected override List<byte[]> BuildNextBatch()
     {
         if (base.BuildNextBatch() is { Count: > 0 } batch)

@@ -26,7 +26,8 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     /// <summary>Opens a store for a tool that runs no node.</summary>
     /// <inheritdoc cref="BackupStores.Open" path="/exception"/>
     public static BackupClient Open(BackupLocation location, string? key, string? previousKey) => new(
-        BackupStores.Open(location.Url, TaskScheduler.Default), new ObjectCodec(key, previousKey), TimeProvider.System, TaskScheduler.Default, RandomSource.Cryptographic);
+        BackupStores.Open(location.Url, TaskScheduler.Default), new ObjectCodec(key, previousKey),
+        TimeProvider.System, TaskScheduler.Default, RandomSource.Cryptographic);
 
     public Task WriteAsync(string name, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
         SendAsync(name, body, Store.WriteAsync, cancellationToken);

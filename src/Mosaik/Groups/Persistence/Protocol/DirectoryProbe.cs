@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Checks whether a group's directory contains data. The check changes no files, and stops at the first log entry.</summary>
+/// <summary>
+/// Checks whether a Raft group's directory contains data, by replaying the segment files of its journal (write-ahead log) into this object.
+/// The check changes no files, ignores records that hold only metadata, and stops at the first log entry.
+/// </summary>
 internal sealed class DirectoryProbe : IJournalReplayTarget
 {
     /// <summary>Whether the journal records a nonzero Raft term.</summary>
@@ -31,7 +34,8 @@ internal sealed class DirectoryProbe : IJournalReplayTarget
         return probe;
     }
 
-    void IJournalReplayTarget.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> lengthPrefixedBytes, int position) => HasEntries = true;
+    void IJournalReplayTarget.Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> lengthPrefixedBytes, int position) =>
+        HasEntries = true;
 
     void IJournalReplayTarget.StartAfterSnapshot(LogCursor cursor) => HasEntries = true;
 
@@ -66,6 +70,7 @@ internal sealed class DirectoryProbe : IJournalReplayTarget
                 throw new JournalFormatException($"batch {batch.Number} of {name}");
         }
 
+        // A valid batch after an unreadable batch means corruption, which must not be mistaken for an empty log.
         HasEntries = HasEntries || reader.HasLaterBatch();
     }
 }

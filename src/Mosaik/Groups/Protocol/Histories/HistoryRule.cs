@@ -1,11 +1,15 @@
 namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
-/// Decides whether two members share a history, and if not, which history wins (docs/protocol/histories.md#comparing-claims). A history is
-/// an independent log, started by a bootstrap, restore or recovery, and a claim is a member's summary of its history. The rules are
-/// symmetric, so both members agree on the outcome. A group that was created by a release without history ids has a
-/// <see cref="GroupHistory.CreatedAt"/> of 0, and gets a random (retroactive) id after its upgrade.
+/// Decides whether two members of a Raft group have related logs, and if not, which log wins (docs/protocol/histories.md#comparing-claims).
+/// The rules are symmetric, so both members agree on the outcome.
 /// </summary>
+/// <remarks>
+/// <para>Each bootstrap, restore from a backup, or recovery from a lost quorum starts an independent log with its own id: a <i>history</i>.
+/// Raft cannot reconcile two histories, so members first exchange <i>claims</i>, which summarize their history, last term and voter set.</para>
+/// <para>Old releases had no history ids. In a group that such a release created, a claim's <c>History</c> is null until the upgraded group
+/// gives itself a random (<i>retroactive</i>) id, with a <see cref="GroupHistory.CreatedAt"/> of 0.</para>
+/// </remarks>
 internal static class HistoryRule
 {
     public static HistoryRelation Compare(HistoryClaim local, GroupMember self, HistoryClaim other, GroupMember peer)
@@ -21,6 +25,8 @@ internal static class HistoryRule
         // are related.
         var sharesVoter = local.Voters.Intersect(other.Voters).Any();
         var isOlder = local.History is null || (other.History is { } otherHistory && local.History.IsOlderThan(otherHistory));
+
+        // A history that explicitly replaces the other history wins. If each replaces the other, the older history wins.
         var localSupersedes = Supersedes(local, other, sharesVoter);
         var otherSupersedes = Supersedes(other, local, sharesVoter);
         if (localSupersedes && otherSupersedes)
@@ -66,13 +72,16 @@ internal static class HistoryRule
             return false;
 
         // A restore that no operator has confirmed, such as a test of the backup, must not roll back an original cluster that is still
-        // serving. FencedBy is the older history that has already forced the restored history to stop serving.
-        if (history.IsUnconfirmedRestore && (history.FencedBy == other.Id || (other.ServingSince > 0 && other.ServingSince < history.StartedAt)))
+        // serving. The other history is such a cluster if it has already forced the restored history to stop (FencedBy), or has had a quorum
+        // since before the restore (ServingSince, which is 0 without a quorum).
+        if (history.IsUnconfirmedRestore
+            && (history.FencedBy == other.Id || (other.ServingSince > 0 && other.ServingSince < history.StartedAt)))
             return false;
 
         // The history from before a recovery cannot be recognized by id if it never had one, or lost it in a downgrade. Compare terms
         // instead: a recovery jumps to a much higher term, so the earlier history's last term is below RecoveryTerm.
-        var isBeforeRecovery = (history.CreatedAt == 0 || sharesVoter) && other.LastTerm < history.RecoveryTerm;
+        var mayBePredecessor = history.CreatedAt == 0 || sharesVoter;
+        var isBeforeRecovery = mayBePredecessor && other.LastTerm < history.RecoveryTerm;
         var supersedesHistoryWithoutId = history.SupersededIds.Contains(GroupHistory.NoId);
         var isKeptByOperator = supersedesHistoryWithoutId && history.RecoveryTerm.IsZero; // without a recovery, only an operator supersedes
         if (other.History is null)

@@ -6,6 +6,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>The Raft core's state for one bond, which is the authenticated connection to another member.</summary>
+/// <remarks>
+/// Majority mode is standard Raft with a voter set. To bootstrap is to create the group's log. An incarnation is a random id that changes
+/// when a peer restarts without its state.
+/// </remarks>
 internal sealed class BondView(long number, GroupMember member, bool supportsExtensions, bool isVoter, BondTraits traits = BondTraits.None)
 {
     /// <summary>The id used to address frames to this bond. It is unique in the group, and newer bonds have higher numbers.</summary>
@@ -20,7 +24,7 @@ internal sealed class BondView(long number, GroupMember member, bool supportsExt
     public bool SupportsExtensions { get; } = supportsExtensions;
 
     /// <summary>
-    /// In Majority mode, whether the peer announced the role Voter. Such a peer is a standby while it is outside the voter set.
+    /// In Majority mode, whether the peer is willing to vote. While it is outside the voter set, it is a standby that can replace a voter.
     /// </summary>
     public bool IsVoterOrStandby { get; } = isVoter;
 

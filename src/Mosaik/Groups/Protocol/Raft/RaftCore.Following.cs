@@ -10,9 +10,12 @@ namespace Mosaik.Groups.Protocol.Raft;
 //    sync scheme retains the full log) or a snapshot.
 // 3. Queue a response with a vote: Granted acknowledges entries, Denied rejects them, and Abstained keeps this member out of the quorum.
 //
-// Majority mode is standard Raft. In Available mode, both sides of a partition commit, so a leader can lack committed entries, which are
-// then rolled back. Both sides can even bootstrap the group, so the lineage (a bootstrap id) tells their logs apart. A bond is the
-// connection to another member, and a message's tail holds its optional fields. Message handlers return false on a protocol violation.
+// A group has one of two safety modes. Majority mode is standard Raft. In Available mode, both sides of a partition commit, so a leader can
+// lack entries that this member has committed. The member then either rejects the leader or rolls those entries back. Both sides can even
+// bootstrap the group separately, with different entries at the same index and term. Each bootstrap therefore has an id, the lineage.
+//
+// A bond is the connection to another member. A message's Tail holds optional fields, which only .NET peers (SupportsExtensions) understand.
+// _step has the current time and collects outgoing messages and events. Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     private bool OnAppendEntries(BondView bond, in AppendEntries message)
@@ -22,8 +25,11 @@ internal sealed partial class RaftCore
         bond.HasLog |= !message.EndIndex.IsZero;
         if (message.Entries.Count == 0)
             bond.Side = message.Tail.Side; // heartbeats describe the sender's side of a healing partition
-        if (message.Tail.Successor is not null) // the sender is transferring leadership
-            _callsAcrossLeaderTransfer.OnLateHeartbeat(message.Term, bond, message.EndIndex); // may arrive after the successor's RequestVote
+
+        // A leader that is transferring leadership names its successor. Calls that were forwarded to the old leader need to know where its
+        // log ends, even if the successor's RequestVote has arrived first and made this message's term outdated.
+        if (message.Tail.Successor is not null)
+            _callsAcrossLeaderTransfer.OnLateHeartbeat(message.Term, bond, message.EndIndex);
         if (message.Term < _term)
         {
             _step.Send(bond, RaftFrames.EncodeAppendEntriesResponse(_term, _log.Last.Index, Vote.Denied, default));
@@ -31,16 +37,21 @@ internal sealed partial class RaftCore
         }
 
         var isAccepted = message.Term == _term && _acceptedLeader?.Member == bond.Member;
-        if ((isAccepted ? _acceptedLeader : TryAcceptLeader(bond, message)) is not { } leader)
+        var leader = isAccepted ? _acceptedLeader : TryAcceptLeader(bond, message);
+        if (leader is null)
             return true;
+
+        // The leader is alive, so postpone elections. Also extend the timeouts of forwarded commands, whose replies queue behind entries,
+        // and remember the leader's ReadIndex round for the response.
         _preVote = null;
         leader.LastContactAt = _step.Now;
         _electionTimer.Restart();
         if (message.Entries.Count > 0)
-            _pendingCalls.ExtendCommandDeadlines(bond, sequence: 0, _step.Now + _settings.ForwardTimeout); // acks are delayed behind entries
+            _pendingCalls.ExtendCommandDeadlines(bond, sequence: 0, _step.Now + _settings.ForwardTimeout);
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
         leader.LeaderAwaitsResponse |= !message.Tail.IsResponseOptional;
+
         if (State != RaftState.Running)
             return true;
         if (!AppendOrCatchUp(leader, bond, message))
@@ -68,6 +79,7 @@ internal sealed partial class RaftCore
             BecomeFollower(message.Term);
         if (Leader is not null)
         {
+            // This term already has another leader. Keep that leader, and resolve the conflict with a new election if possible.
             if (_log.Configs.Committed is not null)
             {
                 // A single voter set cannot elect two leaders in one term. The sender must belong to a separate bootstrap, which no
@@ -79,28 +91,27 @@ internal sealed partial class RaftCore
             _step.RaiseEvent(new RaftEvent.RivalLeader(bond.Peer, message.Term));
             if (_leadership is not null || (MayCampaign && _electionTimer.AllowsCandidacy))
                 CampaignNow();
-
-            // A node that cannot resolve the conflict by campaigning keeps its current leader.
             return null;
         }
 
         if (_election is not null)
             BecomeFollower(_term);
-        if (_log.Configs.Current?.Contains(bond.Member) == true)
+        if (_log.Configs.Current is { } voterSet && voterSet.Contains(bond.Member))
             _electionTimer.OnVoterElected();
         _quorum.OnLeaderAccepted();
         _earlyElection.Disable();
         _step.RaiseEvent(new RaftEvent.LeaderElected(bond.Peer, _term));
 
-        // A follower may time out and then accept the same leader again in the same term.
+        // A follower may time out and then accept the same leader again in the same term. Keep the earlier result in that case.
         var lacksCommittedEntries = _lastAcceptedLeader is { } last && last.Term == _term && last.Member == bond.Member
             ? last.LeaderLacksCommittedEntries
             : !_settings.IsMajorityMode && message.EndIndex < _log.Committed.Index;
-        return _acceptedLeader = _lastAcceptedLeader = new AcceptedLeader(bond.Member, _term) { LeaderLacksCommittedEntries = lacksCommittedEntries };
+        return _acceptedLeader = _lastAcceptedLeader =
+            new AcceptedLeader(bond.Member, _term) { LeaderLacksCommittedEntries = lacksCommittedEntries };
     }
 
     // Whether to reject a leader in order to protect committed entries. That is the case if the leader is on the smaller side of a healed
-    // partition, or if it lacks committed entries and its log is older than the local log.
+    // partition, or if it lacks committed entries and its log is older than the local log. Only a member that can lead instead may reject.
     private bool ShouldRejectLeader(BondView bond, in AppendEntries message)
     {
         var side = _partitionTieBreak.Compare(bond.Side, message.Tail.Lineage);
@@ -121,7 +132,8 @@ internal sealed partial class RaftCore
 
     private bool AppendOrCatchUp(AcceptedLeader leader, BondView bond, in AppendEntries message)
     {
-        if (!IsUnloaded && MatchesPreviousEntry(message, leader, bond)) // a state that was unloaded to free memory needs a snapshot
+        // An unloaded member has dropped its state machine's data to free memory, and needs a snapshot even if the logs match.
+        if (!IsUnloaded && MatchesPreviousEntry(message, leader, bond))
         {
             leader.CatchUp = null;
             return TryAppendEntries(leader, bond, message);
@@ -140,9 +152,16 @@ internal sealed partial class RaftCore
             return true;
         }
 
-        // Start a catch-up. If it uses snapshots, first drop the uncommitted local entry that failed the consistency check.
+        StartCatchUp(leader, bond, message);
+        return true;
+    }
+
+    private void StartCatchUp(AcceptedLeader leader, BondView bond, in AppendEntries message)
+    {
+        // Before fetching a snapshot, drop the local entry that failed the consistency check, unless it is committed.
         var usesSnapshots = !_syncScheme.RetainsFullLog;
-        if (!IsUnloaded && usesSnapshots && _log.Store.TermAt(message.Previous.Index) is not null && message.Previous.Index > _log.Committed.Index)
+        var hasConflictingEntry = !IsUnloaded && usesSnapshots && _log.Store.TermAt(message.Previous.Index) is not null;
+        if (hasConflictingEntry && message.Previous.Index > _log.Committed.Index)
             TryTruncate(message.Previous.Index.Value, bond.Peer);
         if (!leader.IsFollowerLagging)
             _step.RaiseEvent(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
@@ -153,7 +172,6 @@ internal sealed partial class RaftCore
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
         leader.CatchUp = _syncScheme.CreateCatchUp(this, bond, message);
         leader.CatchUp.Advance(_step.Now);
-        return true;
     }
 
     /// <summary>The log consistency check: whether the local log matches the leader's log up to the message's previous entry.</summary>

@@ -25,7 +25,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 {
     public const int MaxInFlight = 64;
 
-    private const long MissedThresholdMs = 60_000, OverdueThresholdMs = 300_000, RetiredRetentionMs = 30 * TimeSpan.MillisecondsPerDay;
+    private const long MissedThresholdMs = 60_000; // an occurrence that is later than this counts as missed
+    private const long OverdueThresholdMs = 300_000, RetiredRetentionMs = 30 * TimeSpan.MillisecondsPerDay;
 
     // Declare makes the hash of every application odd, so no application owns a schedule with this ApplicationHash.
     private const ulong NoOwner = 2;
@@ -79,19 +80,31 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     /// <summary>Returns the changes to propose now. The driver calls <see cref="OnProposalFinished"/> for each change.</summary>
     public List<ScheduleChange> Plan(ScheduleSet schedules, ScheduleInput input)
     {
-        var (schedulesByName, changes) = (schedules.ByName, new List<ScheduleChange>());
-        (NextDueAt, OverdueCount, OverriddenCount) = (CronSchedule.Never, 0, 0);
-        _unreconciledNames ??= [.. _declarations.Keys, .. schedulesByName.Values.Where(IsOwnedByLocalApplication).Select(static schedule => schedule.Name)];
+        var schedulesByName = schedules.ByName;
+        var changes = new List<ScheduleChange>();
+        NextDueAt = CronSchedule.Never;
+        OverdueCount = OverriddenCount = 0;
+        _unreconciledNames ??= [.. _declarations.Keys, .. schedulesByName.Values.Where(IsOwnedByLocalApplication).Select(static owned => owned.Name)];
         foreach (var name in _timersByName.Keys.Where(name => !schedulesByName.ContainsKey(name) && !_declarations.ContainsKey(name)))
             _timersByName.Remove(name);
-        foreach (var declaration in _declarations.Values.Where(declaration => !schedulesByName.ContainsKey(declaration.Name) && CanPropose(declaration.Name, input)))
-            Propose(PlanCreation(declaration, input));
+
+        // Create the declared schedules that are not stored yet.
+        foreach (var declaration in _declarations.Values)
+        {
+            if (!schedulesByName.ContainsKey(declaration.Name) && CanPropose(declaration.Name, input))
+                Propose(PlanCreation(declaration, input));
+        }
+
+        // Propose at most one change for each stored schedule.
         foreach (var schedule in schedulesByName.Values)
         {
             if (schedule is { RetiredAt: 0, IsPaused: false } && input.WallTime - schedule.NextRunAt > OverdueThresholdMs)
                 OverdueCount++;
-            if (CanPropose(schedule.Name, input))
-                Propose(Reconcile(schedule, input) ?? (schedule.RetiredAt == 0 ? PlanRun(schedule, input) : PlanDeletion(schedule, input)));
+            if (!CanPropose(schedule.Name, input))
+                continue;
+            var nextChange = Reconcile(schedule, input);
+            nextChange ??= schedule.RetiredAt == 0 ? PlanRun(schedule, input) : PlanDeletion(schedule, input);
+            Propose(nextChange);
         }
 
         return changes;
@@ -122,8 +135,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     private bool IsOwnedByLocalApplication(StoredSchedule schedule) =>
         schedule is { Job: null, RetiredAt: 0 } && schedule.ApplicationHash == _applicationHash;
 
-    private bool CanPropose(string name, ScheduleInput input) =>
-        _inFlightNames.Count < MaxInFlight && !_inFlightNames.Contains(name) && input.Now >= (_timersByName.GetValueOrDefault(name)?.RetryAt ?? TimeSpan.Zero);
+    private bool CanPropose(string name, ScheduleInput input) => _inFlightNames.Count < MaxInFlight && !_inFlightNames.Contains(name)
+        && input.Now >= (_timersByName.GetValueOrDefault(name)?.RetryAt ?? TimeSpan.Zero);
 
     private ScheduleTimers GetOrAddTimers(string name) => CollectionsMarshal.GetValueRefOrAddDefault(_timersByName, name, out _) ??= new();
 
@@ -168,7 +181,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
             return null;
         }
 
-        // A schedule is invisible if it is retired, or if an older library version stored it without a declaration.
+        // Store the local rule immediately at startup, or if the stored schedule is invisible: retired, or stored by an older library
+        // version without a declaration. Otherwise, replace only another node's declaration, once that node is gone.
         if (isStarting || !schedule.IsVisibleToApplication())
             return CreateOwnedUpdate(schedule.Redefine(declaration.Rule, declaration.Cron, GetStartTime(input)));
         if (schedule.Job is null && FindTakeoverTime(schedule, input) is { } takeoverTime)
@@ -180,7 +194,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     /// <summary>Handles a schedule that this node's application has recorded, but that this node does not declare.</summary>
     private ScheduleChange? ReconcileUndeclared(StoredSchedule schedule, ScheduleInput input, bool isStarting)
     {
-        if ((isStarting && !input.Peers.Contains(schedule.DeclarerHash)) || FindTakeoverTime(schedule, input) is not null)
+        var isDeclarerGoneAtStartup = isStarting && !input.Peers.Contains(schedule.DeclarerHash);
+        if (isDeclarerGoneAtStartup || FindTakeoverTime(schedule, input) is not null)
             return CreateUpdate(schedule with { RetiredAt = input.WallTime, PendingTriggerCount = 0 });
         _unreconciledNames?.Remove(schedule.Name);
         OverriddenCount++;
@@ -200,27 +215,31 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     private long? FindTakeoverTime(StoredSchedule schedule, ScheduleInput input)
     {
         var timers = GetOrAddTimers(schedule.Name);
-        if (input.Peers.Contains(schedule.DeclarerHash) && (schedule.IsPaused || input.WallTime - schedule.NextRunAt <= MissedThresholdMs))
+        var isOnTime = schedule.IsPaused || input.WallTime - schedule.NextRunAt <= MissedThresholdMs;
+        if (input.Peers.Contains(schedule.DeclarerHash) && isOnTime)
         {
             timers.PendingTakeover = null;
             return null;
         }
 
-        // Two live nodes that cannot reach each other would replace each other's rule forever, so the delay doubles after eight takeovers.
+        // Start waiting. Two live nodes that cannot reach each other would replace each other's rule forever, so repeated takeovers back off.
+        const int TakeoversBeforeBackoff = 8, MaxDoublings = 12;
         if (timers.PendingTakeover is not { } takeover || takeover.Declarer != schedule.DeclarerHash)
         {
-            var doublings = Math.Clamp(timers.TakeoverCount - 8, 0, 12);
+            var doublings = Math.Clamp(timers.TakeoverCount - TakeoversBeforeBackoff, 0, MaxDoublings);
             takeover = (Declarer: schedule.DeclarerHash, Since: input.Now, Delay: TakeoverDelay * (1 << doublings), IsCounted: false);
             timers.PendingTakeover = takeover;
         }
 
         if (input.Now - takeover.Since < takeover.Delay)
             return null;
-        timers.TakeoverCount += takeover.IsCounted ? 0 : 1;
+        if (!takeover.IsCounted) // several plans can propose the same takeover
+            timers.TakeoverCount++;
         timers.PendingTakeover = takeover with { IsCounted = true };
         return input.GetWallTime(takeover.Since);
     }
 
+    /// <summary>Returns the change that advances a due schedule, or null. A change with a <c>RunAt</c> also enqueues a job.</summary>
     private ScheduleChange? PlanRun(StoredSchedule schedule, ScheduleInput input)
     {
         var cron = FindDeclaration(schedule.Name) is { } declaration && declaration.Matches(schedule) ? declaration.Cron : null;
@@ -252,6 +271,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
             return null;
         if (restartAt is { } correctedTime)
             return CreateUpdate(schedule.WithProcessedUntil(correctedTime, cron));
+
+        // Handle missed occurrences: Skip drops them, RunAll enqueues them one by one, and otherwise a single run replaces them all.
         if (schedule.Rule.Missed == MissedRuns.Skip && input.WallTime - occurrenceAt > MissedThresholdMs)
             occurrenceAt = cron.FindNextOccurrence(input.WallTime - MissedThresholdMs);
         var advancedSchedule = schedule.WithProcessedUntil(schedule.Rule.Missed == MissedRuns.RunAll ? occurrenceAt : input.WallTime, cron);

@@ -42,7 +42,8 @@ internal sealed partial class HealthAnalyzer
             memberFaults.AddRange(persistentFaults);
         if (memberFaults.Count > 0)
             ReportKeyMismatch(memberFaults);
-        if (persistentFaults.Except(memberFaults).ToList() is { Count: > 0 } clientFaults)
+        var clientFaults = persistentFaults.Except(memberFaults).ToList();
+        if (clientFaults.Count > 0)
         {
             _problems.Add(new Problem(
                 Level.Healthy, // only a notice
@@ -73,9 +74,11 @@ internal sealed partial class HealthAnalyzer
         var isAlone = RunningNodes.ToList() is [var onlyNode] && reporters.Contains(onlyNode);
         var areBothSidesUp = knownPeers.Exists(IsUp);
         var addresses = Phrases.FormatList(keyFaults.Select(static fault => fault.Data.Target));
-        var fix = isAlone || areBothSidesUp || nodesWithoutKey.Count > 0
+        var isWrongSideUnclear = isAlone || areBothSidesUp || nodesWithoutKey.Count > 0;
+        var pronoun = Phrases.Pluralize(count, "it", "them");
+        var fix = isWrongSideUnclear
             ? "Set the same Mosaik:Key (NetworkOptions.Key) on all nodes, and restart those that you change."
-            : $"Set Mosaik:Key (NetworkOptions.Key) on {targetNames} to the key of the other nodes, then restart {Phrases.Pluralize(count, "it", "them")}.";
+            : $"Set Mosaik:Key (NetworkOptions.Key) on {targetNames} to the key of the other nodes, then restart {pronoun}.";
         AddRootCause(
             new Problem(
                 Level.Degraded,
@@ -100,37 +103,46 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>
-    /// Finds processes that use the same node identity. Older Mosaik versions do not report faults, so their events are used instead.
-    /// </summary>
+    /// <summary>Finds pairs of processes that use the same node identity. The network excludes the process that started later.</summary>
     private void FindSharedIdentities()
     {
-        // Of two processes with one identity, the network excludes the process that started later. NodeStartedLater is true if that is
-        // Node, false if it is the process at Address, and null if the order is unknown.
-        var fromFaults = _overview.Faults.Where(static fault => fault.Data.IsIdentityFault)
-            .Select(static fault => (fault.Node, Address: fault.Data.Target, fault.Since, NodeStartedLater: (bool?)(fault.Data.Kind == ContactFaultKind.IdentityTaken)));
-        var fromEvents =
-            from item in _overview.Events.Where(static item => item.Data.Kind is NodeEventKind.IdentityShared or NodeEventKind.IdentityFree).DistinctBy(static item => item.Data.Peer)
-            let node = item.Data.Peer.GetValueOrDefault()
-            where item.Data.Kind == NodeEventKind.IdentityShared && HasRunSince(node, item) && _nodes[node].Configuration is null
-            select (Node: node, Address: item.Data.Text, Since: item.At, NodeStartedLater: (bool?)null);
-        foreach (var (node, address, since, nodeStartedLater) in fromFaults.Concat(fromEvents).DistinctBy(static entry => entry.Node).ToList())
+        HashSet<PeerId> reportedNodes = [];
+        foreach (var fault in _overview.Faults.Where(static fault => fault.Data.IsIdentityFault))
         {
-            var name = _overview.GetNodeName(node);
-            var laterProcessName = nodeStartedLater switch { true => name, false => $"the process at {address}", null => "the process that started later" };
-            _explainedNodes.UnionWith(_overview.Nodes.Where(other => other.Address == address).Select(static other => other.Id));
-            AddRootCause(
-                new Problem(
-                    Level.Degraded,
-                    $"{name} and the process at {address} have the same identity.",
-                    "Both use the same identity key. Either a data directory was copied (a cloned volume), or both have the same Mosaik:Secret.",
-                    $"The network excludes {laterProcessName} from all groups.",
-                    $"Stop {laterProcessName}, then start it with an empty data directory or its own Mosaik:Secret. It fetches the data from the other nodes.")
-                { Since = since, Nodes = [node] },
-                [.. FindGroupsMissingVotersUpTo(1).Union(nodeStartedLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [])]);
+            if (reportedNodes.Add(fault.Node))
+                ReportSharedIdentity(fault.Node, fault.Data.Target, fault.Since, nodeStartedLater: fault.Data.Kind == ContactFaultKind.IdentityTaken);
+        }
+
+        // Older Mosaik versions report neither faults nor a Configuration, so use the latest identity event of each such node instead.
+        var identityEvents = _overview.Events.Where(static item => item.Data.Kind is NodeEventKind.IdentityShared or NodeEventKind.IdentityFree);
+        foreach (var latestEvent in identityEvents.DistinctBy(static item => item.Data.Peer))
+        {
+            var node = latestEvent.Data.Peer.GetValueOrDefault();
+            var isStillShared = latestEvent.Data.Kind == NodeEventKind.IdentityShared && HasRunSince(node, latestEvent);
+            if (isStillShared && _nodes[node].Configuration is null && reportedNodes.Add(node))
+                ReportSharedIdentity(node, address: latestEvent.Data.Text, latestEvent.At, nodeStartedLater: null);
         }
     }
 
+    // Reports that the process at an address has the node's identity. nodeStartedLater is null if the order of their starts is unknown.
+    private void ReportSharedIdentity(PeerId node, string address, DateTimeOffset since, bool? nodeStartedLater)
+    {
+        var name = _overview.GetNodeName(node);
+        var laterProcess = nodeStartedLater switch { true => name, false => $"the process at {address}", null => "the process that started later" };
+        _explainedNodes.UnionWith(_overview.Nodes.Where(other => other.Address == address).Select(static other => other.Id));
+        var leaderlessGroups = nodeStartedLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [];
+        AddRootCause(
+            new Problem(
+                Level.Degraded,
+                $"{name} and the process at {address} have the same identity.",
+                "Both use the same identity key. Either a data directory was copied (a cloned volume), or both have the same Mosaik:Secret.",
+                $"The network excludes {laterProcess} from all groups.",
+                $"Stop {laterProcess}, then start it with an empty data directory or its own Mosaik:Secret. It fetches the data from the other nodes.")
+            { Since = since, Nodes = [node] },
+            [.. FindGroupsMissingVotersUpTo(1).Union(leaderlessGroups)]);
+    }
+
+    /// <summary>Finds sets of nodes that have not discovered each other. A seed fault is a failure to reach a configured peer.</summary>
     private void FindSeparateClusters()
     {
         if (_overview.SeparateClusters is not { Count: > 1 } clusters)
@@ -166,7 +178,11 @@ internal sealed partial class HealthAnalyzer
         var skew = GetRecentEvents(NodeEventKind.ClocksDiffer, OngoingEventAge)
             .FirstOrDefault(item => nodes.Contains(item.Data.Peer.GetValueOrDefault()) && item.Reporters.Any(nodes.Contains));
         if (skew is not null)
-            return ($"The clock of {_overview.GetNodeName(skew.Data.Peer.GetValueOrDefault())} is {skew.Data.Text} that of {FormatNames(skew.Reporters)}.", ClockSkewFix);
+        {
+            var skewedNode = _overview.GetNodeName(skew.Data.Peer.GetValueOrDefault());
+            return ($"The clock of {skewedNode} is {skew.Data.Text} that of {FormatNames(skew.Reporters)}.", ClockSkewFix);
+        }
+
         if (faults.Count > 0)
             return DescribePeerFaults(faults);
         var nodesWithoutSeeds = nodes.FindAll(node => _nodes[node].Configuration is { SeedCount: 0 });
@@ -201,7 +217,9 @@ internal sealed partial class HealthAnalyzer
                 Level.Degraded,
                 $"{FormatNames(nodes)} cannot resolve {Phrases.Pluralize(nodes.Count, "its", "their")} configured peers.",
                 cause,
-                isAlone ? $"{FormatNames(nodes)} has found no other node." : "The nodes are connected now, but a node with this setting may not find the others after a restart.",
+                isAlone
+                    ? $"{FormatNames(nodes)} has found no other node."
+                    : "The nodes are connected now, but a node with this setting may not find the others after a restart.",
                 fix)
             { Since = faults.Min(static fault => fault.Since), Nodes = nodes },
             isAlone ? FindGroupsMissingAnyVoters() : []);
@@ -215,11 +233,14 @@ internal sealed partial class HealthAnalyzer
         var targets = relevantFaults.Select(static fault => fault.Data.Target).Distinct(StringComparer.Ordinal).ToList();
         var nodes = FormatNames(relevantFaults.Select(static fault => fault.Node));
         var detail = relevantFaults[0].Data.Detail is { Length: > 0 } text ? $" ({text})" : "";
+        var targetList = Phrases.FormatList(targets);
         return dnsFaults.Count > 0
-            ? ($"The peer {Phrases.Pluralize(targets.Count, "name", "names")} {Phrases.FormatList(targets)} {Phrases.Pluralize(targets.Count, "does", "do")} not resolve on {nodes}{detail}.",
-                $"Correct Mosaik:Peers (NetworkOptions.Peers) on {nodes} and restart, or create the DNS record.")
-            : ($"{nodes} got no answer from the configured {Phrases.Pluralize(targets.Count, "peer", "peers")} {Phrases.FormatList(targets)}{detail}.",
-                $"Check the address and port in Mosaik:Peers (NetworkOptions.Peers) on {nodes}, and allow UDP to that port.");
+            ? (Cause: $"The peer {Pluralize("name", "names")} {targetList} {Pluralize("does", "do")} not resolve on {nodes}{detail}.",
+                Fix: $"Correct Mosaik:Peers (NetworkOptions.Peers) on {nodes} and restart, or create the DNS record.")
+            : (Cause: $"{nodes} got no answer from the configured {Pluralize("peer", "peers")} {targetList}{detail}.",
+                Fix: $"Check the address and port in Mosaik:Peers (NetworkOptions.Peers) on {nodes}, and allow UDP to that port.");
+
+        string Pluralize(string singular, string plural) => Phrases.Pluralize(targets.Count, singular, plural);
     }
 
     /// <summary>
@@ -233,7 +254,8 @@ internal sealed partial class HealthAnalyzer
         {
             if (item.Data.Peer is not { } peer || IsUp(peer) || !item.Reporters.Any(node => HasRunSince(node, item)))
                 continue;
-            var (name, reporters) = (_overview.GetNodeName(peer), FormatNames(item.Reporters));
+            var name = _overview.GetNodeName(peer);
+            var reporters = FormatNames(item.Reporters);
             var (summary, cause, fix) = item.Data.Kind == NodeEventKind.ClocksDiffer
                 ? ($"{name} cannot join because of clock skew.", $"Its clock is {item.Data.Text} that of {reporters}.", ClockSkewFix)
                 : ($"{name} uses a different network name.", $"It is a configured peer of {reporters}, but belongs to another network.",
@@ -249,8 +271,8 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindClockSkew()
     {
-        foreach (var item in GetRecentEvents(NodeEventKind.ClockIgnored, OngoingEventAge).Concat(GetRecentEvents(NodeEventKind.TimeAhead, OngoingEventAge))
-            .DistinctBy(static item => (item.Data.Peer, item.Data.Subject)))
+        var events = GetRecentEvents(NodeEventKind.ClockIgnored, OngoingEventAge).Concat(GetRecentEvents(NodeEventKind.TimeAhead, OngoingEventAge));
+        foreach (var item in events.DistinctBy(static item => (item.Data.Peer, item.Data.Subject)))
         {
             if (item.Data.Peer is not { } peer || !HasRunSince(peer, item))
                 continue;

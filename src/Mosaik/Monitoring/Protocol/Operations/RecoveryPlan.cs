@@ -21,7 +21,8 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
     {
         var membersWithData = MemberReport.GetMembersWithData(members); // most up-to-date log first
         var voters = membersWithData.FindAll(static member => member.HasFlag(MemberReportFlags.CanVote));
-        // A retroactive history id was assigned after an upgrade. It can differ between members without indicating a conflict.
+        // Voters with different history ids have unrelated logs. Ignore retroactive ids, which a group from a release without ids received
+        // after its upgrade, because they can differ between members of the same history.
         var histories = voters.Where(static member => member.History is { HasRetroactiveId: false }).DistinctBy(static member => member.HistoryId);
         if (voters.Exists(static member => member.ConflictingHistoryId is not null) || histories.Skip(1).Any())
             return new(RecoveryVerdict.Conflict);
@@ -33,15 +34,19 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
         if (voters.Find(static member => !member.HasFlag(MemberReportFlags.IsSuspended)) is not { } survivor)
             return new(RecoveryVerdict.NoSurvivor);
 
-        // Check the quorum only against the most up-to-date log. A shorter log may contain an outdated voter set, and a quorum of those
-        // voters could not elect a leader.
+        // QuorumShortfall is the number of voters that a member lacks for a quorum. Trust only the survivor's number: a shorter log may
+        // contain an outdated voter set, and a quorum of those voters could not elect a leader.
         if (survivor.QuorumShortfall == 0)
             return new(RecoveryVerdict.HasQuorum);
 
-        // QuorumShortfall is the number of voters that the survivor lacks. If that many have responded, only their connections are missing.
-        if (members.Count(member => survivor.DisconnectedVoters.Contains(new GroupMember(member.Node, member.Incarnation))) >= survivor.QuorumShortfall)
+        // If enough of the missing voters have responded, they are alive, and only their connections to the survivor are down.
+        if (members.Count(member => survivor.DisconnectedVoters.Contains(new GroupMember(member.Node, member.Incarnation)))
+            >= survivor.QuorumShortfall)
             return new(RecoveryVerdict.Disconnected);
-        if (survivor.DisconnectedVoters.Any(voter => runningNodes.Contains(voter.PeerId) && !members.Any(member => member.Node == voter.PeerId && member.HasFlag(MemberReportFlags.HasData))))
+
+        // A missing voter whose node is running but has reported no data may still have newer writes on its disk.
+        if (survivor.DisconnectedVoters.Any(voter => runningNodes.Contains(voter.PeerId)
+            && !members.Any(member => member.Node == voter.PeerId && member.HasFlag(MemberReportFlags.HasData))))
             return new(RecoveryVerdict.VoterLogNotLoaded);
         var memberAhead = survivor.LastLogPosition.IsBehind(membersWithData[0].LastLogPosition) ? membersWithData[0] : null;
         return new(RecoveryVerdict.Recover, survivor, memberAhead);

@@ -25,7 +25,8 @@ internal sealed class FailureDetector(StreamContext context)
         {
             if (!_peers.TryGetValue(peer, out var state))
                 return PeerHealth.Disconnected;
-            var (bytes, rtt) = (state.Links.Sum(static link => link.TakeByteDelta()), state.Links[^1].Link.Rtt ?? TimeSpan.Zero);
+            var bytes = state.Links.Sum(static link => link.TakeByteDelta());
+            var rtt = state.Links[^1].Link.Rtt ?? TimeSpan.Zero;
             health = state.Core.OnSample(bytes, rtt, context.Now, out var shouldProbe);
             probe = shouldProbe ? state.Links.FindLast(static link => link.Probe is not null)?.Probe : null;
         }
@@ -72,7 +73,8 @@ internal sealed class FailureDetector(StreamContext context)
         /// </summary>
         public long TakeByteDelta()
         {
-            var (previousByteCount, acknowledgedBytes) = (_lastByteCount, link.Sender.State.Stream.AcknowledgedBytes);
+            var previousByteCount = _lastByteCount;
+            var acknowledgedBytes = link.Sender.State.Stream.AcknowledgedBytes;
             _lastByteCount = link.Receiver.TotalBytesRead + (acknowledgedBytes ?? 0);
             return Math.Max(_lastByteCount - previousByteCount, acknowledgedBytes is null ? 1 : 0);
         }

@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol.Redo;
 
-/// <summary>The copy of one journal batch in the <see cref="RedoLog"/>.</summary>
+/// <summary>
+/// A copy of one batch that a group wrote to a segment file of its journal (write-ahead log). The <see cref="RedoLog"/> collects such copies
+/// from all groups, so that one fsync makes them all durable.
+/// </summary>
 /// <param name="Group">The group that wrote the batch.</param>
 /// <param name="Segment">The number of the segment that contains the batch.</param>
 /// <param name="SegmentChecksum">
@@ -16,19 +19,23 @@ internal readonly record struct RedoRecord(GroupId Group, ulong Segment, ulong S
 {
     public const int HeaderLength = 56;
 
+    // The header starts with the 32-byte group id.
+    private const int SegmentOffset = 32, ChecksumOffset = 40, PositionOffset = 48, BatchLengthOffset = 52;
+
     public static bool TryRead(ReadOnlyMemory<byte> bytes, out RedoRecord record)
     {
         record = default;
         var span = bytes.Span;
         if (span.Length < HeaderLength)
             return false;
-        var (position, length) = (BinaryPrimitives.ReadInt32LittleEndian(span[48..]), BinaryPrimitives.ReadInt32LittleEndian(span[52..]));
+        var position = BinaryPrimitives.ReadInt32LittleEndian(span[PositionOffset..]);
+        var length = BinaryPrimitives.ReadInt32LittleEndian(span[BatchLengthOffset..]);
         if (position < JournalBlock.Size || length < BatchHeader.Length || length > span.Length - HeaderLength)
             return false;
         record = new RedoRecord(
             GroupId.FromRaw(span[..UniqueId.Length]),
-            BinaryPrimitives.ReadUInt64LittleEndian(span[32..]),
-            BinaryPrimitives.ReadUInt64LittleEndian(span[40..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(span[SegmentOffset..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(span[ChecksumOffset..]),
             position,
             bytes.Slice(HeaderLength, length));
         return true;
@@ -47,9 +54,9 @@ internal readonly record struct RedoRecord(GroupId Group, ulong Segment, ulong S
     public void WriteHeader(Span<byte> bytes)
     {
         Group.CopyTo(bytes);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes[32..], Segment);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes[40..], SegmentChecksum);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes[48..], Position);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes[52..], Batch.Length);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes[SegmentOffset..], Segment);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes[ChecksumOffset..], SegmentChecksum);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes[PositionOffset..], Position);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes[BatchLengthOffset..], Batch.Length);
     }
 }

@@ -1,8 +1,8 @@
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// The leader's progress table in Majority mode. It holds each member's match index, time of last contact, and highest acknowledged
-/// heartbeat round.
+/// The leader's progress table in Majority mode (standard Raft). It holds each member's match index, time of last contact, and highest
+/// acknowledged round. A round is the number that the leader puts in its heartbeats, and that a member echoes in its response.
 /// </summary>
 /// <remarks>
 /// The key is the peer id and incarnation. Members outside the voter set are included, so that they count as soon as they are added.
@@ -35,8 +35,8 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     /// </summary>
     public void ExtendContact(GroupMember member, TimeSpan until)
     {
-        if (GetOrAddEntry(member) is { } entry)
-            entry.LastContactAt = entry.LastContactAt > until ? entry.LastContactAt : until;
+        if (GetOrAddEntry(member) is { } entry && (entry.LastContactAt is null || entry.LastContactAt < until))
+            entry.LastContactAt = until;
     }
 
     public void Acknowledge(GroupMember member, ulong index)
@@ -58,7 +58,8 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     /// Whether <paramref name="member"/> has acknowledged a round that started after <paramref name="standby"/> (a possible replacement
     /// voter) connected. This proves that both were running at the same time.
     /// </summary>
-    public bool HasRespondedSinceStandbyConnected(GroupMember member, GroupMember standby) => GetRound(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
+    public bool HasRespondedSinceStandbyConnected(GroupMember member, GroupMember standby) =>
+        _entries.GetValueOrDefault(standby)?.FirstRound is { } standbyFirstRound && GetRound(member) >= standbyFirstRound;
 
     /// <summary>Stops tracking a member that is disconnected and is not in the voter set.</summary>
     public void Remove(GroupMember member) => _entries.Remove(member);
