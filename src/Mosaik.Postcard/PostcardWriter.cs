@@ -8,9 +8,7 @@ using System.Runtime.Intrinsics.X86;
 
 namespace Mosaik.Postcard;
 
-/// <summary>
-/// Writes postcard values, always in their shortest form.
-/// </summary>
+/// <summary>Writes values in postcard, a compact binary format from Rust, and always uses their shortest encoding.</summary>
 /// <remarks>
 /// The writer starts in the caller's buffer and switches to a pooled buffer when that is full, so it grows as needed
 /// and does not allocate in steady state. <see cref="Dispose"/> returns the pooled buffer, which invalidates
@@ -232,7 +230,6 @@ public ref partial struct PostcardWriter
     [DoesNotReturn]
     internal static void ThrowEncodeError(string message) => throw new PostcardEncodeException(message);
 
-    // Spreads eight 7-bit groups over a 64-bit word and writes them with one store. Only values of 57 bits or more need additional stores.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void WriteVarint(ulong value)
     {
@@ -247,17 +244,18 @@ public ref partial struct PostcardWriter
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static int PutVarint(ref byte destination, ulong value)
     {
-        // The bit count divided by 7 and rounded up, computed without a division.
-        var length = ((BitOperations.Log2(value | 1) * 9) + 73) >> 6;
+        // Each byte holds 7 bits, and all bytes but the last have the continuation bit (0x80). The first 8 bytes are written with one store.
+        const ulong ContinuationBits = 0x8080_8080_8080_8080;
+        var length = ((BitOperations.Log2(value | 1) * 9) + 73) >> 6; // the bit count divided by 7 and rounded up, without a division
         var word = SpreadSevenBitGroups(value & ((1UL << 56) - 1));
         if (length <= 8)
         {
-            word |= 0x8080_8080_8080_8080 & ((1UL << ((length - 1) * 8)) - 1);
+            word |= ContinuationBits & ((1UL << ((length - 1) * 8)) - 1);
             Store(ref destination, word);
             return length;
         }
 
-        Store(ref destination, word | 0x8080_8080_8080_8080);
+        Store(ref destination, word | ContinuationBits);
         var high = (uint)(value >> 56);
         Unsafe.Add(ref destination, 8) = (byte)(length == 9 ? high : high | 0x80);
         if (length == 10)

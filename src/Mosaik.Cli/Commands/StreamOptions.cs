@@ -38,9 +38,10 @@ internal static class StreamOptions
         var option = new Option<T?>(name, aliases) { HelpName = "N", Description = description };
         option.Validators.Add(result =>
         {
-            if (result.Tokens is not [var token]
-                || (T.TryParse(token.Value, NumberStyles.Integer, CultureInfo.InvariantCulture, out var n)
-                    && n >= min && !(n > max)))
+            if (result.Tokens is not [var token])
+                return;
+            var isInteger = T.TryParse(token.Value, NumberStyles.Integer, CultureInfo.InvariantCulture, out var value);
+            if (isInteger && value >= min && (max is null || value <= max.Value))
                 return;
             var range = max is { } limit
                 ? string.Create(CultureInfo.InvariantCulture, $"from {min} to {limit}")

@@ -15,7 +15,8 @@ namespace Mosaik.Orleans.Driver;
 internal sealed class StorageProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
     public static void Read(IConfigurationSection section, MosaikTableOptions options, params string[] additionalKeys) =>
-        (options.BaseReplicationOptions, options.Timeout, options.NodeKey) = ProviderSettings.Read(section, options.BaseReplicationOptions, options.Timeout, options.NodeKey, additionalKeys);
+        (options.BaseReplicationOptions, options.Timeout, options.NodeKey) =
+            ProviderSettings.Read(section, options.BaseReplicationOptions, options.Timeout, options.NodeKey, additionalKeys);
 
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {

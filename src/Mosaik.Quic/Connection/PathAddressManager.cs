@@ -61,8 +61,9 @@ internal sealed class PathAddressManager(
     {
         get
         {
-            var (validation, candidate) = (Current.NextTimeout, _candidate?.NextTimeout);
-            return validation is null || candidate < validation ? candidate : validation;
+            if (Current.NextTimeout is not { } currentTimeout)
+                return _candidate?.NextTimeout;
+            return _candidate?.NextTimeout is { } candidateTimeout && candidateTimeout < currentTimeout ? candidateTimeout : currentTimeout;
         }
     }
 
@@ -90,6 +91,7 @@ internal sealed class PathAddressManager(
             candidate.OnDatagramReceived(packet.DatagramLength);
             return true;
         }
+        // Packets from the previous address may still be in flight. A client accepts them only shortly after its migration.
         if (migration.IsPreviousAddress(packet.Address) && (!isClient || migration.HasJustMigrated(now)))
             return true;
         // An iroh (Rust) client sends its first packets to every known server address, so copies may arrive from any of the client's
@@ -142,7 +144,9 @@ internal sealed class PathAddressManager(
         if (hasNewId)
             _lastDestinationId = packet.Header.DestinationConnectionId;
         var previous = Current.Address;
-        if (isClient || packet.Address.IsSamePath(previous) || !loss.IsHandshakeConfirmed
+        if (isClient || packet.Address.IsSamePath(previous))
+            return;
+        if (!loss.IsHandshakeConfirmed
             || !migration.TryFollowPeer(packet.Now, packet.Address, loss.ProbeTimeout))
         {
             return;
@@ -168,6 +172,7 @@ internal sealed class PathAddressManager(
         _offPathResponse = (packet.Address, data, maxSize, packet.Header.DestinationConnectionId != _lastDestinationId);
     }
 
+    /// <summary>Handles a PATH_RESPONSE, which either completes the migration to the candidate or validates the current address.</summary>
     public void OnPathResponse(TimeSpan now, ulong data)
     {
         if (TryFinishMigration(now, data) || !migration.OnPathResponse(data))
@@ -265,8 +270,13 @@ internal sealed class PathAddressManager(
             packet = CreateChallenge(previous, ids.Remote.GetIdForAddress(previous.Remote), data);
             return true;
         }
+        return TryTakeCandidateChallenge(now, out packet);
+    }
+
+    private bool TryTakeCandidateChallenge(TimeSpan now, out OffPathPacket packet)
+    {
         packet = default;
-        if (_candidate is not { } candidate || !candidate.TryTakeChallenge(now, random, out data, out var size) || size < MinUsefulDatagramSize)
+        if (_candidate is not { } candidate || !candidate.TryTakeChallenge(now, random, out var data, out var size) || size < MinUsefulDatagramSize)
             return false;
         // A requested migration needs a connection id that was not used with any other address. If the server's address has changed, we
         // cannot receive new ids from the server, so fall back to the current id (§9.5).

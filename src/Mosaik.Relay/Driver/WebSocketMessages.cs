@@ -43,7 +43,9 @@ internal static class WebSocketMessages
         var buffer = ArrayPool<byte>.Shared.Rent(InitialBufferLength);
         try
         {
-            for (int length = 0, skippedBytes = 0; ;)
+            var length = 0;
+            var skippedBytes = 0; // an oversized message is read to its end, discarded, and returned as an empty message
+            while (true)
             {
                 var result = await socket.ReceiveAsync(buffer.AsMemory(length), cancellationToken).ConfigureAwait(false);
                 length += result.Count;

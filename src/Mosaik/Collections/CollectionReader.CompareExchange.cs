@@ -5,7 +5,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <content>Compare-exchange, which maps, registers and priority queues share.</content>
+/// <content>
+/// Compare-exchange for maps, registers and priority queues. The caller passes values, but replicas compare encoded bytes, and equal values
+/// can have different encodings. So if the local replica holds the expected value, the command expects exactly the bytes stored there.
+/// </content>
 public abstract partial class CollectionReader
 {
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -27,10 +30,9 @@ public abstract partial class CollectionReader
     }
 
     /// <summary>
-    /// Runs a compare-exchange. The first attempt is submitted synchronously. If the local replica holds the expected value, the command
-    /// expects the bytes from <paramref name="readStoredBytes"/>, because equal values can have different encodings.
-    /// <paramref name="encode"/> builds the command from the expected and new bytes (null: no value). Exceptions report
-    /// <paramref name="arguments"/>.
+    /// Runs a compare-exchange, and submits the first attempt synchronously. <paramref name="readStoredBytes"/> reads the local replica's
+    /// value. <paramref name="encode"/> builds the command from the expected and new bytes, where null means no value.
+    /// <paramref name="arguments"/> is only included in exceptions.
     /// </summary>
     private protected ValueTask<ReplyAt<bool>> RunCompareExchangeAsync<TArguments, TValue>(
         TArguments arguments,
@@ -41,14 +43,18 @@ public abstract partial class CollectionReader
         CancellationToken cancellationToken)
     {
         CompareExchangeState<TValue>? exchange = null;
-        return RetryAsync(AttemptAsync(_ =>
+        return RetryAsync(firstAttempt: AttemptAsync(EncodeFirstAttempt));
+
+        // The state is created in this callback, so that Encode wraps the exception if a value cannot be serialized.
+        byte[] EncodeFirstAttempt(TArguments _)
         {
             exchange = new CompareExchangeState<TValue>(GetValueCodec<TValue>(), expected, replacement);
             exchange.TryExpectStoredBytes(readStoredBytes());
             return encode(exchange.ExpectedBytes, exchange.ReplacementBytes);
-        }));
+        }
 
-        ValueTask<ReplyAt<bool>> AttemptAsync(Func<TArguments, byte[]> prepare) => ExecuteWithReplyAsync(Encode(prepare, arguments), arguments, cancellationToken);
+        ValueTask<ReplyAt<bool>> AttemptAsync(Func<TArguments, byte[]> encodeAttempt) =>
+            ExecuteWithReplyAsync(Encode(encodeAttempt, arguments), arguments, cancellationToken);
 
         // Replicas compare bytes, so an attempt can fail although the values are equal: the local replica may have been stale, or another
         // application version may have changed only properties that are unknown here. After a failed attempt, the local replica has applied

@@ -20,6 +20,11 @@ namespace Mosaik.Collections;
 /// <remarks>Handles are thread-safe. The node leaves the collection when its last handle is disposed.</remarks>
 public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 {
+    // Despite its name, this class also has the write path of the read-write subclasses. Every Submit method takes the same steps:
+    // 1. Call "encode" to turn the caller's "arguments" into a command. The arguments are passed on only to be included in exceptions.
+    // 2. Reserve memory quota for the command.
+    // 3. Wait for a running migration, which fills this collection with the items of an older collection.
+    // 4. Commit the command in the collection's Raft group. The command's log index is the collection's new revision.
     private readonly CollectionHandleContext _handle;
     private int _disposed;
 
@@ -150,7 +155,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     /// <summary>Submits a write that is already encoded inside a log entry, which the leader can append without copying.</summary>
     private protected ValueTask<Revision> SubmitAsLogEntryAsync<TArguments, TValue>(
-        Func<TArguments, ValueCodec<TValue>, ReadOnlyMemory<byte>> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
+        Func<TArguments, ValueCodec<TValue>, ReadOnlyMemory<byte>> encode, ValueCodec<TValue> codec, TArguments arguments,
+        CancellationToken cancellationToken) =>
         ExecuteAsync(EncodeAndValidate(encode, codec, arguments), arguments, cancellationToken);
 
     /// <summary>Submits a conditional write and returns whether it took effect. <paramref name="rebuild"/> re-encodes a retry.</summary>
@@ -190,9 +196,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             var currentState = Instance.PublishedState;
             if (currentState == CollectionState.Unloaded)
             {
-                // The state was unloaded to free memory. A Table (which has a custom state machine) can resume its change feed from a
-                // checkpoint, so it releases the previous state as well. Other watches keep the previous state, because they report old
-                // values.
+                // The replica has discarded its state to free memory until a snapshot is loaded. A table (the data type with a custom
+                // state machine) can resume its watch without the previous state, so release that state too. Other collections need
+                // the previous state to report old values.
                 if (Instance.CustomStateMachine is not null)
                 {
                     previousState = null;
@@ -228,13 +234,15 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
     }
 
-    // Reserves memory quota for a write, given a cheap upper bound and a function for a closer estimate. CreateCore, which creates a
-    // scratch state machine, is null only for a table, and tables do not use this method.
-    private long ReserveQuota(ReadOnlyMemory<byte> command, int items) => Instance.Group.Quota.Reserve(
-        command.Length + ((long)items * CollectionCore.MaxItemOverhead),
-        (Instance, command),
-        static write => write.Instance.CreateCore!().EstimateGrowth(write.command, write.Instance.PublishedState)); // not a table
+    private long ReserveQuota(ReadOnlyMemory<byte> command, int items)
+    {
+        // If this cheap upper bound does not fit, the quota calls getGrowth, which estimates more closely on a scratch state machine.
+        var maxGrowthBytes = command.Length + ((long)items * CollectionCore.MaxItemOverhead);
+        return Instance.Group.Quota.Reserve(maxGrowthBytes, state: (Instance, command), getGrowth: static write =>
+            write.Instance.CreateCore!().EstimateGrowth(write.command, write.Instance.PublishedState)); // null only for tables, which never get here
+    }
 
+    // "submit" is one of the group's ExecuteEncoded methods. Their first argument is the unencoded command; collections have none and pass [].
     private ValueTask<T> SubmitAfterMigrationAsync<TArguments, T>(
         ReadOnlyMemory<byte> command, TArguments arguments, Func<byte[], ReadOnlyMemory<byte>, RetrySettings, CancellationToken, ValueTask<T>> submit,
         RetrySettings retry, CancellationToken cancellationToken) =>
@@ -247,7 +255,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private ReadOnlyMemory<byte> Encode<TArguments, TState>(Func<TArguments, TState, byte[]> encode, TState state, TArguments arguments) =>
         EncodeAndValidate(static (args, call) => call.encode(args, call.state), (encode, state), arguments);
 
-    private ReadOnlyMemory<byte> EncodeAndValidate<TArguments, TState>(Func<TArguments, TState, ReadOnlyMemory<byte>> encode, TState state, TArguments arguments)
+    private ReadOnlyMemory<byte> EncodeAndValidate<TArguments, TState>(
+        Func<TArguments, TState, ReadOnlyMemory<byte>> encode, TState state, TArguments arguments)
     {
         ThrowIfDisposed();
         try
@@ -263,7 +272,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<Revision> ExecuteAsync<TArguments>(ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, int items = 1)
+    private async ValueTask<Revision> ExecuteAsync<TArguments>(
+        ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, int items = 1)
     {
         var reservedBytes = ReserveQuota(command, items);
         try

@@ -5,9 +5,9 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <content>
-/// Sets a value on all servers. Every key and tag has a generation, a cluster-wide version number, and a cached value is valid only while
-/// its generations are current. A set shares (replicates) the value under a new generation of the key, publishes that generation to
-/// invalidate the old value everywhere, stores the value in the local memory cache, and finally writes it to the L2 cache.
+/// Implements <c>SetAsync</c>, which replaces a value on all servers. Every key and tag has a <i>generation</i>, a cluster-wide version
+/// number, and a cached value is valid only while its generations are current. To <i>share</i> a value is to replicate it to the other
+/// servers. L2 (the second level) is the application's optional distributed cache.
 /// </content>
 internal sealed partial class MosaikHybridCache
 {
@@ -28,6 +28,8 @@ internal sealed partial class MosaikHybridCache
         if (!IsCacheable(key))
             return;
         var request = CreateRequest(key, EntrySettings.Resolve(options, _options.DefaultEntryOptions), tags);
+
+        // 1. Serialize the value, and decide where to store it. If that fails, payload stays null and the old value is only invalidated.
         Payload<T>? payload = null;
         byte[]? bytes = null;
         try
@@ -46,7 +48,7 @@ internal sealed partial class MosaikHybridCache
         var willShareValue = shouldStoreInL2 || (isSharingAllowed && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
         var generation = _generations.Create(request.KeyId, willShareValue);
 
-        // Queue behind the previous set of this key, so that the sets take effect in order.
+        // 2. Queue behind the previous set of this key, so that the sets take effect in order.
         var pendingSet = new Completion();
         var restoreMarksTask = Task.CompletedTask;
         Task publishTask;
@@ -62,12 +64,15 @@ internal sealed partial class MosaikHybridCache
         {
             await previousSet.ConfigureAwait(false);
             var tagGenerations = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
-            // An L2 entry is valid only if each of its tags has an older mark (last removal time) in L2, so restore missing marks first.
+
+            // L2 stores a "mark" per tag: the time of the tag's last invalidation. An L2 entry is valid only if it is newer than the marks
+            // of all its tags, so missing marks are restored before the entry gets its timestamp.
             if (request.WritableL2 is not null)
                 restoreMarksTask = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
             var lifetime = shouldStoreInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
             entry = new StoredEntry(GetNextTimestamp(), NowTicks + lifetime.Ticks, request.Tags, bytes);
 
+            // 3. Share the value, publish the new generation to invalidate the old value everywhere, and store the value in local memory.
             // If L2 stores the value, the shared copy is needed only briefly, to repair concurrent writes to L2.
             var sharedLifetime = shouldStoreInL2 ? Generations.RaceWindow : lifetime;
             var shareTask = willShareValue
@@ -84,6 +89,7 @@ internal sealed partial class MosaikHybridCache
             pendingSet.TrySetResult();
         }
 
+        // 4. Once the generation is published, update L2.
         await publishTask.ConfigureAwait(false);
         if (request.WritableL2 is not { } secondLevel)
             return;
@@ -94,7 +100,8 @@ internal sealed partial class MosaikHybridCache
         await Task.WhenAll(restoreMarksTask, writeTask).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private ValueTask WaitForPendingSetAsync(string key) => _pendingSets.TryGetValue(key, out var pendingSet) ? pendingSet.WaitAsync(CancellationToken.None) : default;
+    private ValueTask WaitForPendingSetAsync(string key) =>
+        _pendingSets.TryGetValue(key, out var pendingSet) ? pendingSet.WaitAsync(CancellationToken.None) : default;
 
     /// <summary>
     /// Changes the generation of a key on all servers, and then removes the replicated value of the previous generation. Servers of early

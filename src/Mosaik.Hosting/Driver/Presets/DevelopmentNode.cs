@@ -12,7 +12,10 @@ using Mosaik.Networking;
 namespace Mosaik.Hosting.Driver.Presets;
 
 /// <summary>Supplies the settings that <c>AddMosaikCluster</c> does not require in the Development environment (docs/guides/hosting.md#development).</summary>
-/// <remarks>Without settings, the application runs as a sole node: one voter on loopback, with its data under the content root.</remarks>
+/// <remarks>
+/// Without settings, the application runs as a <i>sole node</i>: one voter on loopback, with its data in a local directory under the content
+/// root. The node writes an <i>address file</i> into that directory, from which the <c>mosaik</c> CLI learns how to connect.
+/// </remarks>
 internal sealed partial class DevelopmentNode(IServiceProvider provider, string networkName) : IDisposable
 {
     private static readonly TimeSpan LoadTimeout = TimeSpan.FromSeconds(30), LoadPollInterval = TimeSpan.FromMilliseconds(10);
@@ -42,7 +45,8 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
             options = options with { Replicas = 1 };
         }
 
-        if (options is { Replicas: 1, BindAddresses: [], Relay.Urls: [], TransportFactory: null } && !canFindPeers)
+        var isSoleNode = !canFindPeers && options is { Replicas: 1, BindAddresses: [], Relay.Urls: [], TransportFactory: null };
+        if (isSoleNode)
         {
             if (options.Key is null)
                 _generatedKey = GroupKey.Generate().ToSecretText();

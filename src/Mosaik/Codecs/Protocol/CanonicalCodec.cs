@@ -28,7 +28,9 @@ internal abstract class CanonicalCodec(int bitWidth)
             return false;
 
         // Decode the leading varint, which is the integer itself or the length of the array.
-        var (length, number, currentByte) = (0, 0UL, ContinuationBit);
+        var length = 0;
+        var number = 0UL;
+        var currentByte = ContinuationBit;
         while (currentByte >= ContinuationBit)
         {
             if (length == bytes.Length)
@@ -134,10 +136,14 @@ internal sealed class CanonicalCodec<T>() : CanonicalCodec(GetBitWidth())
         return bytes;
     }
 
-    private static int GetBitWidth() =>
-        typeof(T) == typeof(ulong) || typeof(T) == typeof(long) ? 64
-        : typeof(T) == typeof(uint) || typeof(T) == typeof(int) ? 32
-        : typeof(T) == typeof(ushort) || typeof(T) == typeof(short) ? 16
-        : typeof(T) == typeof(byte[]) ? ByteArrayWidth
-        : 0;
+    private static int GetBitWidth()
+    {
+        if (typeof(T) == typeof(ulong) || typeof(T) == typeof(long))
+            return 64;
+        if (typeof(T) == typeof(uint) || typeof(T) == typeof(int))
+            return 32;
+        if (typeof(T) == typeof(ushort) || typeof(T) == typeof(short))
+            return 16;
+        return typeof(T) == typeof(byte[]) ? ByteArrayWidth : 0;
+    }
 }

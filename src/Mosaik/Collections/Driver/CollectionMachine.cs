@@ -23,11 +23,12 @@ internal sealed class CollectionMachine(
 {
     public UniqueId Signature => signature;
 
-    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = []; // the log references these copies to save memory
+    // The replica adds the values that it copies out of commands to this list. The log then shares those bytes instead of keeping its own.
+    public List<ReadOnlyMemory<byte>> CopiedValues { get; } = replica.Core.CopiedValues = [];
 
     public long StateBytes => replica.Core.HeapBytes;
 
-    public int MaxFeatureLevel => 2;
+    public int MaxFeatureLevel => 2; // the newest version of this state machine's behavior
 
     public IStateSync StateSync => sync;
 
@@ -47,12 +48,10 @@ internal sealed class CollectionMachine(
     public void ApplyInPlace(ReadOnlySpan<ReadOnlyMemory<byte>> commands, Span<bool> replies, in ApplyContext context) =>
         replica.Apply(commands, new LogCursor(context.Term, context.Committed.Index.Next), replies);
 
-    /// <inheritdoc/>
-    /// <remarks>Called only for a collection with a quorum, when this member discards its log history to adopt a different history.</remarks>
-    public void Reset() => replica.Install(default, LogCursor.Zero, new PendingSnapshotInstall(default, []));
+    /// <summary>Empties the replica by installing an empty snapshot. Called when this member discards its log for a conflicting log.</summary>
+    public void Reset() => replica.Install(items: default, LogCursor.Zero, new PendingSnapshotInstall(default, []));
 
-    /// <inheritdoc/>
-    /// <remarks>A restore skips the revisions of the writes that it discards, so the state is republished with the new revision.</remarks>
+    /// <summary>Republishes the state with a higher revision after a restore, so that the revisions of discarded writes are not reused.</summary>
     public void SkipNumbers(NumberSkip skip) => replica.Publish?.Invoke(replica.Core.Freeze(skip.Target.Index.Value));
 
     public bool TryUnload() => replica.TryUnload();

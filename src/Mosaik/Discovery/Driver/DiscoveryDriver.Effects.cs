@@ -6,8 +6,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// This part of the driver performs the actions (effects) that DiscoveryCore, the I/O-free state machine, requests, and publishes this
-// node's peer entry. Hub delivers changes to local subscribers. A "duplicate" is another process that uses this node's id.
+// Performs the actions (effects) that DiscoveryCore, the I/O-free membership state machine, requests. Each node describes itself in a
+// signed, versioned peer entry and gossips it; the catalog holds the entries of all known peers. This part also signs this node's entry
+// (Local) and posts changes to local subscribers (Hub). A "duplicate" is another process that uses this node's id.
 internal sealed partial class DiscoveryDriver
 {
     private void ApplyEffects(DiscoveryTime now)
@@ -29,8 +30,10 @@ internal sealed partial class DiscoveryDriver
                     book.RetainSigned(peer.Id, peer.Addresses, at);
             });
         }
-        foreach (var start in effects.CatalogSyncs)
-            Run(start, isBackground: true);
+
+        // Contact peers, directly and by gossip.
+        foreach (var catalogSync in effects.CatalogSyncs)
+            Run(catalogSync, isBackground: true);
         foreach (var peer in effects.RttProbes)
             StartRttProbe(peer);
         foreach (var peer in effects.Pings)
@@ -43,13 +46,15 @@ internal sealed partial class DiscoveryDriver
             _announcer?.Outbox.Announce();
         if (effects.EntriesToForward.Count > 0)
             _announcer?.Outbox.Forward(effects.EntriesToForward);
+
+        // Maintain this node's own entry and identity.
         if (effects.ClockJump is { } jump)
         {
             DiscoveryLog.ClockJumped(Logger, TimeText.Format(jump.Duration()), jump > TimeSpan.Zero ? "forward" : "back");
             SignInBackground(() => Local.ResetVersionAfterClockJump(WallMs));
         }
-        if (effects.DuplicateProbeAddresses is { } at)
-            ProbeForDuplicate(at);
+        if (effects.DuplicateProbeAddresses is { } probeAddresses)
+            ProbeForDuplicate(probeAddresses);
         if (effects.DuplicateNode is { } probeResult)
             OnDuplicateProbeResult(probeResult);
         if (effects.RenewVersion)

@@ -7,8 +7,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>
-/// Runs the handler for one attempt of a job, and settles the attempt by reporting the outcome to the queue. The outcome <c>Returned</c>
-/// gives the job back to the queue without counting a failure.
+/// Runs the application's handler for one attempt of a work queue job, and <i>settles</i> the attempt by reporting the outcome to the queue.
+/// A job that failed is retried with backoff up to its attempt limit. A job that was canceled, or that met a full queue or quota, is
+/// <c>Returned</c> to the queue without counting a failure. A job that this release cannot deserialize is <c>Declined</c> and redelivered.
 /// </summary>
 /// <remarks>
 /// The outcome has one of three sources: the handler calls <see cref="SettleAsync"/>, the handler returns or throws, or the handler ignores
@@ -17,8 +18,7 @@ namespace Mosaik.Jobs.Driver;
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer, and may be canceled after the handler has returned")]
 internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWorker worker)
 {
-    // A worker declines a job that its release cannot deserialize, and the job is redelivered. This limit allows redelivery for about an
-    // hour, which is longer than a rolling update takes.
+    // Allows a declined job to be redelivered for about an hour, which is longer than a rolling update takes.
     private const int MaxDeclines = 72;
 
     private static readonly TimeSpan AbandonDelay = TimeSpan.FromSeconds(5), BackpressureDelay = TimeSpan.FromSeconds(5);
@@ -101,8 +101,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         try
         {
-            // A job from a table's outbox waits for the local replica of that table. The wait precedes the timeout and the retry policy, so
-            // that an unavailable table does not use up the job's attempts.
+            // If the job was written in a table transaction (transactional outbox), wait until the local replica of that table has caught
+            // up. The handler's timeout starts afterwards, so that an unavailable table does not use up the job's attempts.
             await OutboxOrigin.CatchUpAsync(worker.Services, Job.Body, _cancellation.Token).ConfigureAwait(false);
             _cancellation.Token.ThrowIfCancellationRequested();
             (_handlerOptions, var handler) = worker.Prepare(this);
@@ -118,7 +118,9 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         {
             // An exception thrown after cancellation does not count as a failed attempt, because many libraries report cancellation with
             // their own exception types. A timeout does count.
-            var (error, hasFailed) = _hasTimedOut ? (CreateTimeoutError(exception), true) : (exception, !attempt.IsHandlerCanceled);
+            var hasTimedOut = _hasTimedOut;
+            var error = hasTimedOut ? CreateTimeoutError(exception) : exception;
+            var hasFailed = hasTimedOut || !attempt.IsHandlerCanceled;
             if (hasFailed || attempt.IsLeaseLost)
                 _failure ??= (error.GetType().FullName, error.Message);
             if (hasFailed && TryClaimResult())
@@ -162,7 +164,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     // The timer and a throwing handler can race to report a failure. Only the first may, and only if the handler has not settled the job.
     private bool TryClaimResult() => SettlementCompletion is null && Interlocked.Exchange(ref _hasResult, 1) == 0;
 
-    private TimeoutException CreateTimeoutError(Exception? cause) => new($"The handler did not finish within its Timeout of {_handlerOptions?.Timeout}.", cause);
+    private TimeoutException CreateTimeoutError(Exception? cause) =>
+        new($"The handler did not finish within its Timeout of {_handlerOptions?.Timeout}.", cause);
 
     private (Outcome, TimeSpan, string) Postpone(Exception error)
     {

@@ -3,7 +3,7 @@ using Mosaik.Jobs.Protocol.Schedules;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>An administrative request of feature level 2 (the newer command format). The verb determines which fields are used.</summary>
+/// <summary>An administrative request to a work queue. Each <see cref="ControlVerb"/> lists the fields that it uses.</summary>
 internal sealed record JobControl(ControlVerb Verb)
 {
     public static JobControl Barrier { get; } = new(ControlVerb.Barrier);
@@ -22,26 +22,35 @@ internal sealed record JobControl(ControlVerb Verb)
 
     public ScheduleChange? Schedule { get; init; }
 
-    public bool IsValid() => Enum.IsDefined(Verb) && Group is null or { Length: <= JobLimits.MaxNameLength } && Id.Length <= JobLimits.MaxTextLength
-        && State is >= JobState.Delayed and <= JobState.DeadLetter && Number >= 0 && Schedule?.IsValid() != false
-        && (Batch is null || (Batch is { Token: not 0, Jobs.Length: <= OutboxBatch.MaxJobs }
-            && Array.TrueForAll(Batch.Jobs, static job => job.WaitedMs >= 0 && PreparedJob.Decode(job.Job) is not null)));
+    public bool IsValid()
+    {
+        if (!Enum.IsDefined(Verb) || Group is { Length: > JobLimits.MaxNameLength } || Id.Length > JobLimits.MaxTextLength)
+            return false;
+        if (State is < JobState.Delayed or > JobState.DeadLetter || Number < 0)
+            return false;
+        if (Schedule is { } schedule && !schedule.IsValid())
+            return false;
+        return Batch is null || IsValidBatch(Batch);
+    }
 
-    /// <summary>Returns the approximate size of the variable-length fields, by which a session limits the size of a command.</summary>
+    /// <summary>Returns the approximate size of the variable-length fields, which counts toward the size limit of a Raft command.</summary>
     public int CountBytes() => Id.Length + (Batch?.Jobs.Sum(static job => job.Job.Length) ?? 0)
         + (int)(Schedule?.Value?.CountBytes() ?? 0) + (Schedule?.Job?.Body.Length ?? 0);
+
+    private static bool IsValidBatch(OutboxBatch batch) => batch is { Token: not 0, Jobs.Length: <= OutboxBatch.MaxJobs }
+        && Array.TrueForAll(batch.Jobs, static job => job.WaitedMs >= 0 && PreparedJob.Decode(job.Job) is not null);
 }
 
 internal enum ControlVerb : byte
 {
     /// <summary>Changes nothing. A local read after the reply is linearizable.</summary>
     Barrier,
-    Cancel,
-    Remove,
-    RunNow,
-    Pause,
-    Resume,
-    LimitConcurrency,
-    Forward, // enqueues a batch of jobs from an outbox
-    ChangeSchedule,
+    Cancel, // cancels the job with this Id
+    Remove, // removes the jobs selected by Group, State and Number
+    RunNow, // makes the jobs selected by Group and Number due
+    Pause, // pauses Group
+    Resume, // resumes Group
+    LimitConcurrency, // sets the queue's concurrency limit to Number
+    Forward, // enqueues Batch, which holds jobs from a transactional outbox
+    ChangeSchedule, // applies Schedule to a recurring job
 }

@@ -23,9 +23,14 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
     private readonly Completion<InProcessCloseEvent> _closed; // shared by both sides; the first close wins
     private int _isStreamTaken;
 
-    private InProcessConnection(
-        PeerId node, bool isDialler, InProcessPipe incoming, InProcessPipe outgoing, Completion<InProcessCloseEvent> closed) =>
-        (RemoteId, IsDialler, _incomingPipe, _outgoingPipe, _closed) = (node, isDialler, incoming, outgoing, closed);
+    private InProcessConnection(PeerId node, bool isDialler, InProcessPipe incoming, InProcessPipe outgoing, Completion<InProcessCloseEvent> closed)
+    {
+        RemoteId = node;
+        IsDialler = isDialler;
+        _incomingPipe = incoming;
+        _outgoingPipe = outgoing;
+        _closed = closed;
+    }
 
     /// <inheritdoc cref="ITransportConnection.Id"/>
     public long Id { get; } = Interlocked.Decrement(ref LastId);
@@ -86,8 +91,11 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
         throw new NotSupportedException("An in-process connection has no keying material.");
 
-    public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default) =>
-        await _incomingPipe.ReadAsync(destination, cancellationToken).ConfigureAwait(false) is > 0 and var bytesRead ? bytesRead : throw CreateClosedException();
+    public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default)
+    {
+        var bytesRead = await _incomingPipe.ReadAsync(destination, cancellationToken).ConfigureAwait(false);
+        return bytesRead > 0 ? bytesRead : throw CreateClosedException();
+    }
 
     public async ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool completeWrites = false, CancellationToken cancellationToken = default)
     {

@@ -9,6 +9,7 @@ namespace Mosaik.Streams.Protocol;
 /// </summary>
 internal sealed class InFlightFrames
 {
+    // A run is a sequence of frames of equal length. The newest run is kept outside the queue, because it can still grow.
     private readonly Queue<(int Length, int Count)> _runs = new();
     private (int Length, int Count) _newestRun;
     private long _startOffset; // the stream offset of the oldest run
@@ -37,18 +38,24 @@ internal sealed class InFlightFrames
         while (_runs.TryPeek(out var oldest) && CountAcknowledged(oldest, acknowledgedBytes) == oldest.Count)
             RemoveRun(_runs.Dequeue());
 
-        // A queue's head cannot be modified, so a partly acknowledged run is kept whole and its acknowledged frames are subtracted below.
-        var run = _runs.Count > 0 ? _runs.Peek() : _newestRun;
-        run.Count = CountAcknowledged(run, acknowledgedBytes);
         if (_runs.Count == 0)
         {
-            RemoveRun(run);
-            _newestRun.Count -= run.Count;
-            run.Count = 0;
+            var removedCount = CountAcknowledged(_newestRun, acknowledgedBytes);
+            RemoveRun((_newestRun.Length, removedCount));
+            _newestRun.Count -= removedCount;
         }
 
-        var count = _count - run.Count;
-        return (count, _endOffset - _startOffset - ((long)run.Length * run.Count) - (count * SharedFrame.HeaderLength));
+        var frameCount = _count;
+        var frameBytes = _endOffset - _startOffset;
+        if (_runs.TryPeek(out var partialRun))
+        {
+            // A queue's head cannot be modified, so this run stays whole, and its acknowledged frames are only left out of the result.
+            var acknowledgedCount = CountAcknowledged(partialRun, acknowledgedBytes);
+            frameCount -= acknowledgedCount;
+            frameBytes -= (long)partialRun.Length * acknowledgedCount;
+        }
+
+        return (frameCount, frameBytes - (frameCount * SharedFrame.HeaderLength));
     }
 
     private int CountAcknowledged((int Length, int Count) run, long acknowledgedBytes) =>

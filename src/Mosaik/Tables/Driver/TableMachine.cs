@@ -10,17 +10,18 @@ using Mosaik.Tables.Protocol;
 namespace Mosaik.Tables.Driver;
 
 /// <summary>
-/// Adapts a table to the state machine interface of a Raft group. The command replies are unused, because callers read their results from
-/// the replicated client sessions (<see cref="TableCore.Sessions"/>). The signature is a fingerprint of the table's definition.
+/// Adapts a table (a replicated key-value store) to the state machine interfaces of a Raft group. Most members delegate to the driver,
+/// which guards the table's state (<see cref="TableCore"/>) with a lock. The bool reply to a command is unused, because callers read their
+/// results from the state (<see cref="TableCore.Sessions"/>). A <i>feature level</i> is a version of the command set.
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     : ICustomStateMachine, IInPlaceMachine<bool>, IWallClockStateMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState,
         ISkippableCounters, IFeatureLevels<byte[]>
 {
-    public UniqueId Signature => signature;
+    public UniqueId Signature => signature; // a fingerprint of the table's definition
 
-    public int MaxFeatureLevel => TableOutbox.RequiredFeatureLevel; // the newest version of the command set
+    public int MaxFeatureLevel => TableOutbox.RequiredFeatureLevel; // the outbox commands are the newest
 
     public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.MaxRetainedCommands };
 

@@ -6,7 +6,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// Blocks the application's calls to a collection until its migration is complete. Once open, the gate stays open. Thread-safe.
+/// Holds back the application's calls while a migration copies an older collection's items into this collection. A waiting call starts when
+/// the gate opens, or fails after its timeout. Once open, the gate stays open. Thread-safe.
 /// </summary>
 internal sealed class MigrationGate(StoreId store, GroupsContext context)
 {
@@ -53,10 +54,11 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     }
 
     /// <summary>Calls <paramref name="start"/>, which must not block, when the gate opens. The arguments are only for exceptions.</summary>
-    public async ValueTask<T> RunWhenOpenAsync<TArguments, T>(TArguments arguments, Func<ValueTask<T>> start, TimeSpan timeout, CancellationToken cancellationToken)
+    public async ValueTask<T> RunWhenOpenAsync<TArguments, T>(
+        TArguments arguments, Func<ValueTask<T>> start, TimeSpan timeout, CancellationToken cancellationToken)
     {
         var releaseSignal = new Signal(context.Scheduler, context.TimeProvider);
-        Task<T>? call = null;
+        Task<T>? call = null; // started under the lock, to keep the order of calls; stays null if the call is rejected or times out
         LinkedListNode<Action<bool>>? node = null;
         lock (_lock)
         {

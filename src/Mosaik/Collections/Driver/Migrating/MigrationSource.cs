@@ -13,7 +13,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
 {
     private List<(Primitives.GroupId Id, string? Name)>? _similarStoredGroups;
 
-    public bool IsSealed => source.SharedInstance.Group.IsSealed;
+    public bool IsSealed => Instance.Group.IsSealed;
 
     /// <summary>Whether this node requires the source to stay sealed.</summary>
     public bool RequiresSeal
@@ -22,21 +22,25 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
         set
         {
             if (field != value)
-                source.SharedInstance.Group.AdjustSealHolderCount(value ? 1 : -1);
+                Instance.Group.AdjustSealHolderCount(value ? 1 : -1);
             field = value;
         }
     }
 
     /// <summary>Whether the source does not exist: its local log is empty, and no peer reports it as bootstrapped.</summary>
-    public bool IsAbsent => !source.SharedInstance.Group.Quota.IsLoading && source.SharedInstance.Group.LogPosition.Index.IsZero
-        && !context.Definitions.Peers.Find(source.SharedInstance.Group.Definition, includeInferred: true)
-            .Exists(static peer => peer.HasFlags(GroupStateFlags.Bootstrapped));
+    public bool IsAbsent => !Instance.Group.Quota.IsLoading && Instance.Group.LogPosition.Index.IsZero && !IsBootstrappedOnAnyPeer;
 
-    private bool IsUnwritten => source.SharedInstance.State.Items.Count == 0
-        && (source.SharedInstance.Group.IsOnline ? !WasWritten(source.SharedInstance) : IsAbsent);
+    private CollectionInstance Instance => source.SharedInstance;
 
+    private bool IsBootstrappedOnAnyPeer => context.Definitions.Peers.Find(Instance.Group.Definition, includeInferred: true)
+        .Exists(static peer => peer.HasFlags(GroupStateFlags.Bootstrapped));
+
+    // While offline, an empty replica may just be lagging, so the source must also be absent on the peers.
+    private bool IsUnwritten => Instance.State.Items.Count == 0 && (Instance.Group.IsOnline ? !WasWritten(Instance) : IsAbsent);
+
+    /// <summary>Whether the collection was ever written. Until then, the time of its first write is the maximum timestamp.</summary>
     public static bool WasWritten(CollectionInstance collection) =>
-        collection.Group.When.Status.Current.Core.History is { } history && history.FirstWriteAt < AgreedClock.MaxTimestamp; // maximum: no write
+        collection.Group.When.Status.Current.Core.History is { } history && history.FirstWriteAt < AgreedClock.MaxTimestamp;
 
     public static bool CanBeSealed(CollectionReader source) => source.SharedInstance.Options.Safety.Digest is not null;
 
@@ -44,9 +48,9 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     /// Asks the source's leader to seal the source, and returns what blocks sealing, if known. A table must first forward the jobs in its
     /// transactional outbox to their work queue, because a sealed table cannot delete them.
     /// </summary>
-    public async ValueTask<string?> RequestSealAsync() => source.SharedInstance.CustomStateMachine is { HasOutboxJobs: true }
+    public async ValueTask<string?> RequestSealAsync() => Instance.CustomStateMachine is { HasOutboxJobs: true }
         ? "its outbox still has jobs; open their work queue in this release and make sure that the queue has free space, or call DiscardOutboxJobsAsync"
-        : await source.SharedInstance.Group.RequestSealAsync().ConfigureAwait(false);
+        : await Instance.Group.RequestSealAsync().ConfigureAwait(false);
 
     /// <summary>
     /// Detects a misspelled source name. If the source was never written, looks for a collection of the same kind and types that this node
@@ -58,7 +62,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
         if (!source.SharedInstance.Options.AllowBootstrap || !IsUnwritten)
             return null;
         var openGroups = context.Definitions;
-        var description = source.SharedInstance.Group.Definition.Description; // the kind and types, without the name
+        var description = Instance.Group.Definition.Description; // the kind and types, without the name
         if (_similarStoredGroups is null && context.DataDirectory is { } data)
         {
             await data.Workers.RunAsync(() =>

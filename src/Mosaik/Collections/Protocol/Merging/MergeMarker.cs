@@ -5,11 +5,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// A log entry that coordinates the merge after a network partition. With a marker, a member starts or completes a merge, or announces key
-/// versions (docs/protocol/collections.md#markers). A marker is encoded as an expired snapshot request, because that is the only no-op
-/// command that all collections have. Members that do not support merging therefore ignore it. The request's timestamp, in Unix seconds,
-/// holds the kind. <c>Entries</c> lists the rolled-back log entries that the merge covers.
+/// A log entry that coordinates the merge after a network partition (docs/protocol/collections.md#markers). When a partition heals, one
+/// side's log entries are rolled back, and one member writes their changes again. That member appends a Claim marker, the changes, and a
+/// Done marker. <c>Entries</c> identifies the rolled-back entries. Versions markers list which writes to each key the member has seen.
 /// </summary>
+/// <remarks>
+/// Members that cannot merge must ignore markers. A marker is therefore disguised as an expired snapshot request, the only no-op command
+/// that all collections have. The request's time is <c>Kind</c> seconds after 1970, and a payload with the entries or versions follows it.
+/// </remarks>
 internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Sender, VersionVector Entries)
 {
     private const ulong EntriesPayloadType = 0x17;

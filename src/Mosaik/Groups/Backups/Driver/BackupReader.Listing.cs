@@ -65,12 +65,13 @@ internal sealed partial class BackupReader
                     endTime = DateTimeOffset.FromUnixTimeMilliseconds(point.Time);
                     previousEndIndex = endIndex;
                 }).ConfigureAwait(false);
-                AddRange(group.Ranges, startTime, endTime ?? problem?.LastUsableTime, continuesRange);
+                AddRange(group.Ranges, startTime, endTime ?? problem?.LastUsableTime, continuesRange); // a damaged log is usable in part
             }
         }
 
         return group;
 
+        // Runs a check. If the check finds damage, adds the error to the group's problems and returns it.
         async Task<BackupException?> RecordProblemAsync(Func<Task> check)
         {
             try

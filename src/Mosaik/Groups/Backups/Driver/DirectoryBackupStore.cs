@@ -41,7 +41,9 @@ internal sealed class DirectoryBackupStore(string path, TaskScheduler scheduler)
         () => IgnoreMissing(() =>
         {
             using var file = new SystemFile(GetPath(name), FileAccess.Read);
-            var bytes = new byte[file.Length <= MaxObjectBytes ? file.Length : throw new IOException($"'{GetPath(name)}' is too large for a backup object.")];
+            if (file.Length > MaxObjectBytes)
+                throw new IOException($"'{GetPath(name)}' is too large for a backup object.");
+            var bytes = new byte[file.Length];
             file.Read(0, bytes);
             return bytes;
         }),

@@ -3,9 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Backups.Driver;
 
-// Applies the backup retention period, and checks that the destination (the backup store) still has what was uploaded. An operator or a
-// lifecycle rule may have deleted objects, or a restored copy of the cluster may have taken the destination over. An epoch is the backup of
-// one history: the group's log from one bootstrap, restore or recovery until the next.
+// While a Raft leader uploads its backup, this part periodically deletes expired objects and checks that the destination (the object store)
+// still has what was uploaded. An operator may have deleted objects, or a restored copy of the cluster may be writing to the same place.
+// A group starts a new log, called a history, at each bootstrap, restore or recovery. The backup of one history is an epoch. An epoch
+// consists of snapshots (a manifest and chunks) and log objects (batches of entries).
 internal sealed partial class Uploader
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMinutes(1), RetentionInterval = TimeSpan.FromHours(1);
@@ -50,7 +51,7 @@ internal sealed partial class Uploader
     private async Task CheckDestinationAsync(
         BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool isRetentionDue, CancellationToken stopToken)
     {
-        // Look up this history's epoch again, and then its end: the latest snapshot and the gapless chain of log objects after it.
+        // Check that the epoch's latest snapshot and the gapless chain of log objects after it still reach restorableIndex.
         var writer = new EpochWriter(_groupBackup, reader);
         var (backupIndex, epoch) = await writer.ClaimAsync(History, stopToken).ConfigureAwait(false);
         var epochEnd = await reader.FindEpochEndAsync(backupIndex, expectedEpoch, stopToken).ConfigureAwait(false);
@@ -70,10 +71,11 @@ internal sealed partial class Uploader
 
         if (epoch.Name != expectedEpoch || !isIntact)
         {
-            Cancel(); // the next uploader starts from what the store really has
+            Cancel(); // stop this uploader; its replacement reads the destination and uploads what is missing
             throw new BackupException(BackupProblem.Damaged, "objects in the destination are missing or damaged, so their data is uploaded again");
         }
 
+        // Check that no other cluster writes to the destination.
         var latestEpoch = backupIndex.Epochs[^1];
         if (latestEpoch != epoch)
         {
@@ -104,13 +106,15 @@ internal sealed partial class Uploader
         else
             return false;
 
-        // The result is kept, because compaction will remove the local entry that proves the difference.
+        // _hasDiverged is never reset, because log compaction will remove the local entry that proves the difference.
         await RunOnLoopAsync(() => _hasDiverged |= ConflictsWithLocalLog(chain.EndIndex, storedEntry)).ConfigureAwait(false);
         if (!_hasDiverged)
             return true;
 
-        // A closed uploader belongs to a former leader. It finds its successor's uploads, which include all its own writes, so it just exits.
-        throw _isClosed ? new OperationCanceledException() : new BackupException(
+        // If this node is no longer the leader, the unknown entry was uploaded by the new leader, which is not a conflict.
+        if (_isClosed)
+            throw new OperationCanceledException();
+        throw new BackupException(
             BackupProblem.Conflict,
             "the destination has writes that this cluster lacks, as happens when volumes are copied or rolled back; set Mosaik:Backup to an empty destination");
     }

@@ -22,7 +22,8 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
 
     private readonly List<LogBatch> _batches = [];
     private readonly long _startUnixTimeMs = startUnixTimeMs;
-    private (ulong Start, ulong Uploaded)? _range = (commitIndex, commitIndex); // log indices; null after the buffer was dropped
+    // The entries after index Start are buffered or uploaded, and those up to Uploaded are in the store. Null after the buffer was dropped.
+    private (ulong Start, ulong Uploaded)? _range = (commitIndex, commitIndex);
     private TimeSpan? _unlinkedSince = startedAt;
     private LogBatch? _inFlightBatch;
     private TimeSpan _nextUploadAt;
@@ -61,10 +62,13 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     };
 
     /// <summary>Whether an entry is an application write, activates a new state machine version, or seals the group (makes it read-only).</summary>
-    public static bool IsWrite(IRaftMachine machine, ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.Command, .. var command]
-        ? !machine.IsKeepAlive(command)
-        : ConfigEntry.ReadFeatureLevel(entry) > 1 && ConfigEntry.TryRead(entry, 0, out var config)
-            && config is { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal };
+    public static bool IsWrite(IRaftMachine machine, ReadOnlySpan<byte> entry) =>
+        entry is [(byte)EntryKind.Command, .. var command] ? !machine.IsKeepAlive(command) : IsActivationOrSeal(entry);
+
+    private static bool IsActivationOrSeal(ReadOnlySpan<byte> entry) =>
+        ConfigEntry.ReadFeatureLevel(entry) > 1 // a cheap filter: both kinds of entries carry a state machine version above 1
+        && ConfigEntry.TryRead(entry, voterCount: 0, out var config)
+        && config is { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal };
 
     /// <summary>Buffers newly committed entries.</summary>
     public void Capture(ILogStore log, ulong firstIndex, ulong lastIndex, TimeSpan now, long unixTimeMs)
@@ -92,6 +96,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         _logReplayCostBytes = chain.RestoreCost;
         if (_range is { } range && chain.EndIndex < range.Start && log.Available.Start.Value <= chain.EndIndex)
         {
+            // The store ends before the range starts, and the local log has the entries in between. Upload those entries first.
             List<LogBatch> missingBatches = [];
             CopyEntries(log, chain.EndIndex + 1, range.Start, missingBatches, _unlinkedSince ?? now, _startUnixTimeMs);
             _batches.InsertRange(0, missingBatches);
@@ -106,7 +111,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     {
         if (!IsLinked)
         {
-            DropBufferedEntries(now);
+            DropBufferedEntries(now); // the snapshot includes these entries, so the range can start at the snapshot
             _range = (index, index);
         }
 
@@ -175,7 +180,9 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
                 continue;
             if (batches is not [.., var batch] || batch.Body.Length + entry.Bytes.Length > limits.MaxLogObjectBytes)
             {
-                batches.Add(batch = new LogBatch(index, unixTimeMs));
+                // A new batch starts with the term of the entry that precedes the batch.
+                batch = new LogBatch(index, unixTimeMs);
+                batches.Add(batch);
                 batch.Body.AddTermAndTime(log.TermAt(new LogIndex(index - 1)).GetValueOrDefault(), unixTimeMs);
                 BufferedBytes += batch.Body.Capacity;
             }
@@ -184,7 +191,8 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             BufferedBytes -= batch.Body.Capacity; // AddEntry may grow the buffer
             batch.Body.AddEntry(entry.Term, bytes, unixTimeMs);
             BufferedBytes += batch.Body.Capacity;
-            (batch.LastIndex, batch.LastCommitUnixMs) = (index, unixTimeMs);
+            batch.LastIndex = index;
+            batch.LastCommitUnixMs = unixTimeMs;
             if (batch.FirstWriteAt is null && IsWrite(machine, bytes))
                 batch.FirstWriteAt = now;
         }

@@ -41,7 +41,8 @@ internal sealed class ClosedGroupAnnouncer(GroupsContext context, NodeDataDirect
         try
         {
             var groups = EnumerateStoredGroups().Take(DefinitionRegistry.MaxClosedGroups).ToList();
-            groups.ForEach(storedGroup => context.Definitions.AnnounceClosed(storedGroup.Family, storedGroup.Group with { Flags = storedGroup.Group.Flags | flags }));
+            foreach (var (family, group) in groups)
+                context.Definitions.AnnounceClosed(family, group with { Flags = group.Flags | flags });
             return groups.Count > 0;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -51,6 +52,8 @@ internal sealed class ClosedGroupAnnouncer(GroupsContext context, NodeDataDirect
         }
     }
 
+    // Lists the stored groups that use a quorum, have log entries, and are not open. A family is all groups with the same name, whatever
+    // their settings. The flag Suspended tells peers that this node has the data but is not participating.
     private IEnumerable<(UniqueId Family, DiscoveredGroup Group)> EnumerateStoredGroups()
     {
         foreach (var (id, file) in dataDirectory.GroupFiles.Find(static _ => true))

@@ -23,6 +23,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <para>The incarnation is a random id of this member's state; a new incarnation tells peers that the state was lost. The history identifies
 /// the bootstrap, restore or recovery that started the log, and the layout is the serialization schema of its entries. History and layout
 /// are stored in a separate metadata file, the group file.</para>
+/// <para>In Majority mode each write needs a quorum. In Available mode each side of a network partition accepts writes.</para>
 /// <para>A full disk and a hung fsync are treated as temporary outages. The member is suspended but keeps its in-memory state, which is at
 /// least as recent as the data on disk. A failed write leaves the files in an unknown state, so after a full disk the journal is replayed
 /// as at startup, and the missing entries are written again. Any other error stops the group.</para>
@@ -38,7 +39,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
     private readonly GroupId _groupId = context.GroupId;
 
-    // Free completes once no earlier instance uses the directory.
+    // Exclusive use of the group's directory. The task Free completes once no earlier instance of the group uses the directory.
     private readonly (Task Free, Action Release) _reservation = dataDirectory.Reserve(context.GroupId);
     private readonly StorageMetrics _metrics = new(context);
     private readonly RejoinTimer _retryTimer = new(context);
@@ -46,7 +47,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     private GroupDirectory? _groupDirectory;
     private VoterRecorder? _voterRecorder;
     private (JournalCore Core, JournalWriter Writer)? _journal;
-    private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _pendingFlush;
+    private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _pendingFlush; // the batch in flight, watched by CheckForHungFlush
     private DiskJob? _reopenJob;
     private OpenedJournal? _openResult; // set by a disk thread; ReleaseAsync disposes it if the event loop never takes it
     private GroupFileRecorder? _groupFileRecorder;
@@ -190,7 +191,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         if (Journal.TakeSnapshotError() is { } failure)
             StorageLog.SnapshotNotSaved(context.Logger, failure, _groupId, Path);
 
-        // Jobs wait until the group file is written. Restarting with the history id from before a recovery would discard acknowledged writes.
+        // Journal jobs wait until the group file is written. A recovery assigns a new history id, and a member that restarted with the
+        // previous id would discard the writes that it has acknowledged since the recovery.
         while (!IsWritingGroupFile && !HasUnsavedRecoveryId && Journal.Jobs.TryDequeue(out var job))
             StartJob(job);
     }
@@ -267,6 +269,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         }
     }
 
+    /// <summary>Runs on a disk thread: checks the layout, converts the seed group's data, loads the metadata, and replays the journal.</summary>
     private OpenedJournal? Open(RaftSettings settings, GroupId? seedGroup, bool shouldConvert)
     {
         dataDirectory.Flusher.Detach(_groupId); // makes the files independent of the redo log that the node's groups share
@@ -406,10 +409,15 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     private void CheckForHungFlush()
     {
         if (!Journal.IsWriting)
+        {
             Outage = null;
-        if (!Journal.IsWriting || _pendingFlush.Polls == 0)
             context.Statistics.IsFlushStalled = false;
-        if (!Journal.IsWriting || context.Now < _pendingFlush.PollAt)
+            return;
+        }
+
+        if (_pendingFlush.Polls == 0)
+            context.Statistics.IsFlushStalled = false; // this is a new flush, so any stalled flush has completed
+        if (context.Now < _pendingFlush.PollAt)
             return;
         _pendingFlush = _pendingFlush with { PollAt = context.Now + PollInterval, Polls = _pendingFlush.Polls + 1 };
         context.Statistics.IsFlushStalled = true;

@@ -4,8 +4,9 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// Tracks this node's requests in flight: appended calls that are waiting to be committed, and forwarded calls and queries that are waiting
-/// for the leader's response. A token is an opaque object that identifies the local call in its completion.
+/// Tracks this node's Raft requests until their outcome is known. A <i>call</i> submits one or more commands, and a <i>query</i> reads.
+/// A follower's call is first <i>forwarded</i> to the leader. Once the leader has assigned log indices, the call is <i>appended</i> and
+/// waits for the commit. The outcome is added to <see cref="RaftEffects"/> with the request's <i>token</i>, which identifies the caller.
 /// </summary>
 /// <remarks>
 /// Appended calls are ordered by log index, because a leader assigns indices in order, and calls from a new term are added only after all
@@ -53,7 +54,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     public ulong AddForwardedQuery(object token, BondView bond, TimeSpan deadline)
     {
         var id = CreateRequestId();
-        _forwardedRequests.Add(id, new ForwardedRequest(token, 0, SubmitMode.WaitForCommit, IsQuery: true, bond.Number, ++_lastSequence));
+        _forwardedRequests.Add(id, new ForwardedRequest(token, Count: 0, SubmitMode.WaitForCommit, IsQuery: true, bond.Number, ++_lastSequence));
         _queryDeadlines.Enqueue((id, deadline));
         return id;
     }
@@ -83,7 +84,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
             return false;
         _forwardedRequests.Remove(id);
         if (call.Mode == SubmitMode.WaitForAppend)
-            effects.CommandCompletions.Add(new CommandCompletion(call.Token, null, assignedRange));
+            effects.CommandCompletions.Add(new CommandCompletion(call.Token, Failure: null, assignedRange));
         else
             AddAppended(call.Token, assignedRange, term);
         return true;
@@ -92,7 +93,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     public void CompleteQuery(ulong id, ReadOnlyMemory<byte> result, LogIndex position, RaftEffects effects)
     {
         if (_forwardedRequests.TryGetValue(id, out var call) && call.IsQuery && _forwardedRequests.Remove(id))
-            effects.QueryCompletions.Add(new QueryCompletion(call.Token, QueryOutcome.Answered, result, position, null));
+            effects.QueryCompletions.Add(new QueryCompletion(call.Token, QueryOutcome.Answered, result, position, Error: null));
     }
 
     /// <summary>
@@ -122,8 +123,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
             if (term == call.Term)
                 machine.DeliverReplies(call.Token, call.AssignedRange);
 
-            // The call is known to be lost only if its first entry was replaced too. A new leader may have kept part of the batch, which
-            // must not be retried.
+            // If the terms differ, the call has failed. Report Lost (safe to retry) only if its first entry was replaced too, because a
+            // new leader may have kept the first commands, and only if this group never rolls back commits.
             var isAbsent = term is not null && log.TermAt(call.AssignedRange.Start) is { } first && first != call.Term;
             var outcome = areCommitsIrreversible && isAbsent ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
             CommandFailure? failure = term == call.Term ? null : new(outcome, OfflineReason.Overwritten);
@@ -230,7 +231,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         foreach ((var id, _) in _commandDeadlines)
         {
             if (_forwardedRequests.TryGetValue(id, out var call) && call.BondNumber == bond.Number && _forwardedRequests.Remove(id))
-                effects.CommandCompletions.Add(new CommandCompletion(call.Token, CommandFailure.Redirected, null));
+                effects.CommandCompletions.Add(new CommandCompletion(call.Token, CommandFailure.Redirected, AssignedRange: null));
         }
     }
 
@@ -239,12 +240,17 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
 
     // Extends the deadlines only if the oldest pending request can still be answered. If a later request was answered first, or the request
     // was sent on a previous bond, it has been lost and must time out.
-    private void ExtendDeadlines(Queue<(ulong Id, TimeSpan Deadline)> deadlines, DeadlineExtension extension, BondView bond, long sequence, TimeSpan until)
+    private void ExtendDeadlines(
+        Queue<(ulong Id, TimeSpan Deadline)> deadlines, DeadlineExtension extension, BondView bond, long sequence, TimeSpan until)
     {
-        for (; deadlines.TryPeek(out var next); deadlines.Dequeue())
+        while (deadlines.TryPeek(out var next))
         {
             if (!_forwardedRequests.TryGetValue(next.Id, out var call))
+            {
+                deadlines.Dequeue(); // this request has already completed
                 continue;
+            }
+
             if (call.BondNumber == bond.Number && call.Sequence > sequence)
                 extension.Extend(until);
             return;

@@ -7,8 +7,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
-/// The messages for snapshot transfer, which complement the log replay messages (docs/protocol/groups.md#snapshots). <c>Lineage</c>
-/// identifies the bootstrap that started the sender's log. It is sent in the optional trailing fields (<see cref="MessageTail"/>).
+/// The messages with which a lagging Raft member fetches a snapshot (docs/protocol/groups.md#snapshots). The member first asks whether the
+/// leader's log contains the member's last committed entry (CompareRequest). If not, it sends a Request, receives an Offer, and fetches
+/// the Chunks. A cursor is an entry's term and index. <c>Lineage</c> identifies the bootstrap that started the sender's log.
 /// </summary>
 internal abstract record StateMessage
 {
@@ -38,12 +39,12 @@ internal abstract record StateMessage
 
     /// <summary>
     /// Decodes a message, or returns null if it is malformed. The bytes of a <see cref="Chunk"/> are a slice of the input.
-    /// <paramref name="voterCount"/> is 0 in Available mode.
+    /// <paramref name="voterCount"/> is 0 in Available mode, in which a group has no voter configuration.
     /// </summary>
     public static StateMessage? Read(ReadOnlyMemory<byte> message, int voterCount)
     {
         var reader = new PostcardReader(message.Span);
-        if (!reader.TryReadByte(out _) || !reader.TryReadUInt32(out var kind))
+        if (!reader.TryReadByte(out _) || !reader.TryReadUInt32(out var kind)) // the first byte is RaftMessageKind.StateSync
             return null;
         StateMessage? value = (Kind)kind switch
         {
@@ -61,7 +62,9 @@ internal abstract record StateMessage
         if (value is Offer bareOffer && TermHistory.FindField(reader) is { IsEmpty: false } termBytes)
         {
             var field = new PostcardReader(termBytes);
-            value = TermHistory.Read(ref field) is { } terms && terms.Last == bareOffer.Cursor ? bareOffer with { Terms = terms } : null;
+            if (TermHistory.Read(ref field) is not { } terms || terms.Last != bareOffer.Cursor)
+                return null;
+            value = bareOffer with { Terms = terms };
         }
 
         if (value is null || !reader.IsValid() || !MessageTail.TryRead(ref reader, supportsExtensions: true, out var tail))
@@ -144,7 +147,7 @@ internal abstract record StateMessage
         var expectsConfiguration = voterCount > 0;
         if (offer.Cursor.Index.IsZero || reader.ReadBool() != expectsConfiguration)
             return null;
-        if (voterCount == 0)
+        if (!expectsConfiguration)
             return offer;
         var index = reader.ReadIndex();
         return index <= offer.Cursor.Index && ConfigEntry.TryRead(reader.ReadBytes(), voterCount, out var entry) && entry is not null

@@ -1,8 +1,9 @@
 namespace Mosaik.Jobs.Protocol.Outbox;
 
 /// <summary>
-/// Deduplicates the batches that a queue receives from transactional outboxes, by keeping a receipt for each outbox's last batch. A random
-/// odd token identifies each receipt, and the next batch must name that token (docs/protocol/outbox.md).
+/// Ensures that a work queue enqueues each job from a transactional outbox only once (docs/protocol/outbox.md). The outbox sends a batch of
+/// jobs, the queue stores a <i>receipt</i> with the accepted jobs and a random <i>token</i>, and the outbox then deletes those jobs.
+/// Each batch must quote the token of the latest receipt. A batch that is sent twice quotes an outdated token and is ignored.
 /// </summary>
 internal sealed class OutboxReceipts
 {
@@ -22,8 +23,8 @@ internal sealed class OutboxReceipts
             return;
         UInt128[] acceptedIds = [.. batch.Jobs.TakeWhile(tryEnqueue).Select(static job => job.Id)];
 
-        // The token depends on the count, because a restored queue can receive the same batch again and accept more of its jobs. The shift
-        // keeps the token odd, and thus never 0.
+        // A queue that was restored from a backup can receive the same batch again and accept more of its jobs. Mixing in the count gives
+        // the two receipts different tokens. The shift keeps the token odd, so it is never 0, which stands for "no receipt yet".
         var token = batch.Token ^ ((ulong)acceptedIds.Length << 1);
         if (acceptedIds.Length > 0)
             Add(new OutboxReceipt(batch.OutboxId, batch.ExpectedToken, token, acceptedIds));

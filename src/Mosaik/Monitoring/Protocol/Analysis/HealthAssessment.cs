@@ -42,17 +42,20 @@ internal sealed record HealthAssessment(IReadOnlyList<Problem> Problems)
     /// <summary>The first line of the dashboard, the CLI output and the health check.</summary>
     public string Headline => Problems is [var worstProblem, ..] ? worstProblem.Summary : "The network is healthy.";
 
-    public Level GetLevel(PeerId node) => Problems.Where(problem => problem.Nodes.Contains(node)).Select(static problem => problem.Level).FirstOrDefault();
+    public Level GetLevel(PeerId node) => Problems.FirstOrDefault(problem => problem.Nodes.Contains(node))?.Level ?? Level.Healthy;
 
-    public Level GetLevel(UniqueId subject) =>
-        Problems.SelectMany(static problem => problem.Subjects).Where(entry => entry.Id == subject).Select(static entry => entry.Level).DefaultIfEmpty().Max();
+    public Level GetLevel(UniqueId subject) => Problems.SelectMany(static problem => problem.Subjects)
+        .Where(entry => entry.Id == subject).Select(static entry => entry.Level).DefaultIfEmpty(Level.Healthy).Max();
 
     /// <summary>
     /// Returns a copy in which ongoing problems keep their start times from the previous assessment. Start times are derived from durations
     /// that nodes report, so they would otherwise vary slightly with every update.
     /// </summary>
-    public HealthAssessment WithStartTimesFrom(HealthAssessment? previous) => new(PreserveStartTimes(Problems, previous?.Problems ?? [])) { Notices = PreserveStartTimes(Notices, previous?.Notices ?? []) };
+    public HealthAssessment WithStartTimesFrom(HealthAssessment? previous) =>
+        new(PreserveStartTimes(Problems, previous?.Problems ?? [])) { Notices = PreserveStartTimes(Notices, previous?.Notices ?? []) };
 
     private static Problem[] PreserveStartTimes(IReadOnlyList<Problem> problems, IReadOnlyList<Problem> previous) =>
-        [.. problems.Select(problem => problem with { Since = previous.FirstOrDefault(previousProblem => previousProblem.Summary == problem.Summary)?.Since ?? problem.Since })];
+        [.. from problem in problems
+            let sameProblem = previous.FirstOrDefault(candidate => candidate.Summary == problem.Summary)
+            select problem with { Since = sameProblem?.Since ?? problem.Since }];
 }

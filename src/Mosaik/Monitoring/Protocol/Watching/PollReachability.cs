@@ -30,9 +30,16 @@ internal sealed record PollReachability(TimeSpan Timeout)
     public PollReachability WithResponse(TimeSpan now, bool hasNoStatus = false) => new(Timeout) { RespondedAt = now, HasNoStatus = hasNoStatus };
 
     /// <summary>Records a failed attempt. A mere timeout does not overwrite a more specific earlier reason.</summary>
-    public PollReachability WithFailure(OutageReason reason) => reason == OutageReason.NoResponse || PendingSince is null ? this : this with { Reason = reason };
+    public PollReachability WithFailure(OutageReason reason) =>
+        reason == OutageReason.NoResponse || PendingSince is null ? this : this with { Reason = reason };
 
     /// <summary>Returns the reason for the outage if a request has timed out by <paramref name="now"/>; otherwise null.</summary>
-    public OutageReason? GetOutageReason(TimeSpan now) =>
-        now - PendingSince >= (Reason != OutageReason.NoResponse ? FailureTimeout : RespondedAt is null ? Timeout + FirstResponseGrace : Timeout) ? Reason : null;
+    public OutageReason? GetOutageReason(TimeSpan now)
+    {
+        if (PendingSince is not { } pendingSince)
+            return null;
+        var responseTimeout = RespondedAt is null ? Timeout + FirstResponseGrace : Timeout;
+        var timeout = Reason == OutageReason.NoResponse ? responseTimeout : FailureTimeout;
+        return now - pendingSince >= timeout ? Reason : null;
+    }
 }

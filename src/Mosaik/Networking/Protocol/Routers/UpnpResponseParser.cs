@@ -21,7 +21,8 @@ internal static class UpnpResponseParser
     public static IEnumerable<string> EnumerateElements(string xml, string name)
     {
         int? contentStart = null;
-        for (var tagStart = xml.IndexOf('<', StringComparison.Ordinal); tagStart >= 0 && xml.IndexOf('>', tagStart) is > 0 and var tagEnd; tagStart = xml.IndexOf('<', tagEnd))
+        var tagEnd = 0;
+        while (TryFindTag(xml, searchFrom: tagEnd, out var tagStart, out tagEnd))
         {
             if (!HasLocalName(xml.AsSpan()[(tagStart + 1)..tagEnd].TrimStart('/'), name))
                 continue;
@@ -30,6 +31,13 @@ internal static class UpnpResponseParser
                 yield return xml[start..tagStart];
             contentStart = isClosingTag ? null : tagEnd + 1;
         }
+    }
+
+    private static bool TryFindTag(string xml, int searchFrom, out int tagStart, out int tagEnd)
+    {
+        tagStart = xml.IndexOf('<', searchFrom);
+        tagEnd = tagStart < 0 ? -1 : xml.IndexOf('>', tagStart);
+        return tagEnd >= 0;
     }
 
     private static bool HasLocalName(ReadOnlySpan<char> tag, string name)

@@ -3,8 +3,9 @@ using Mosaik.FileSystem;
 namespace Mosaik.Groups.Persistence.Protocol.Redo;
 
 /// <summary>
-/// Sets a fence on a data directory whose journals may be incomplete without the <see cref="RedoLog"/>. The fence is a newer format number
-/// in the file <c>node</c>, so releases that cannot replay the redo log refuse the directory. Without the fence, the redo log is ignored.
+/// Keeps earlier releases from opening a data directory whose latest writes may exist only in the <see cref="RedoLog"/>, the write-ahead log
+/// that a node's groups share. Those releases cannot replay that log. The <i>fence</i> is a newer format number in the metadata file
+/// <c>node</c>, which makes them refuse the directory. While no fence is set, the redo log is ignored.
 /// </summary>
 internal static class RedoFence
 {
@@ -18,8 +19,11 @@ internal static class RedoFence
 
     public static bool IsSet(IDisk root) => TextFile.ReadText(root, NodeFileName)?.StartsWith(Prefix, StringComparison.Ordinal) == true;
 
-    public static void Set(IDisk root) =>
-        TextFile.WriteText(root, NodeFileName, Prefix + string.Concat(SaveOriginal(root).Select(static line => $"{line.Name}: {line.Value}\n")));
+    public static void Set(IDisk root)
+    {
+        var originalLines = SaveOriginal(root);
+        TextFile.WriteText(root, NodeFileName, Prefix + string.Concat(originalLines.Select(static line => $"{line.Name}: {line.Value}\n")));
+    }
 
     public static void Remove(IDisk root)
     {

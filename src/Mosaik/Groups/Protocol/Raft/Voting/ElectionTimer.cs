@@ -69,8 +69,11 @@ internal sealed class ElectionTimer(
     public void Restart()
     {
         // An outsider that wins an election has to step down again. It therefore backs off exponentially, until even a voter with a low
-        // leadership preference times out first (factor 1, 2, 4 ...). Other nodes back off after aborted catch-ups (factor 1, 4, 8 ...).
-        var backoff = IsOutsider ? 1 << _outsiderElections : _abortedCatchUps == 0 ? 1 : 2 << _abortedCatchUps;
+        // leadership preference times out first. Other nodes back off only after aborted catch-ups.
+        // The factor is 1, 2, 4 ... for an outsider, and 1, 4, 8 ... for other nodes.
+        var backoff = IsOutsider ? 1 << _outsiderElections
+            : _abortedCatchUps == 0 ? 1
+            : 2 << _abortedCatchUps;
         Deadline = step.Now + (GetRandomTimeout() * TimeoutFactor * backoff);
         if (IsLeaving)
             Deadline += settings.ElectionTimeoutJitter;

@@ -3,9 +3,9 @@ using Mosaik.Groups.Protocol.Raft.Leaving;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Chooses the voters in Majority mode when a group is bootstrapped or resized, and when a voter is replaced by a standby, which is a
-/// member that can become a voter (docs/protocol/groups.md#choosing-voters). A member without a disk never replaces a voter with a disk,
-/// because the group could then lose its ability to restart. Voters are also spread over zones (failure domains).
+/// Decides which members of a Raft group vote: at bootstrap, after a resize, and when a voter leaves (docs/protocol/groups.md#choosing-voters).
+/// New voters come from the <i>standbys</i>, the members that could vote but do not yet. Members with a disk are preferred, because the
+/// group needs them to survive a restart. The second goal is to spread the voters over zones (failure domains).
 /// </summary>
 /// <remarks>
 /// <para>A member's departure phase is None while it is <i>staying</i>, Announced once it begins to shut down, and Final when it may stop
@@ -61,8 +61,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
             isDiskAvailable |= bond.IsDurable;
         }
 
-        // Earlier releases do not know the stricter quorum of a reduced set, and commit with a simple majority. Add such a standby only if
-        // there are enough standbys to grow the set until a simple majority equals the stricter quorum.
+        // A standby of an earlier release would commit with a majority of the reduced set instead of the target size. Add such a standby
+        // only if the set can grow until both majorities are equal. For a target of 5 voters, the set must reach 4.
         return configs.IsReduced
             ? standby.SupportsReducedVoterSets || achievableSize / 2 >= settings.GetTargetSize(voterSet) / 2
             : standby.IsDurable || !isDiskAvailable;
@@ -72,11 +72,15 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     public bool ExpectsReplacement(GroupMember voter) => knownMembers.ExpectsStandby(HasDisk(voter));
 
     /// <summary>
-    /// Returns a member's sort key; this node is the leader. The lowest key is added first and removed last. Being the leader matters more
-    /// than zone balance: removing the leader causes an election, and an overrepresented zone always has another voter to remove.
+    /// Returns a member's sort key. Fields are compared in order, and the member with the lowest key is added first and removed last.
+    /// Keeping the leader (this node) matters more than zone balance, because removing the leader causes an election.
     /// </summary>
-    public (bool IsLeaving, bool LacksDisk, bool IsFollower, int ZonePeerCount, GroupMember Member) GetRank(GroupMember member, VoterSet voterSet) =>
-        (departure.GetPhase(member) > DeparturePhase.None, !HasDisk(member), member != settings.Member, CountZonePeers(member, voterSet), member);
+    public (bool IsLeaving, bool LacksDisk, bool IsFollower, int ZonePeerCount, GroupMember Member) GetRank(GroupMember member, VoterSet voterSet) => (
+        IsLeaving: departure.GetPhase(member) is > DeparturePhase.None,
+        LacksDisk: !HasDisk(member),
+        IsFollower: member != settings.Member,
+        ZonePeerCount: CountZonePeers(member, voterSet),
+        Member: member);
 
     /// <summary>Chooses the first voter set, which need not contain the leader.</summary>
     public VoterSet ChooseInitialVoters(IReadOnlyCollection<GroupMember> eligibleMembers)
@@ -93,6 +97,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// </summary>
     public bool WouldImprove(BondView standby, VoterSet voterSet)
     {
+        // Disks take precedence: zones are compared only if the standby and all voters have disks, or if none of them has a disk.
         foreach (var member in voterSet.Members)
         {
             if (standby.IsDurable != HasDisk(member))
@@ -135,25 +140,27 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         if (bonds.Any(static bond => bond.Profile.DesiredVoters is null))
             return null; // a member runs a release that cannot read entries with a target size
 
-        // False sorts first: drop absent or stopping voters, then leaving voters, then diskless voters. Among equals, this node is last.
+        // Drop a voter only if every remaining voter could lead the reduced set. False sorts first, so MinBy picks a disconnected or
+        // Final voter, then an Announced voter, then a diskless voter. Among equal voters, this node is picked last.
         return voterSet.Members.Except(eligibleMembers).All(CanLeadReducedSet)
             ? eligibleMembers.MinBy(member => (IsBeforeFinalDeparture(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
     }
 
     // A stopped voter without a disk is lost permanently, and it cannot be replaced once there is no quorum. The set is therefore reduced
-    // in advance, until either the staying voters or the voters with disks form a quorum. Absent voters with disks are removed too, because
-    // the set passes through a size at which the quorum requires every voter.
+    // in advance, until either the staying voters or the voters with disks form a quorum.
     private GroupMember[] GetDroppableVoters(VoterSet voterSet)
     {
         // If the quorum is safe, only continue a reduction that has already begun.
         if (!QuorumNeedsDisklessVoters || voterSet.Members.Count(IsStaying) >= configs.QuorumSize)
             return configs.IsReduced ? [.. voterSet.Members.Where(member => !HasDisk(member) && !IsStaying(member))] : [];
 
-        // Drop the voters with disks that are absent or stopping, and the diskless voters that are not staying. If a voter with a disk is
-        // about to leave, drop all diskless voters.
+        // A voter with a disk is dropped if it is disconnected or Final, because the shrinking set passes through a size at which the
+        // quorum requires every voter. A diskless voter is dropped if it is not staying, or if a voter with a disk is about to leave.
         var keepsOnlyDisks = voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) == DeparturePhase.Announced);
-        return [.. voterSet.Members.Where(member => HasDisk(member) ? !IsBeforeFinalDeparture(member) : keepsOnlyDisks || !IsStaying(member))];
+        return [.. voterSet.Members.Where(member => HasDisk(member)
+            ? !IsBeforeFinalDeparture(member)
+            : keepsOnlyDisks || !IsStaying(member))];
     }
 
     private bool IsStaying(GroupMember member) => departure.GetPhase(member) == DeparturePhase.None;
