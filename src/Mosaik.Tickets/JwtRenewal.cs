@@ -70,7 +70,8 @@ public sealed class JwtRenewal : IAsyncDisposable
     {
         var time = network.Local.Links.TimeProvider;
         var text = await Deadline.RunAsync(
-            time, MaxDelay, "Getting a token", null, token => new ValueTask<string>(getToken(token).WaitAsync(token)), cancellationToken).ConfigureAwait(false);
+            time, MaxDelay, "Getting a token", peer: null,
+            timeoutToken => new ValueTask<string>(getToken(timeoutToken).WaitAsync(timeoutToken)), cancellationToken).ConfigureAwait(false);
         var ticket = Jwt.TicketOf(text);
         if (!SignedToken.TryRead(ticket.Data.Span, out var parsedToken) || !parsedToken.TryGetTime("exp", out var expiration))
             throw new FormatException("The token's exp claim is not a valid number of seconds since 1970.");
@@ -81,7 +82,7 @@ public sealed class JwtRenewal : IAsyncDisposable
         return (ticket, expiration is { } expiresAt ? Expiration.At(expiresAt) : Expiration.Never);
     }
 
-    private static TimeSpan Clamp(TimeSpan time, TimeSpan max) => time > max ? max : time < MinDelay ? MinDelay : time;
+    private static TimeSpan Clamp(TimeSpan time, TimeSpan max) => TimeSpan.FromTicks(Math.Clamp(time.Ticks, MinDelay.Ticks, max.Ticks));
 
     private async Task RunAsync(Ticket current, Expiration expiration)
     {

@@ -28,8 +28,8 @@ internal sealed record BenchResult(
     }
 
     /// <summary>
-    /// Formats the result as a JSON object. Latencies are included only if the sender and receiver share a clock. The message count is also
-    /// written under its former name, "datums", which <see cref="Parse"/> reads.
+    /// Formats the result as a JSON object. Latencies are included only if the sender and receiver share a clock. <see cref="JsonLine"/>
+    /// expands the key "bench.messages" to two fields: "messages", and its former name "datums", which <see cref="Parse"/> reads.
     /// </summary>
     public string ToJson(double? senderCpuUs, bool isSameHost) => JsonLine.Format(
         ("bench.messages", Messages), ("seconds", Seconds), ("rate", Rate), ("megabytesPerSecond", MegabytesPerSecond),

@@ -21,7 +21,11 @@ internal sealed record ScreenState
     /// <summary>The bottom line, with the key bindings or the search prompt.</summary>
     public string Footer => IsEditingSearch
         ? $"find: {SearchText}_"
-        : $"q quit  s sort ({SortMode.ToString().ToLowerInvariant()})  e {(ShowsEvents ? "tables" : "events")}  / find{(SearchText.Length > 0 ? $" ({SearchText})" : "")}";
+        : $"q quit  s sort ({SortMode.ToString().ToLowerInvariant()})  e {OtherViewName}  / find{SearchSuffix}";
+
+    private string OtherViewName => ShowsEvents ? "tables" : "events";
+
+    private string SearchSuffix => SearchText.Length > 0 ? $" ({SearchText})" : "";
 
     /// <summary>Returns the settings after a key press, or null if the user quits.</summary>
     public ScreenState? HandleKey(ConsoleKeyInfo key) => key switch
@@ -29,7 +33,8 @@ internal sealed record ScreenState
         { Key: ConsoleKey.Escape } => IsEditingSearch || SearchText.Length > 0 ? this with { SearchText = "", IsEditingSearch = false } : null,
         { Key: ConsoleKey.Enter } => this with { IsEditingSearch = false },
         { Key: ConsoleKey.Backspace } when IsEditingSearch => this with { SearchText = SearchText[..Math.Max(0, SearchText.Length - 1)] },
-        _ when IsEditingSearch => char.IsControl(key.KeyChar) || SearchText.Length >= MaxSearchLength ? this : this with { SearchText = UntrustedText.SanitizeLine(SearchText + key.KeyChar) },
+        _ when IsEditingSearch && (char.IsControl(key.KeyChar) || SearchText.Length >= MaxSearchLength) => this,
+        _ when IsEditingSearch => this with { SearchText = UntrustedText.SanitizeLine(SearchText + key.KeyChar) },
         { KeyChar: 'q' or 'Q' } => null,
         { KeyChar: 's' } => this with { SortMode = (SortMode)(((int)SortMode + 1) % Enum.GetValues<SortMode>().Length) },
         { KeyChar: 'e' } => this with { ShowsEvents = !ShowsEvents },

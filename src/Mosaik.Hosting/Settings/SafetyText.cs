@@ -15,9 +15,10 @@ internal static class SafetyText
         {
             ("available", []) => Safety.Available,
             ("majority", [var voterText]) when ParseCount(voterText) is { } voterCount => Safety.Majority(voterCount),
-            ("majority", [var voterText, var memberText]) when ParseCount(voterText) is { } voterCount && ParseCount(memberText) is { } memberCount => memberCount >= voterCount
-                ? Safety.Majority(voterCount, memberCount)
-                : throw new FormatException($"\"{text}\" has fewer members than voters; the format is Majority:VOTERS:MEMBERS"),
+            ("majority", [var voterText, var memberText]) when ParseCount(voterText) is { } voters && ParseCount(memberText) is { } members =>
+                members >= voters
+                    ? Safety.Majority(voters, members)
+                    : throw new FormatException($"\"{text}\" has fewer members than voters; the format is Majority:VOTERS:MEMBERS"),
             ("strict", [var ids]) when ListText.Split(ids).Any() => Safety.Strict(ListText.Split(ids).Select(ParseVoterId)),
             _ => throw new FormatException(
                 $"\"{text}\" is not a safety mode. Use Available, Majority:VOTERS (such as Majority:3), "

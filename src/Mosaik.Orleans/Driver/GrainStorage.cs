@@ -36,8 +36,10 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
         var row = await _table.GetAsync(CreateKey(stateName, grainId)).TranslateErrorsAsync().ConfigureAwait(true);
-        grainState.State = row is not null && _serializer.Deserialize<T>(new BinaryData(row.Value)) is { } state ? state : _activators.GetActivator<T>().Create();
-        (grainState.ETag, grainState.RecordExists) = (row?.Revision.ToString(), row is not null);
+        var storedState = row is null ? default : _serializer.Deserialize<T>(new BinaryData(row.Value));
+        grainState.State = row is not null && storedState is not null ? storedState : _activators.GetActivator<T>().Create();
+        grainState.ETag = row?.Revision.ToString();
+        grainState.RecordExists = row is not null;
     }
 
     public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
@@ -47,10 +49,12 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
 
         // The default serializer can serialize some types and properties that it cannot deserialize. Verify the round trip, so that the
         // error surfaces in this write instead of the grain's next activation.
-        RoundTripVerifier.Verify(grainState.State, _serializer.Deserialize<T>(new BinaryData(bytes)), bytes, state => _serializer.Serialize(state).ToArray());
-        var revision = await _table.CompareAndSetAsync(CreateKey(stateName, grainId), SiloTables.ParseETag(eTag), bytes).TranslateErrorsAsync().ConfigureAwait(true)
-            ?? throw CreateConflictError(stateName, grainId, eTag);
-        (grainState.ETag, grainState.RecordExists) = (revision.ToString(), true);
+        var restoredState = _serializer.Deserialize<T>(new BinaryData(bytes));
+        RoundTripVerifier.Verify(grainState.State, restoredState, bytes, state => _serializer.Serialize(state).ToArray());
+        var write = _table.CompareAndSetAsync(CreateKey(stateName, grainId), SiloTables.ParseETag(eTag), bytes).TranslateErrorsAsync();
+        var revision = await write.ConfigureAwait(true) ?? throw CreateConflictError(stateName, grainId, eTag);
+        grainState.ETag = revision.ToString();
+        grainState.RecordExists = true;
     }
 
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)

@@ -118,7 +118,8 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
     {
         var table = await group.ReadAsync(silo, Consistency.Strong, cancellationToken).ConfigureAwait(false);
         return new MembershipTableData(
-            [.. table.Rows.Select(static row => Tuple.Create(ToEntry(row), FormatETag(row.Revision)))], new TableVersion(table.Version, FormatETag(table.Revision)));
+            [.. table.Rows.Select(static row => Tuple.Create(ToEntry(row), FormatETag(row.Revision)))],
+            new TableVersion(table.Version, FormatETag(table.Revision)));
     }
 
     private async Task<bool> WriteAsync(Row row, long? revision, TableVersion version, CancellationToken cancellationToken)

@@ -9,6 +9,8 @@ namespace Mosaik.Postcard.Layouts;
 /// the types nested in them. The other layout is untrusted, so the traversal is iterative and its work is bounded.</para>
 /// <para>A role's tag holds its <see cref="LayoutUse"/>, which selects the rules. In a Key, only names may change. A Value is stored, so
 /// each release must be able to read the other's data. A Message is sent by the other release, so only this release must read it.</para>
+/// <para>Fields are encoded by position, without names. For example, a stored Order(Id) may become Order(Id, Note = null), but not
+/// Order(Note, Id). A layout also remembers the members that other releases had (<c>IsRemoved</c>) or lacked (<c>MayBeAbsent</c>).</para>
 /// </remarks>
 /// <param name="localLayout">This release's layout.</param>
 /// <param name="otherLayout">The layout that was stored with the data or received from a peer.</param>
@@ -54,7 +56,11 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
     private string? Compare(TypePair pair, LayoutNode localNode, LayoutNode otherNode)
     {
         if (localNode.Kind != otherNode.Kind && !(localNode.IsEnum && otherNode.IsEnum))
-            return pair.Use == LayoutUse.Message && TryMatchDifferentKinds(pair, localNode, otherNode) ? null : DescribeTypeChange(pair);
+        {
+            var hasSameEncoding = pair.Use == LayoutUse.Message && TryMatchDifferentKinds(pair, localNode, otherNode);
+            return hasSameEncoding ? null : DescribeTypeChange(pair);
+        }
+
         if (localNode.IsTagged)
             return CompareTagged(pair, localNode, otherNode);
         if (localNode.Kind == NodeKind.Record)
@@ -111,7 +117,8 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         for (var i = 0; i < localNode.Members.Length; i++)
         {
             var name = localNode.Members[i].Name;
-            if (otherPositions.TryGetValue(name, out var position) && (i >= otherNode.Members.Length || otherNode.Members[i].Name != name))
+            var isAtSamePosition = i < otherNode.Members.Length && otherNode.Members[i].Name == name;
+            if (!isAtSamePosition && otherPositions.TryGetValue(name, out var position))
                 return DescribeMove(localNode, otherNode, i, position);
         }
 
@@ -217,10 +224,15 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
                 EnqueueOnce(pair with { LocalType = member.Type, OtherType = otherMember.Type });
         }
 
-        if (pair.Use != LayoutUse.Key)
-            return null;
+        return pair.Use == LayoutUse.Key ? FindUnmatchedKeyTag(localNode, otherNode) : null;
+    }
+
+    // An enum or union in a key may neither gain nor lose a tag.
+    private static string? FindUnmatchedKeyTag(LayoutNode localNode, LayoutNode otherNode)
+    {
+        var otherTags = otherNode.Members.Select(static member => member.Tag).ToHashSet();
         var localTags = localNode.Members.Select(static member => member.Tag).ToHashSet();
-        if (localNode.Members.FirstOrDefault(member => !otherByTag.Contains(member.Tag)) is { } addedMember)
+        if (localNode.Members.FirstOrDefault(member => !otherTags.Contains(member.Tag)) is { } addedMember)
             return $"{localNode.Name}.{addedMember.Name} exists only in this release. {KeyAdvice}";
         if (otherNode.Members.FirstOrDefault(member => !localTags.Contains(member.Tag)) is { } removedMember)
             return $"{localNode.Name}.{removedMember.Name} exists only in the other release. {KeyAdvice}";

@@ -37,7 +37,8 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
     /// <summary>Queues a datagram. Returns false if it exceeds <see cref="MaxLength"/>.</summary>
     public bool TrySend(ReadOnlySpan<byte> datagram)
     {
-        if (MaxLength is var maxLength && (maxLength == 0 || datagram.Length > maxLength))
+        var maxLength = MaxLength;
+        if (maxLength == 0 || datagram.Length > maxLength)
             return false;
         Enqueue(_outgoing, datagram);
         return true;

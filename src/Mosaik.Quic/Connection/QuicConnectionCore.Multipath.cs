@@ -106,18 +106,7 @@ internal sealed partial class QuicConnectionCore
         transmit = default;
         if (!IsHandshakeConfirmed || buffer.Length < PathState.MinDatagramSize || OneRttKeys.IsExhausted)
             return false;
-        var wasMigrating = multipath.IsMigrating;
-        var selectedPath = multipath.Update(now, _activePath);
-        if (selectedPath != _activePath)
-        {
-            SetActivePath(selectedPath);
-            Statistics.Migrations++;
-            _trace?.OnPathChanged(now, Path, _addresses.Current.IsValidated);
-            _events.Raise(ConnectionEventKind.PathChanged);
-            SignalWork();
-        }
-        if (wasMigrating && !multipath.IsMigrating)
-            SignalWork(); // Update has raised a MigrationEnded event
+        UpdateActivePath(now, multipath);
         foreach (var slot in multipath.Table.Slots)
         {
             if (slot.Path is not { CanSend: true } path || path == _activePath)
@@ -131,6 +120,22 @@ internal sealed partial class QuicConnectionCore
         const int Size = PathAddressManager.MinUsefulDatagramSize;
         transmit = new Transmit(to, Size, Size, Ecn.NotEct);
         return _builder.TryBuildProbe(now, buffer[..Size], RemoteIds.Current, new SentFrame(SentFrameKind.PathChallenge, 0, data), isOffPath: true);
+    }
+
+    private void UpdateActivePath(TimeSpan now, PathManager multipath)
+    {
+        var wasMigrating = multipath.IsMigrating;
+        var selectedPath = multipath.Update(now, _activePath);
+        if (selectedPath != _activePath)
+        {
+            SetActivePath(selectedPath);
+            Statistics.Migrations++;
+            _trace?.OnPathChanged(now, Path, _addresses.Current.IsValidated);
+            _events.Raise(ConnectionEventKind.PathChanged);
+            SignalWork();
+        }
+        if (wasMigrating && !multipath.IsMigrating)
+            SignalWork(); // Update has raised a MigrationEnded event
     }
 
     /// <summary>Builds a packet for a standby path: ACKs, path challenges and responses, or a PING.</summary>
@@ -154,7 +159,8 @@ internal sealed partial class QuicConnectionCore
             builder.WriteAck(now, ref writer, reservedBytes: standby.Addresses.HasPendingFrames ? PathAddressManager.MaxFrameBytes : 0);
         var ackBytes = writer.BytesWritten;
         standby.Addresses.WriteFrames(ref writer, ref builder.Frames, datagram.Length);
-        if ((needsPing || space.ShouldElicitAck) && writer.BytesWritten == ackBytes && writer.TryWritePing())
+        var addsPing = (needsPing || space.ShouldElicitAck) && writer.BytesWritten == ackBytes; // a path frame would already elicit an ACK
+        if (addsPing && writer.TryWritePing())
             builder.Frames.Add(new SentFrame(SentFrameKind.Ping));
         if (writer.BytesWritten == 0)
         {

@@ -22,7 +22,8 @@ internal sealed class Server(PeerInfo peer, string description, bool isLocal) : 
     public bool? IsAlive => isLocal ? true : _probe?.IsAlive;
 
     /// <summary>Whether a peer entry has the same announcement, start time and address.</summary>
-    public bool Matches(PeerInfo? other, string? otherDescription) => otherDescription == description && other?.StartedAt == peer.StartedAt && other.Address.Equals(peer.Address);
+    public bool Matches(PeerInfo? other, string? otherDescription) =>
+        otherDescription == description && other?.StartedAt == peer.StartedAt && other.Address.Equals(peer.Address);
 
     public IEnumerable<Uri> GetUrls(string service) =>
         _offers.Where(offer => offer.Name.Equals(service, StringComparison.OrdinalIgnoreCase)).SelectMany(static offer => offer.Urls);

@@ -162,15 +162,17 @@ public sealed partial class NetworkCollections
         var valueCodec = CreateValueCodec<TValue>(store, options?.Format);
         return Open(
             CollectionKind.Map, store, options, isWriter,
-            () => new MapCore(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer), [typeof(TKey), typeof(TValue)], valueCodec, [DescribeKeyType<TKey>("key")],
-            MigrationPlan.Create<KeyValuePair<TKey, TValue>>(entry => MapCommands<TKey, TValue>.EncodeSet(entry, valueCodec), MapCommands<TKey, TValue>.EncodeClear));
+            createCore: () => new MapCore(CanonicalCodec<TKey>.Instance, valueCodec.ComparisonNormalizer),
+            types: [typeof(TKey), typeof(TValue)], valueCodec, keyParts: [DescribeKeyType<TKey>("key")],
+            MigrationPlan.Create<KeyValuePair<TKey, TValue>>(
+                entry => MapCommands<TKey, TValue>.EncodeSet(entry, valueCodec), MapCommands<TKey, TValue>.EncodeClear));
     }
 
     private Driver.CollectionHandleContext OpenVec<T>(StoreId store, CollectionOptions? options, bool isWriter)
     {
         var valueCodec = CreateValueCodec<T>(store, options?.Format);
         return Open(
-            CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], valueCodec, [],
+            CollectionKind.Vec, store, options, isWriter, static () => new VecCore(), [typeof(T)], valueCodec, keyParts: [],
             MigrationPlan.Create<T>(element => VecCommands<T>.EncodePushBack(element, valueCodec), VecCommands<T>.EncodeClear));
     }
 
@@ -181,7 +183,8 @@ public sealed partial class NetworkCollections
             "must not be set for a set: its elements are keys, which always use postcard. Use a map to store values in another format");
         ValidateKeyType<T>(nameof(T));
         return Open(
-            CollectionKind.Set, store, options, isWriter, static () => new SetCore(CanonicalCodec<T>.Instance), [typeof(T)], valueCodec: null, [DescribeKeyType<T>("element")],
+            CollectionKind.Set, store, options, isWriter, static () => new SetCore(CanonicalCodec<T>.Instance),
+            types: [typeof(T)], valueCodec: null, keyParts: [DescribeKeyType<T>("element")],
             MigrationPlan.Create<T>(SetCommands<T>.EncodeAdd, SetCommands<T>.EncodeClear) with { IgnoresDuplicates = true });
     }
 
@@ -189,7 +192,7 @@ public sealed partial class NetworkCollections
     {
         var valueCodec = CreateValueCodec<T>(store, options?.Format);
         return Open(
-            kind, store, options, isWriter, () => new RegisterCore(valueCodec.ComparisonNormalizer), [typeof(T)], valueCodec, [],
+            kind, store, options, isWriter, () => new RegisterCore(valueCodec.ComparisonNormalizer), [typeof(T)], valueCodec, keyParts: [],
             MigrationPlan.Create<T>(value => RegisterCommands<T>.EncodeWrite(value, valueCodec), RegisterCommands<T>.EncodeClear));
     }
 
@@ -197,7 +200,7 @@ public sealed partial class NetworkCollections
     {
         var valueCodec = CreateValueCodec<T>(store, options?.Format);
         return Open(
-            CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], valueCodec, [],
+            CollectionKind.Once, store, options, isWriter, static () => new OnceCore(), [typeof(T)], valueCodec, keyParts: [],
             MigrationPlan.Create<T>(value => OnceCommands<T>.EncodeWrite(value, valueCodec), encodeClear: null));
     }
 
@@ -219,13 +222,18 @@ public sealed partial class NetworkCollections
 
     private static (string, LayoutUse, PostcardConverter) DescribeKeyType<T>(string role) => (role, LayoutUse.Key, CanonicalCodec<T>.Instance.Converter);
 
-    private static GroupLayouts? CreateLayouts((string, LayoutUse, PostcardConverter)[] keyRoles, ValueCodec? valueCodec) =>
-        (valueCodec is null ? Layout.CreateForCompositeTypes(keyRoles) : valueCodec.CreateLayout(keyRoles)) is { } layout ? new(layout) : null;
+    /// <summary>Returns the layouts (schemas) of the key and value types, with which members detect incompatible releases.</summary>
+    private static GroupLayouts? CreateLayouts((string, LayoutUse, PostcardConverter)[] keyRoles, ValueCodec? valueCodec)
+    {
+        var layout = valueCodec is null ? Layout.CreateForCompositeTypes(keyRoles) : valueCodec.CreateLayout(keyRoles);
+        return layout is null ? null : new GroupLayouts(layout);
+    }
 
     private ValueCodec<T> CreateValueCodec<T>(StoreId store, DatumFormat? format)
     {
         var valueCodec = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
-        valueCodec.Cache = _context.Policy.CopiesMutableValues && !Immutability.IsImmutable(typeof(T)) ? null : DecodedCache;
+        var needsCopyPerRead = _context.Policy.CopiesMutableValues && !Immutability.IsImmutable(typeof(T));
+        valueCodec.Cache = needsCopyPerRead ? null : DecodedCache;
         return valueCodec;
     }
 

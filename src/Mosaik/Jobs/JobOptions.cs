@@ -48,11 +48,17 @@ public sealed record JobOptions
         ? text
         : throw new ArgumentException($"{name} must be null, or valid Unicode text with 1 to {JobLimits.MaxTextLength} characters.", name);
 
-    private static Dictionary<string, string> CopyHeaders(IReadOnlyDictionary<string, string> headers) => headers.Count <= MaxHeaders
-        && headers.All(static header => header is { Key.Length: > 0, Value: not null } && JobText.IsValid($"{header.Key}={header.Value}", MaxHeaderCharacters + 1))
-        && headers.Sum(static header => header.Key.Length + header.Value.Length) <= MaxHeaderCharacters
-            ? new(headers, StringComparer.Ordinal)
-            : throw new ArgumentException(
-                $"A job can have {MaxHeaders} headers with {MaxHeaderCharacters} characters of valid Unicode in total. Names must not be empty, and values must not be null.",
-                nameof(headers));
+    private static Dictionary<string, string> CopyHeaders(IReadOnlyDictionary<string, string> headers)
+    {
+        var areValid = headers.Count <= MaxHeaders && headers.All(IsValidHeader);
+        if (areValid && headers.Sum(static header => header.Key.Length + header.Value.Length) <= MaxHeaderCharacters)
+            return new(headers, StringComparer.Ordinal);
+        throw new ArgumentException(
+            $"A job can have {MaxHeaders} headers with {MaxHeaderCharacters} characters of valid Unicode in total. "
+            + "Names must not be empty, and values must not be null.",
+            nameof(headers));
+    }
+
+    private static bool IsValidHeader(KeyValuePair<string, string> header) =>
+        header is { Key.Length: > 0, Value: not null } && JobText.IsValid($"{header.Key}={header.Value}", MaxHeaderCharacters + "=".Length);
 }

@@ -20,7 +20,8 @@ public sealed class NetworkJobs
 
     internal NetworkJobs(ServiceRegistry services, ILogger logger) => (_services, _logger, _names) = (services, logger, new WireNameResolver(logger));
 
-    internal List<JobDriver> OpenQueues => [.. _services.GetInstances<QueueInstance>().Select(static queue => queue.Driver).Where(static driver => !driver.IsClosed)];
+    internal List<JobDriver> OpenQueues =>
+        [.. _services.GetInstances<QueueInstance>().Select(static queue => queue.Driver).Where(static driver => !driver.IsClosed)];
 
     /// <summary>Opens a work queue. The method returns immediately, and the queue's calls wait until it is online.</summary>
     /// <typeparam name="T">The type of the jobs' payload.</typeparam>
@@ -38,8 +39,10 @@ public sealed class NetworkJobs
         ArgumentNullException.ThrowIfNull(name);
         OptionCheck.RequireValidName(name, nameof(name));
         options ??= OpenQueues.Find(queue => queue.Name == name)?.Options ?? new WorkQueueOptions();
-        var payloadCodec = ValueCodec.Create<T>(QueueType.Instance.ResolveFormat(options.Format, _services.Groups.Context.DefaultFormat), StoreId.From(name));
-        return new WorkQueue<T>(_services, Open(new QueueIdentity(name, payloadCodec.Format.WireName ?? _names.Resolve(typeof(T))), options, payloadCodec));
+        var format = QueueType.Instance.ResolveFormat(options.Format, _services.Groups.Context.DefaultFormat);
+        var payloadCodec = ValueCodec.Create<T>(format, StoreId.From(name));
+        var identity = new QueueIdentity(name, payloadCodec.Format.WireName ?? _names.Resolve(typeof(T)));
+        return new WorkQueue<T>(_services, Open(identity, options, payloadCodec));
     }
 
     /// <summary>
@@ -55,6 +58,7 @@ public sealed class NetworkJobs
 
         QueueInstance Create(GroupOptions group)
         {
+            // No open queue has this Raft group id, so an open queue with the same name must have another type or other options.
             RequireSameOptions(!OpenQueues.Exists(queue => queue.Name == identity.Name));
             if (options is { IsStored: null, Role: GroupRole.Voter } && _services.Groups.Context.DataDirectory is null)
                 JobsLog.NotStored(_logger, identity.Name);
@@ -64,7 +68,7 @@ public sealed class NetworkJobs
             {
                 IsTraced = false,
                 Layouts = layout is null ? null : new GroupLayouts(layout),
-                Collection = (identity.Name, options.Secret is null),
+                Collection = (identity.Name, IsReported: options.Secret is null),
                 OwningService = queue,
             };
             queue.Driver = new JobDriver(_services.Groups, identity, options, group, _logger)
@@ -80,11 +84,13 @@ public sealed class NetworkJobs
             var first = queue.Driver.Options;
             RequireSameOptions(options.ConsumerGroups.All(first.ConsumerGroups.Contains));
             RequireSameOptions(Equals(payloadCodec?.Format, queue.PayloadCodec?.Format));
-            RequireSameOptions(first ==
-                options with { ConsumerGroups = first.ConsumerGroups, Safety = first.Safety, Tickets = first.Tickets, Format = first.Format });
+            var comparableOptions =
+                options with { ConsumerGroups = first.ConsumerGroups, Safety = first.Safety, Tickets = first.Tickets, Format = first.Format };
+            RequireSameOptions(first == comparableOptions);
         }
 
         void RequireSameOptions(bool isSame) => OptionCheck.Require(
-            isSame, nameof(WorkQueueOptions), $"and the payload type must be those that the work queue \"{identity.Name}\" is open with on this node. Pass null to use its options");
+            isSame, nameof(WorkQueueOptions), // the message starts with this name
+            $"and the payload type must be those that the work queue \"{identity.Name}\" is open with on this node. Pass null to use its options");
     }
 }

@@ -11,32 +11,33 @@ namespace Mosaik.Collections;
 public sealed class TableRow<TKey, TValue>
     where TKey : notnull
 {
+    private const int KeyPart = 0, ValuePart = 1; // the encoded fields of a TableItem
+
     private readonly ValueCodec<TValue> _codec;
     private readonly bool _bypassesDecodeCache;
 
-    // The decoded key and value (parts 0 and 1 of the item). Without these fields, reading a property twice would count as two reads in the
-    // node's cache of decoded values, so a scan would mark every row as frequently used.
+    // The decoded key and value. Without these fields, reading a property twice would count as two reads in the node's cache of decoded
+    // values, so a scan would mark every row as frequently used.
     private object? _key, _value;
 
     // A row that bypasses the node's shared cache decodes its own copy, so the caller may modify the value.
     internal TableRow(TableItem item, ValueCodec<TValue> codec, bool bypassesDecodeCache)
     {
-        (Item, _codec, _bypassesDecodeCache) = (item, codec, bypassesDecodeCache);
-        (item as PendingItem)?.OnReturnedToApplication();
+        Item = item;
+        _codec = codec;
+        _bypassesDecodeCache = bypassesDecodeCache;
+        (item as PendingItem)?.OnReturnedToApplication(); // a pending item is a write that is not committed yet
     }
 
     /// <summary>Gets the key.</summary>
-    public TKey Key => _key is TKey key ? key
-        : Memoize(ref _key, _bypassesDecodeCache ? CanonicalCodec<TKey>.Instance.Decode(Item.GetPart(0)) : StoredItemReader.DecodeKey<TKey>(Item, 0, _codec.Cache));
+    public TKey Key => _key is TKey key ? key : Memoize(ref _key, DecodeKey());
 
     /// <summary>
     /// Gets the value. Rows from synchronous reads share the value object with other readers on this node. Modify it only if the row came
     /// from a transaction or from <c>GetAsync</c>.
     /// </summary>
     /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
-    public TValue Value => _value is TValue cachedValue ? cachedValue
-        : (_bypassesDecodeCache ? _codec.TryDecode(Item.GetPart(1), out var value) : StoredItemReader.TryGetValue(Item, 1, _codec, out value)) ? Memoize(ref _value, value)
-        : throw _codec.CreateDecodingException(Item.GetPart(1), Key);
+    public TValue Value => _value is TValue value ? value : Memoize(ref _value, DecodeValue());
 
     /// <summary>
     /// Gets the revision of the row's last write, for compare-and-swap. Inside a transaction, it is 0 for a row that the transaction has
@@ -60,6 +61,18 @@ public sealed class TableRow<TKey, TValue>
     /// <summary>Returns the key and the value.</summary>
     /// <returns>The string representation.</returns>
     public override string ToString() => $"[{Key}, {Value}]";
+
+    private TKey DecodeKey() => _bypassesDecodeCache
+        ? CanonicalCodec<TKey>.Instance.Decode(Item.GetPart(KeyPart))
+        : StoredItemReader.DecodeKey<TKey>(Item, KeyPart, _codec.Cache);
+
+    private TValue DecodeValue()
+    {
+        var isDecoded = _bypassesDecodeCache
+            ? _codec.TryDecode(Item.GetPart(ValuePart), out var value)
+            : StoredItemReader.TryGetValue(Item, ValuePart, _codec, out value);
+        return isDecoded ? value! : throw _codec.CreateDecodingException(Item.GetPart(ValuePart), Key); // decoding has set the value
+    }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static T Memoize<T>(ref object? slot, T decodedValue)

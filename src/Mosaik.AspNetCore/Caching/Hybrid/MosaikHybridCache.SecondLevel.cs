@@ -9,7 +9,11 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// generation. If it has changed, the server repairs L2 with the latest value, which <c>SetAsync</c> replicates in <see cref="SharedValues"/>.
 /// <para>
 /// Removing a tag deletes no entries, but writes a mark to L2: the time of the removal. An entry is valid only if each of its tags has an
-/// older mark, so a server that writes an entry also restores missing marks. A legacy server runs a release without generations.
+/// older mark, so a server that writes an entry also restores missing marks. Every entry implicitly has the wildcard tag.
+/// </para>
+/// <para>
+/// A <see cref="Dependency"/> is the id of a key or tag together with one of its generations. A legacy server runs a release without
+/// generations, and broadcasts invalidation messages instead.
 /// </para>
 /// </content>
 internal sealed partial class MosaikHybridCache
@@ -39,18 +43,21 @@ internal sealed partial class MosaikHybridCache
             var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.GetTagId);
             load.Dependencies =
                 [.. load.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
-            var tagValidity = await Task.WhenAll(entry.Tags.Append(Generations.Wildcard).Select(async tag =>
-            {
-                // The servers also remember recent removals, because a mark can be delayed or overwritten.
-                var mark = await secondLevel.ReadMarkAsync(tag, load.Token).ConfigureAwait(false);
-                return mark is not null && entry.CreatedAt > Math.Max(mark.Value, _generations.GetRecentRemovalTime(Generations.GetTagId(tag)));
-            })).ConfigureAwait(false);
+            var tagChecks = entry.Tags.Append(Generations.Wildcard).Select(tag => IsNewerThanMarkAsync(entry, tag));
+            var tagValidity = await Task.WhenAll(tagChecks).ConfigureAwait(false);
             return Array.TrueForAll(tagValidity, static isValid => isValid) ? entry : null;
         }
         catch (Exception e) when (!load.Token.IsCancellationRequested)
         {
             WarnSecondLevelFailed(e);
             return null;
+        }
+
+        async Task<bool> IsNewerThanMarkAsync(StoredEntry candidate, string tag)
+        {
+            // The servers also remember recent removals, because a mark can be delayed or overwritten.
+            var mark = await secondLevel.ReadMarkAsync(tag, load.Token).ConfigureAwait(false);
+            return mark is not null && candidate.CreatedAt > Math.Max(mark.Value, _generations.GetRecentRemovalTime(Generations.GetTagId(tag)));
         }
     }
 
@@ -63,7 +70,10 @@ internal sealed partial class MosaikHybridCache
         // Servers that restored a mark with different times would invalidate each other's entries.
         var times = await Task.WhenAll(tagGenerations.Select(tag => _generations.AgreeOnTimeAsync(tag, GetNextTimestamp()))).ConfigureAwait(false);
         var now = GetNextTimestamp(); // caps the agreed times, because another server's clock may be ahead
-        return RunBackgroundWriteAsync(() => Task.WhenAll(request.Tags.Append(Generations.Wildcard).Select(async (tag, i) =>
+        return RunBackgroundWriteAsync(() => Task.WhenAll(request.Tags.Append(Generations.Wildcard).Select(RestoreIfMissingAsync)));
+
+        // The tags, tagGenerations and times are in the same order, with the wildcard last.
+        async Task RestoreIfMissingAsync(string tag, int i)
         {
             var existingMark = await secondLevel.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false);
             if (existingMark is not null || !_generations.IsCurrent(tagGenerations[i]))
@@ -73,7 +83,7 @@ internal sealed partial class MosaikHybridCache
             // The write may have overwritten the mark of a concurrent removal.
             if (!_generations.IsCurrent(tagGenerations[i]))
                 await MarkRemovedAsync(secondLevel, tag).ConfigureAwait(false);
-        })));
+        }
     }
 
     private async Task MarkRemovedAsync(SecondLevelCache secondLevel, string tag)
@@ -103,9 +113,13 @@ internal sealed partial class MosaikHybridCache
                 localEntry.WrittenToL2At = _time.GetTimestamp();
             var currentGeneration = _generations.Find(generation.Id);
             if (attempt == MaxAttempts)
+            {
                 _ = RunBackgroundWriteAsync(() => RepairLaterAsync(secondLevel, key));
+                break;
+            }
+
             var isCorrectlyAbsent = entry is null && !currentGeneration.MayHaveValue;
-            if (currentGeneration == generation || attempt == MaxAttempts || isCorrectlyAbsent)
+            if (currentGeneration == generation || isCorrectlyAbsent)
                 break;
 
             // Repair with the current value. The last attempt always removes the key, because a removal cannot leave a stale value.
@@ -132,7 +146,7 @@ internal sealed partial class MosaikHybridCache
     {
         if (!_delayedRepairs.TryAdd(key, true))
             return;
-        await new Signal().WaitAsync(RepairDelay).ConfigureAwait(false);
+        await new Signal().WaitAsync(RepairDelay).ConfigureAwait(false); // a plain delay: nothing sets the signal
         _delayedRepairs.TryRemove(key, out _);
         var currentGeneration = _generations.Find(Generations.GetKeyId(key));
         if (await _sharedValues.FindAsync(currentGeneration, key).ConfigureAwait(false) is { } value)

@@ -16,18 +16,24 @@ internal sealed class ChunkAssembler(ulong localWriterId, int maxValueBytes)
     /// <returns>The complete record if the message contained the last chunk; otherwise, null.</returns>
     public CacheRecord? Add(PeerId sender, CacheMessage message)
     {
-        if (message.RecipientId != 0 && message.RecipientId != localWriterId)
+        var isBroadcast = message.RecipientId == 0;
+        if (!isBroadcast && message.RecipientId != localWriterId)
             return null;
         if (message.Chunk is not { Record: { Value: { } bytes } record } chunk)
         {
-            if (!message.IsTransferring)
+            if (!message.IsTransferring) // the sender has no more chunks, so a partial value can never be completed
                 Discard(sender);
             return null;
         }
 
         if (chunk.Offset == 0 && chunk.TotalLength <= maxValueBytes)
-            _partialValues[sender] = (record.Version, new byte[chunk.TotalLength], 0);
-        if (!_partialValues.Remove(sender, out var partialValue) || (partialValue.Version, partialValue.Value.Length, partialValue.Filled) != (record.Version, chunk.TotalLength, chunk.Offset))
+            _partialValues[sender] = (record.Version, new byte[chunk.TotalLength], Filled: 0);
+
+        // Take the partial value out. It is put back only if this chunk continues it and more chunks are needed.
+        if (!_partialValues.Remove(sender, out var partialValue))
+            return null;
+        var isSameValue = partialValue.Version == record.Version && partialValue.Value.Length == chunk.TotalLength;
+        if (!isSameValue || chunk.Offset != partialValue.Filled)
             return null;
         bytes.CopyTo(partialValue.Value, partialValue.Filled);
         partialValue.Filled += bytes.Length;

@@ -2,7 +2,7 @@ namespace Mosaik.Caching.Protocol;
 
 /// <summary>
 /// Serves pages of values to other nodes that are copying this cache (<see cref="Refill"/>). Each copy covers the keys that existed when
-/// its first page was sent.
+/// its first page was sent. A recipient (a <see cref="RemoteWriter"/>, the cache on another node) requests the pages in order, from 0.
 /// </summary>
 internal sealed class RefillServer(CacheSettings settings, CacheTable table, ChunkSender chunkSender)
 {
@@ -28,8 +28,10 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
                 _copies.Add(new CopySession(requester));
         }
 
-        if (_copies.Find(c => c.Recipient == requester) is { } copy && copy.PageNumber == pageNumber)
-            (copy.IsPageRequested, copy.LastActivityTick) = (true, tick);
+        if (_copies.Find(c => c.Recipient == requester) is not { } copy || copy.PageNumber != pageNumber)
+            return;
+        copy.IsPageRequested = true;
+        copy.LastActivityTick = tick;
     }
 
     public void OnTick(long tick)
@@ -46,18 +48,25 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Chu
     /// <summary>Builds the page that a node has requested, or returns null if no page is ready for that node.</summary>
     public CachePage? BuildRequestedPage(RemoteWriter recipient, TimeSpan now)
     {
-        if (_copies.Count == 0 || recipient.QueuedTransferCount > 0 || _copies.Find(c => c.IsPageRequested && c.Recipient == recipient) is not { } copy)
+        if (_copies.Count == 0 || recipient.QueuedTransferCount > 0)
             return null;
-        var (keys, records) = (copy.RemainingKeys ??= table.GetKeys(), new List<CacheRecord>());
-        for (var bytes = 0; bytes < PageToMessageSizeRatio * settings.TargetMessageBytes && keys.TryDequeue(out var key); bytes += CacheRecord.OverheadBytes)
+        if (_copies.Find(c => c.IsPageRequested && c.Recipient == recipient) is not { } copy)
+            return null;
+        var keys = copy.RemainingKeys ??= table.GetKeys();
+        var records = new List<CacheRecord>();
+        var pageBytes = 0;
+        while (pageBytes < PageToMessageSizeRatio * settings.TargetMessageBytes && keys.TryDequeue(out var key))
         {
+            pageBytes += CacheRecord.OverheadBytes; // skipped keys count too, which bounds the work per page
             if (table.Find(key) is not { } entry || !table.CanServe(entry, now))
                 continue;
             var record = CacheRecord.FromEntry(entry, now);
             // Early releases lack the protocol extension for chunks, so they receive large values in the page.
-            if (!recipient.SupportsExtensions || entry.Value?.Length <= settings.ChunkBytes || !chunkSender.TryAdd(recipient, entry))
+            var isSmall = entry.Value is { } value && value.Length <= settings.ChunkBytes;
+            var isSentInChunks = recipient.SupportsExtensions && !isSmall && chunkSender.TryAdd(recipient, entry);
+            if (!isSentInChunks)
                 records.Add(record);
-            bytes += record.Bytes;
+            pageBytes += record.Bytes;
         }
 
         // Move the copy to the back, so that recipients are served round-robin.

@@ -38,12 +38,15 @@ internal sealed class ItemRenderer(IReadOnlyList<(string Role, string TypeName, 
     public (List<(int Position, string[] Cells)> Rows, int? Next) ReadPage(CollectionState state, int start, string search)
     {
         List<(int, string[])> rows = [];
-        var (position, bytes) = (start, 0L);
-        for (; position < state.Items.Count && rows.Count < RowsPerPage && position - start < MaxScannedItems && bytes < MaxScannedBytes; position++)
+        var position = start;
+        var scannedBytes = 0L;
+        for (; position < state.Items.Count && rows.Count < RowsPerPage; position++)
         {
+            if (position - start >= MaxScannedItems || scannedBytes >= MaxScannedBytes)
+                break;
             var item = state.Items[position];
             string[] cells = [.. _transcoders.Select((transcoder, part) => FormatCell(transcoder, item.GetPart(part).ToArray()))];
-            bytes += item.Bytes.Length;
+            scannedBytes += item.Bytes.Length;
             if (Array.Exists(cells, cell => cell.Contains(search, StringComparison.OrdinalIgnoreCase)))
                 rows.Add((position, Array.ConvertAll(cells, Truncate)));
         }

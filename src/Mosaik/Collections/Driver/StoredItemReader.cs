@@ -16,12 +16,14 @@ namespace Mosaik.Collections.Driver;
 internal static class StoredItemReader
 {
     private const int StackBufferSize = 256;
+    private const long SizeCapBaseBytes = 64 * 1024, SizeCapPerEncodedByte = 1024;
 
     public static T DecodeKey<T>(StoredItem item, int partIndex, DecodedValueCache? cache)
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
             return CanonicalCodec<T>.Instance.Decode(item.GetPart(partIndex));
-        return item[isKey: true] is not DecodedValueCache.ColdEntry and T hotValue ? hotValue : ReadCold(item, partIndex, cache);
+        var cacheSlot = item[isKey: true]; // null, the hot object itself, or a ColdEntry
+        return cacheSlot is not DecodedValueCache.ColdEntry && cacheSlot is T hotValue ? hotValue : ReadCold(item, partIndex, cache);
 
         static T ReadCold(StoredItem item, int partIndex, DecodedValueCache? cache)
         {
@@ -39,7 +41,8 @@ internal static class StoredItemReader
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
             return codec.TryDecode(item.GetPart(partIndex), out value);
-        if (item[isKey: false] is not DecodedValueCache.ColdEntry and T hotValue)
+        var cacheSlot = item[isKey: false];
+        if (cacheSlot is not DecodedValueCache.ColdEntry && cacheSlot is T hotValue)
         {
             value = hotValue;
             return true;
@@ -48,9 +51,14 @@ internal static class StoredItemReader
         return TryReadCold(item, partIndex, codec, out value);
     }
 
-    public static Optional<T> DecodeSingleValue<T>(StoredItem? item, ValueCodec<T> codec) => item is null ? default
-        : TryGetValue(item, 0, codec, out var value) ? new Optional<T>(value)
-        : throw codec.CreateDecodingException(item.GetPart(0), null);
+    public static Optional<T> DecodeSingleValue<T>(StoredItem? item, ValueCodec<T> codec)
+    {
+        if (item is null)
+            return default;
+        if (!TryGetValue(item, partIndex: 0, codec, out var value))
+            throw codec.CreateDecodingException(item.GetPart(0), key: null);
+        return new Optional<T>(value);
+    }
 
     /// <summary>Finds an item by its key. Allocates only for long keys.</summary>
     [SkipLocalsInit]
@@ -107,7 +115,9 @@ internal static class StoredItemReader
     /// </summary>
     private static void AddToCache(DecodedValueCache? cache, StoredItem item, bool isKey, object? value, long allocatedBefore)
     {
-        if (value is not null)
-            cache?.Add(item, isKey, value, Math.Min(GC.GetAllocatedBytesForCurrentThread() - allocatedBefore, (64L * 1024) + (1024L * item.Bytes.Length)));
+        if (value is null || cache is null)
+            return;
+        var allocatedBytes = GC.GetAllocatedBytesForCurrentThread() - allocatedBefore;
+        cache.Add(item, isKey, value, Math.Min(allocatedBytes, SizeCapBaseBytes + (SizeCapPerEncodedByte * item.Bytes.Length)));
     }
 }

@@ -7,7 +7,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// The members that a GroupCall uses when the group's event loop starts it. A seal makes the group read-only for a migration.
+// The methods that a GroupCall (a queued request from the application) uses when the group's event loop starts it. _core is the Raft core,
+// and _effects collects its output. A feature level is a version of the state machine. A seal makes the group read-only for a migration.
 internal sealed partial class GroupDriver
 {
     public LogCursor Committed
@@ -35,10 +36,12 @@ internal sealed partial class GroupDriver
     public void Submit(CommandCall call) => _calls.Submit(call, _effects.Current);
 
     /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestFeatureLevel"/>
-    public FeatureLevelBlocker? RequestFeatureLevel(int level) => IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestFeatureLevel(level, _context.Now, _effects.Current);
+    public FeatureLevelBlocker? RequestFeatureLevel(int level) =>
+        IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestFeatureLevel(level, _context.Now, _effects.Current);
 
     /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestSeal"/>
-    public FeatureLevelBlocker? RequestSeal(bool isSealed) => IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestSeal(isSealed, _context.Now, _effects.Current);
+    public FeatureLevelBlocker? RequestSeal(bool isSealed) =>
+        IsWaitingForDisk || _context.IsSuspended ? null : _core.RequestSeal(isSealed, _context.Now, _effects.Current);
 
     /// <summary>Starts a strong query (leader read).</summary>
     public void SubmitQuery(StrongQueryCall call)

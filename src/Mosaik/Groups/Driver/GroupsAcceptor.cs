@@ -24,7 +24,8 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
         var keepLink = false;
         try
         {
-            var (code, group) = await DispatchAsync(link, payload, initiator!).ConfigureAwait(false); // ValidateInitiator has found the peer entry
+            // ValidateInitiator has found the peer entry. Without a close code, the group has accepted the link and now owns it.
+            var (code, group) = await DispatchAsync(link, payload, initiator!).ConfigureAwait(false);
             keepLink = code is null;
             if (code is { } refusal)
             {

@@ -24,7 +24,7 @@ internal sealed record StoredJob(long Number, long DueAt, byte[] Body, JobHistor
 
 /// <summary>
 /// Counts the outcomes of a job's earlier attempts. A decline is a delivery to a worker that could not deserialize the job. At feature
-/// level 1, <c>Error</c> is set only for a dead letter.
+/// level 1 (the first version of the queue's state machine), <c>Error</c> is set only for a dead letter.
 /// </summary>
 internal sealed record JobHistory(int FailureCount, int CrashCount, int DeclineCount, string Error)
 {

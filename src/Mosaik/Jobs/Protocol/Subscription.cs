@@ -7,10 +7,11 @@ namespace Mosaik.Jobs.Protocol;
 /// <param name="RetentionMs">How long dead letters are kept, or 0 to keep them indefinitely.</param>
 internal sealed record Subscription(string Group, string[] Types, long MaxBytes, long RetentionMs)
 {
-    public static Subscription Unrestricted { get; } = new("", [], 0, 0);
+    public static Subscription Unrestricted { get; } = new(Group: "", Types: [], MaxBytes: 0, RetentionMs: 0);
 
     public static IEqualityComparer<Subscription> ValueComparer { get; } = EqualityComparer<Subscription>.Create(static (first, other) =>
-        (first?.Group, first?.MaxBytes, first?.RetentionMs) == (other?.Group, other?.MaxBytes, other?.RetentionMs) && (first?.Types).AsSpan().SequenceEqual(other?.Types));
+        (first?.Group, first?.MaxBytes, first?.RetentionMs) == (other?.Group, other?.MaxBytes, other?.RetentionMs)
+        && (first?.Types).AsSpan().SequenceEqual(other?.Types));
 
     public bool IsValid() => Group.Length <= JobLimits.MaxNameLength && MaxBytes >= 0 && RetentionMs is >= 0 and <= JobLimits.MaxDelayMs
         && Types.Length <= JobLimits.MaxTypes && Array.TrueForAll(Types, static type => type.Length <= JobLimits.MaxTextLength);
@@ -18,16 +19,22 @@ internal sealed record Subscription(string Group, string[] Types, long MaxBytes,
     public bool Includes(string? type) => type is null || Types is [] || Array.IndexOf(Types, type) >= 0;
 
     /// <summary>Combines the settings of two workers, choosing for each setting the value that retains more jobs.</summary>
-    public Subscription Merge(Subscription other) => new(
-        Group,
-        Types is not [] && other.Types is not [] && Types.Union(other.Types, StringComparer.Ordinal).ToArray() is { Length: <= JobLimits.MaxTypes } types ? types : [],
-        MergeLimits(MaxBytes, other.MaxBytes),
-        MergeLimits(RetentionMs, other.RetentionMs));
+    public Subscription Merge(Subscription other) =>
+        new(Group, MergeTypes(Types, other.Types), MergeLimits(MaxBytes, other.MaxBytes), MergeLimits(RetentionMs, other.RetentionMs));
+
+    // Selects all types (an empty list) if either worker does, or if the union is too long.
+    private static string[] MergeTypes(string[] first, string[] other)
+    {
+        if (first is [] || other is [])
+            return [];
+        var union = first.Union(other, StringComparer.Ordinal).ToArray();
+        return union.Length <= JobLimits.MaxTypes ? union : [];
+    }
 
     private static long MergeLimits(long first, long other) => first == 0 || other == 0 ? 0 : Math.Max(first, other);
 }
 
-/// <summary>The state that feature level 2 adds to a consumer group.</summary>
+/// <summary>The state that feature level 2 (the second version of the queue's state machine) adds to a consumer group.</summary>
 /// <param name="Subscription">The merged subscriptions of the group's workers. They remain in effect while the group has no worker.</param>
 /// <param name="TypeRetentionDeadline">Until when a departed worker's types stay subscribed (queue time in ms), or null.</param>
 /// <param name="IsPaused">Whether the assignment of jobs is suspended.</param>

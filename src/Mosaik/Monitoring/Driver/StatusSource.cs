@@ -85,11 +85,10 @@ internal sealed class StatusSource(
                        select (status.Id, voter),
                 ],
                 Probes = _prober.KeepProbing(request.ProbeDuration),
-                Conflicts = [.. groups.Drivers.Where(static driver => driver.Status.Current.Core.Conflict is not null) // split brain
-                    .OrderBy(static driver => driver.GroupId).Select(MemberReports.Create)],
+                Conflicts = [.. GetSplitBrainGroups().Select(MemberReports.Create)],
                 Events = GetEventsAfter(request.LastEventSequence),
                 Configuration = ReadConfiguration() with { Groups = [.. report.Groups.Take(StatusCodec.MaxListLength).Select(GetConfiguration)] },
-                Queues = [.. jobs.OpenQueues.Where(static queue => queue.Options.Secret is null).Select(static queue => (queue.Group.Id, queue.GetStatistics()))],
+                Queues = [.. from queue in jobs.OpenQueues where queue.Options.Secret is null select (queue.Group.Id, queue.GetStatistics())],
             },
         };
     }
@@ -99,13 +98,7 @@ internal sealed class StatusSource(
     [
         .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.Diagnose).OfType<Finding>(),
         .. FindFullHeap(),
-        .. from queue in jobs.OpenQueues
-           where queue.Group.IsOnline
-           from consumers in queue.GetStatistics().ConsumerGroups
-           let isSecret = queue.Options.Secret is not null
-           let hungAfter = queue.HasWorkerWithoutTimeout(consumers.Name) ? hungJobThreshold : default(TimeSpan?)
-           from finding in ConsumerGroupHealth.Evaluate(isSecret ? $"{queue.Group.Id:S}" : queue.Name, isSecret ? consumers with { Name = "" } : consumers, hungAfter)
-           select finding with { Group = queue.Group.Id },
+        .. FindQueueProblems(hungJobThreshold),
     ];
 
     /// <summary>Returns the node-level configuration. The per-group configuration is not included.</summary>
@@ -123,6 +116,26 @@ internal sealed class StatusSource(
 
     /// <summary>Returns the other nodes that announce membership in a group.</summary>
     public IEnumerable<PeerId> GetMembers(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
+
+    private IEnumerable<GroupDriver> GetSplitBrainGroups() =>
+        groups.Drivers.Where(static driver => driver.Status.Current.Core.Conflict is not null).OrderBy(static driver => driver.GroupId);
+
+    private IEnumerable<Finding> FindQueueProblems(TimeSpan hungJobThreshold)
+    {
+        foreach (var queue in jobs.OpenQueues.Where(static openQueue => openQueue.Group.IsOnline))
+        {
+            foreach (var consumerGroup in queue.GetStatistics().ConsumerGroups)
+            {
+                // Other nodes can read findings, so hide the names of a queue that is protected by a secret.
+                var isSecret = queue.Options.Secret is not null;
+                var shownName = isSecret ? $"{queue.Group.Id:S}" : queue.Name;
+                var shownGroup = isSecret ? consumerGroup with { Name = "" } : consumerGroup;
+                var hungAfter = queue.HasWorkerWithoutTimeout(consumerGroup.Name) ? hungJobThreshold : default(TimeSpan?);
+                foreach (var finding in ConsumerGroupHealth.Evaluate(shownName, shownGroup, hungAfter))
+                    yield return finding with { Group = queue.Group.Id };
+            }
+        }
+    }
 
     /// <summary>Reports a heap that the application has filled. The memory quota does not reveal this while the node holds little data.</summary>
     private IEnumerable<Finding> FindFullHeap()
@@ -143,27 +156,33 @@ internal sealed class StatusSource(
     private StreamDetails GetDetails(StreamFigures stream) => new(
         stream.Id.Name ?? "",
         stream.IsProducer
-            ? [.. streams.GetConsumerLags(stream.Id).Select(static lag => new ConsumerDetails(lag.Peer, lag.BacklogCount, lag.MissedCount, lag.TimeSinceEpisodeStart, lag.TimeSinceLastMiss))]
+            ? [.. streams.GetConsumerLags(stream.Id).Select(static lag =>
+                new ConsumerDetails(lag.Peer, lag.BacklogCount, lag.MissedCount, lag.TimeSinceEpisodeStart, lag.TimeSinceLastMiss))]
             : []);
 
     private GroupDetails GetDetails(GroupFigures report)
     {
         if (groups.Find(report.Id) is not { } group)
-            return new GroupDetails("", 0, 0, 0, default, 0, default, 0); // the node has just left the group
-        var (quorum, statistics) = (group.Status.Current.Core.QuorumStatus, group.Statistics);
-        var (writes, time) = statistics.SampledWrites;
+            return new GroupDetails("", 0, 0, 0, default, 0, default, 0); // empty, because the node has just left the group
+        var quorum = group.Status.Current.Core.QuorumStatus;
+        var statistics = group.Statistics;
+        var (writeCount, totalWriteLatency) = statistics.SampledWrites;
         return new GroupDetails(
-            statistics.Name ?? "", quorum.QuorumSize, quorum.PresentCount, quorum.LostStateCount, statistics.TimeSinceLeaderChange, writes, time, group.LogBytes);
+            statistics.Name ?? "", quorum.QuorumSize, quorum.PresentCount, quorum.LostStateCount,
+            statistics.TimeSinceLeaderChange, writeCount, totalWriteLatency, group.LogBytes);
     }
 
     private GroupConfiguration GetConfiguration(GroupFigures report)
     {
         if (groups.Find(report.Id) is not { } group)
-            return new GroupConfiguration(0, 0, AllowBootstrap: false); // the node has just left the group
-        var (configuredVoterCount, status) = (group.Options.Safety.VoterCount, group.Status.Current.Core);
-        return new GroupConfiguration(configuredVoterCount, status.Voters.Count > 0 ? status.TargetVoterCount : configuredVoterCount, status.QuorumStatus.AllowBootstrap);
+            return new GroupConfiguration(ConfiguredVoterCount: 0, TargetVoterCount: 0, AllowBootstrap: false); // the node has just left the group
+        var configuredVoterCount = group.Options.Safety.VoterCount;
+        var status = group.Status.Current.Core;
+        var targetVoterCount = status.Voters.Count > 0 ? status.TargetVoterCount : configuredVoterCount;
+        return new GroupConfiguration(configuredVoterCount, targetVoterCount, status.QuorumStatus.AllowBootstrap);
     }
 
+    /// <summary>Describes a suspended group: one that this node has opened but does not participate in. Returns null for other groups.</summary>
     private SuspendedGroup? FindSuspension(GroupDriver group)
     {
         if (group.Status.Current.Suspension is not { Kind: var kind, Reason: var reason } || FindGroupStatus(group.GroupId) is not { } report)
@@ -188,7 +207,7 @@ internal sealed class StatusSource(
         if (groups.Find(id) is not { } group)
             return null; // the node is leaving the group
         var status = group.Status.Current;
-        var collection = group.Options.OwningService is ServiceInstance { Count: not null } service ? service : null;
+        var collection = group.Options.OwningService is ServiceInstance { Count: not null } service ? service : null; // has an item count
         return new GroupFigures
         {
             Id = id,

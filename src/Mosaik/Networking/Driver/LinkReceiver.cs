@@ -46,9 +46,11 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
     /// <summary>The number of received bytes not yet consumed, including partial messages.</summary>
     public int BufferedBytes => _frames.BufferedBytes;
 
+    private bool HasPartialMessage => _frames.DeclaredLength is { } length && length > _frames.BufferedBytes - FrameBuffer.HeaderLength;
+
     /// <summary>Receives the next message without decoding it. The payload is valid until the next call.</summary>
     public ValueTask<ReadOnlyMemory<byte>> ReceiveAsync(CancellationToken cancellationToken = default) =>
-        ReceiveCore(null, cancellationToken);
+        ReceiveCore(deadline: null, cancellationToken);
 
     /// <inheritdoc cref="ReceiveAsync(CancellationToken)"/>
     public ValueTask<ReadOnlyMemory<byte>> ReceiveAsync(Deadline deadline) => ReceiveCore(deadline, deadline.Token);
@@ -67,7 +69,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
         }
         catch (Exception e) when (e is not LinkException)
         {
-            throw State.TranslateException(LinkPhase.Receive, e, null, cancellationToken);
+            throw State.TranslateException(LinkPhase.Receive, e, deadline: null, cancellationToken);
         }
         finally
         {
@@ -211,7 +213,7 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
                 Volatile.Write(ref _totalBytesRead, _totalBytesRead + bytesRead);
                 Volatile.Write(ref _lastReadAt, State.Context.TimeProvider.GetTimestamp());
                 deadline?.OnProgress(bytesRead);
-                if (PartialMessageReceived is { } onPartialMessage && _frames.DeclaredLength > _frames.BufferedBytes - FrameBuffer.HeaderLength)
+                if (PartialMessageReceived is { } onPartialMessage && HasPartialMessage)
                     onPartialMessage();
             }
         }

@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Networking.Driver;
 
-/// <summary>The state that both halves of a link share. It closes the connection and translates failures into exceptions.</summary>
+/// <summary>
+/// The state that the sending and receiving halves of a link (a connection with one message stream) share. It closes the connection and
+/// translates failures into exceptions. The link's owner, the component that uses it, can close it through a cancellation token.
+/// </summary>
 internal sealed class LinkState
 {
     private static readonly TimeSpan RttInterval = TimeSpan.FromMilliseconds(250);

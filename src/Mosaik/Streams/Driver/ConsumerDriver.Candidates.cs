@@ -7,9 +7,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <content>
-/// The loop that selects producers. It owns the table of candidates: the peers that advertise the stream. Discovery reports them
-/// incrementally, so the catalog is never scanned. The access rules are evaluated when a candidate appears and whenever their result may
-/// have changed. Each eligible candidate has a subscription, which reconnects automatically.
+/// The loop that selects a consumer's producers. A candidate is a peer whose peer entry (its gossiped record) advertises the stream. A
+/// candidate that passes the application's access rules is eligible, and gets a subscription, which reconnects automatically.
+/// <para>Each iteration reads the feeds (queues of changes from discovery), evaluates the rules for each candidate whose entry, round-trip
+/// time (RTT) or credentials may have changed, and sleeps until more work is due. A Rust producer may advertise the stream under a second
+/// id, the alias.</para>
 /// </content>
 internal sealed partial class ConsumerDriver<T>
 {
@@ -17,7 +19,7 @@ internal sealed partial class ConsumerDriver<T>
 
     // The subscription is null while the candidate is ineligible.
     private readonly Dictionary<PeerId, IncomingSubscription<T>?> _candidates = [];
-    private readonly ReevaluationCore<PeerId> _reevaluations = new();
+    private readonly ReevaluationCore<PeerId> _reevaluations = new(); // when each candidate must be evaluated again
     private readonly ConcurrentQueue<IncomingSubscription<T>> _ineligibleSubscriptions = [];
     private readonly Dictionary<PeerId, Task> _stopTasks = [];
     private readonly HashSet<PeerId> _mismatchedProducers = [];
@@ -78,33 +80,31 @@ internal sealed partial class ConsumerDriver<T>
             static self => ((ConsumerDriver<T>)self!).BeginStop(), this);
         // Producers that use another serialization format advertise another id, Mismatch.Id. The guard reports them to the readiness check.
         using var formatGuard = Options.Mismatch is { } mismatch ? new FormatGuard(Context, StreamId, mismatch) : null;
-        using (var producerFeed = Context.Discovery.SubscribeToProducers(StreamId, _signal, _alias))
-        using (var mismatchFeed = Options.Mismatch is { } otherFormat ? Context.Discovery.SubscribeToProducers(otherFormat.Id, _signal) : null)
-        using (var rttFeed = Context.Discovery.CreatePeerSubscription(_signal))
+        using var producerFeed = Context.Discovery.SubscribeToProducers(StreamId, _signal, _alias);
+        using var mismatchFeed = Options.Mismatch is { } otherFormat ? Context.Discovery.SubscribeToProducers(otherFormat.Id, _signal) : null;
+        using var rttFeed = Context.Discovery.CreatePeerSubscription(_signal);
+        try
         {
-            try
+            EvaluateLocalNode(rttFeed);
+            while (!_stop.IsCancellationRequested)
             {
-                EvaluateLocalNode(rttFeed);
-                while (!_stop.IsCancellationRequested)
-                {
-                    while (producerFeed.TryTake(out var delta))
-                        ApplyDelta(delta!, rttFeed); // not null if TryTake succeeds
-                    while (mismatchFeed is not null && mismatchFeed.TryTake(out var delta))
-                        ReportMismatch(delta!, Options.Mismatch!, formatGuard!); // this feed exists only if Mismatch is set
-                    RunDueEvaluations(rttFeed);
-                    if (producerFeed.IsCompleted)
-                        break;
-                    var reportAt = ReportProgress();
-                    var wakeAt = _reevaluations.NextDueAt;
-                    if (reportAt is not null && (wakeAt is null || reportAt < wakeAt))
-                        wakeAt = reportAt;
-                    await _signal.WaitAsync(Context.GetTimeUntil(wakeAt), _stop.Token).ConfigureAwait(false);
-                }
+                while (producerFeed.TryTake(out var delta))
+                    ApplyDelta(delta!, rttFeed); // not null if TryTake succeeds
+                while (mismatchFeed is not null && mismatchFeed.TryTake(out var delta))
+                    ReportMismatch(delta!, Options.Mismatch!, formatGuard!); // this feed exists only if Mismatch is set
+                RunDueEvaluations(rttFeed);
+                if (producerFeed.IsCompleted)
+                    break;
+                var reportAt = ReportProgress();
+                var wakeAt = _reevaluations.NextDueAt;
+                if (reportAt is not null && (wakeAt is null || reportAt < wakeAt))
+                    wakeAt = reportAt;
+                await _signal.WaitAsync(Context.GetTimeUntil(wakeAt), _stop.Token).ConfigureAwait(false);
             }
-            catch (OperationCanceledException)
-            {
-                // The consumer was disposed, or the network is stopping.
-            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The consumer was disposed, or the network is stopping.
         }
     }
 
@@ -257,6 +257,8 @@ internal sealed partial class ConsumerDriver<T>
         foreach (var (id, task) in _stopTasks)
             if (task.IsCompletedSuccessfully)
                 _stopTasks.Remove(id);
-        _stopTasks[subscription.ProducerId] = subscription.StopGracefullyAsync(gracePeriod, _stop.Token); // also covers the task that it replaces
+
+        // Overwriting an earlier stop task is safe, because this subscription itself waits for that task.
+        _stopTasks[subscription.ProducerId] = subscription.StopGracefullyAsync(gracePeriod, _stop.Token);
     }
 }

@@ -39,13 +39,13 @@ internal sealed class PeerRules
     public PeerVerdict Evaluate(PeerEntry entry, TimeSpan? rtt)
     {
         if (IsEmpty)
-            return new PeerVerdict(true, false, Expiration.Never);
+            return new PeerVerdict(IsAllowed: true, DependsOnRtt: false, Expiration.Never);
         var peer = new PeerInfo(entry, rtt);
         var expiration = Expiration.Never;
         var isAllowed = false;
         try
         {
-            isAllowed = _predicate?.Invoke(peer) != false && HasValidTickets(entry, out expiration);
+            isAllowed = (_predicate is null || _predicate(peer)) && HasValidTickets(entry, out expiration);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

@@ -14,7 +14,8 @@ internal sealed class SmallFrameRing
 
     private byte[] _bytes = [];
 
-    // Logical byte offsets, which IndexOf maps into the ring. The writer reads from _freedOffset to _takenOffset without the lock.
+    // Logical byte offsets, which IndexOf maps into the ring. The subscription's writer loop has taken the bytes from _freedOffset to
+    // _takenOffset, and reads them without the lock. The bytes from _takenOffset to _endOffset are still waiting.
     private long _freedOffset, _takenOffset, _endOffset;
 
     /// <summary>Appends a copy of a frame. Returns false if the frame is too large or the ring is full.</summary>
@@ -69,7 +70,8 @@ internal sealed class SmallFrameRing
         _bytes = new byte[Math.Max(MinBytes, 2 * _bytes.Length)];
         first.CopyTo(_bytes);
         second.CopyTo(_bytes.AsMemory(first.Length));
-        (_freedOffset, _takenOffset, _endOffset) = (0, 0, _endOffset - _takenOffset);
+        _endOffset -= _takenOffset;
+        _freedOffset = _takenOffset = 0;
         return true;
     }
 }

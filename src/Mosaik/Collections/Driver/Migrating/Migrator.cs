@@ -11,8 +11,8 @@ namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
 /// Runs this node's part of a migration, which copies an old collection (the <i>source</i>) into a new one (the <i>target</i>) during a
-/// rolling update. A loop polls both collections and a replicated register with the progress record, and executes the step that
-/// <see cref="MigrationRule"/> chooses. The usual order is:
+/// rolling update. A third collection, the <i>progress register</i>, holds a single value: the record of how far the copy has got. A loop
+/// polls all three, and executes the step that <see cref="MigrationRule"/> chooses. The usual order is:
 /// <list type="number">
 /// <item>Wait until there are no <i>unaware writers</i>: peers that can write but whose release does not declare the migration.</item>
 /// <item><i>Seal</i> the source (make it read-only), if the source supports that.</item>
@@ -44,15 +44,18 @@ internal sealed class Migrator : IAsyncDisposable
     private readonly CollectionInstance _target;
     private readonly MigrationCopier _copier;
     private readonly MigrationSource _source;
-    private readonly MigrationReadiness _readiness;
-    private readonly IDisposable _findingsRegistration;
+    private readonly MigrationReadiness _readiness; // holds the current step, and reports it to the node's readiness check
+    private readonly IDisposable _findingsRegistration; // findings are the problems in the node's health report
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
     private readonly TaskSet _tasks;
     private readonly CancellationTokenSource _stopSource = new();
     private readonly MigrationHandles _initialHandles;
     private readonly TimeSpan _startedAt;
-    private volatile MigrationHandles _handles;
+    private volatile MigrationHandles _handles; // the open source and progress register
+
+    // The last results of two expensive operations, each with the source state that it examined. A conversion runs the application's
+    // function that turns source items into target items.
     private (CollectionState Source, MigrationRecord Record, bool HasChanged)? _lastLateWriteCheck;
     private (CollectionState Source, bool HasFailed)? _lastConversion;
     private TimeSpan _nextDryRunAt;
@@ -60,7 +63,10 @@ internal sealed class Migrator : IAsyncDisposable
 
     public Migrator(CollectionInstance target, MigrationHandles handles, MigrationCopier copier, GroupsContext context, ILogger logger)
     {
-        (_target, _copier, _context, _logger) = (target, copier, context, logger);
+        _target = target;
+        _copier = copier;
+        _context = context;
+        _logger = logger;
         _initialHandles = _handles = handles;
         _tasks = new TaskSet(context.Scheduler);
         _startedAt = context.Now;
@@ -141,7 +147,8 @@ internal sealed class Migrator : IAsyncDisposable
         }
         catch (InvalidDataException error)
         {
-            FailMigration("the register with its progress was overwritten; remove the declaration if the migration was complete, or migrate to a new name", error);
+            FailMigration(
+                "the register with its progress was overwritten; remove the declaration if the migration was complete, or migrate to a new name", error);
         }
         catch (Exception error) when (error is MosaikException or IOException or UnauthorizedAccessException or ObjectDisposedException)
         {
@@ -152,6 +159,8 @@ internal sealed class Migrator : IAsyncDisposable
     private async Task AdvanceAsync(MigrationHandles handles)
     {
         var wasSealed = _source.IsSealed;
+
+        // A settled replica has caught up with its leader. A revision is a position in a collection's log.
         var isRecordCurrent = handles.ProgressRegister.SharedInstance.Group.When.Status.Current.Core.IsSettled;
         var record = handles.ReadRecord();
         Gate.IsCopyComplete = record is { IsComplete: true } && _target.ContainsRevision(record.TargetRevision);
@@ -161,11 +170,14 @@ internal sealed class Migrator : IAsyncDisposable
         // up with the leader, and may apply an entry that unseals the source.
         var isSealed = wasSealed && _source.IsSealed;
         if (Gate.IsOpen)
-        {
             await MonitorCompletedMigrationAsync(handles, record, isSealed, hasLateWrites is true).ConfigureAwait(false);
-            return;
-        }
+        else
+            await RunNextStepAsync(handles, record, isRecordCurrent, isSealed, hasLateWrites).ConfigureAwait(false);
+    }
 
+    /// <summary>Collects the inputs of <see cref="MigrationRule"/>, and executes the step that the rule chooses.</summary>
+    private async Task RunNextStepAsync(MigrationHandles handles, MigrationRecord? record, bool isRecordCurrent, bool isSealed, bool? hasLateWrites)
+    {
         var source = handles.Source.SharedInstance;
         if (source.BlockingSuspension is { Kind: SuspensionKind.DefinitionConflict } conflict) // the source exists with other types or options
         {
@@ -202,9 +214,10 @@ internal sealed class Migrator : IAsyncDisposable
         }.GetNextStep();
         await ExecuteStepAsync(step, handles, [.. sourceWriters.Union(targetWriters)]).ConfigureAwait(false);
         if (isRestoredWithoutSource && Gate.IsOpen)
-            _readiness.IgnoreDependencies();
+            _readiness.IgnoreDependencies(); // the node's readiness must not wait for a source that will never come online
     }
 
+    /// <summary>Runs while the gate is open: renews a lost seal, warns of late writes, and recreates a lost progress record.</summary>
     private async Task MonitorCompletedMigrationAsync(MigrationHandles handles, MigrationRecord? record, bool isSealed, bool hasLateWrites)
     {
         var hasLostSeal = record is { KeepsSourceSealed: true } && !isSealed;
@@ -219,6 +232,7 @@ internal sealed class Migrator : IAsyncDisposable
             await _copier.RecreateLostRecordAsync(handles.Source, register, _stopSource.Token).ConfigureAwait(false);
     }
 
+    /// <summary>Blocks calls and returns true if the source was never written, but an unopened collection with the same types exists.</summary>
     private async Task<bool> BlockIfSourceMisspelledAsync()
     {
         if (_target.Options.AllowEmptyStart || _target.Group.Quota.IsLoading || !_copier.CanTargetReceiveCopy)
@@ -240,7 +254,7 @@ internal sealed class Migrator : IAsyncDisposable
         return true;
     }
 
-    private async Task ExecuteStepAsync(MigrationStep step, MigrationHandles handles, List<PeerId> writersWithoutMigration)
+    private async Task ExecuteStepAsync(MigrationStep step, MigrationHandles handles, List<PeerId> unawareWriters)
     {
         var runsConversion = step is MigrationStep.AwaitRollout or MigrationStep.Seal or MigrationStep.Copy;
         if (runsConversion && _lastConversion is (var lastSourceState, HasFailed: true) && handles.Source.State.HasSameItemsAs(lastSourceState))
@@ -250,46 +264,61 @@ internal sealed class Migrator : IAsyncDisposable
             case MigrationStep.Open:
                 Gate.Open();
                 _readiness.Step = step;
+
+                // Publish the unchanged status again, so that conditions such as When.Online() notice the open gate.
                 var status = _target.Group.When.Status;
-                await _target.Group.Loop.PostAsync(() => status.Publish(status.Current)).ConfigureAwait(false); // re-evaluates conditions such as When.Online()
+                await _target.Group.Loop.PostAsync(() => status.Publish(status.Current)).ConfigureAwait(false);
                 break;
             case MigrationStep.RejectCalls:
                 FailMigration(LateWritesReason);
                 break;
             case MigrationStep.AwaitRollout:
                 DryRun(handles.Source);
-                var reason = $"it is copied from {SourceId:N} when all replicas declare the migration, and {writersWithoutMigration[0]:N} does not yet";
+                var reason = $"it is copied from {SourceId:N} when all replicas declare the migration, and {unawareWriters[0]:N} does not yet";
                 if (_readiness.Step != step)
                     CollectionsLog.MigrationPending(_logger, _target.StoreId, reason);
                 BlockCalls(step, reason);
                 break;
             case MigrationStep.Seal:
-                if (handles.ReadRecord() is null)
-                    DryRun(handles.Source); // test the conversion first, because sealing irreversibly raises the source's state machine version
-                var blocker = await _source.RequestSealAsync().ConfigureAwait(false);
-                var detail = blocker is null ? "which needs a leader and a complete voter set" : $"but {blocker}";
-                var sealReason = $"its source {SourceId:N} has to be sealed first, {detail}";
-                if (Gate.ClosedReason != sealReason)
-                    CollectionsLog.MigrationPending(_logger, _target.StoreId, sealReason);
-                BlockCalls(step, sealReason);
+                await SealSourceAsync(handles).ConfigureAwait(false);
                 break;
             case MigrationStep.Copy:
-                if (_readiness.Step != step && !MigrationSource.CanBeSealed(handles.Source))
-                    CollectionsLog.SourceNotSealed(_logger, _target.StoreId, SourceId);
-                var copyReason = $"this node is copying it from {SourceId:N}";
-                if (_readiness.Step != step)
-                    CollectionsLog.MigrationPending(_logger, _target.StoreId, copyReason);
-                BlockCalls(step, copyReason);
-                if (await _copier.CopyAsync(handles.Source, (Register<string>)handles.ProgressRegister, _stopSource.Token).ConfigureAwait(false) is { } count)
-                    CollectionsLog.Migrated(_logger, count == 0 ? LogLevel.Warning : LogLevel.Information, _target.StoreId, count, SourceId);
+                await CopyAsync(handles).ConfigureAwait(false);
                 break;
             case MigrationStep.AwaitLeader:
                 BlockCalls(step, $"its leader {_target.Group.Leader:N} is copying it from {SourceId:N}; if that does not finish, see the leader's log");
                 break;
             default:
-                BlockCalls(step, $"this node is waiting for {(step == MigrationStep.AwaitSource ? $"its source {SourceId:N}" : "the progress of its migration")}");
+                var awaited = step == MigrationStep.AwaitSource ? $"its source {SourceId:N}" : "the progress of its migration";
+                BlockCalls(step, $"this node is waiting for {awaited}");
                 break;
         }
+    }
+
+    private async Task SealSourceAsync(MigrationHandles handles)
+    {
+        if (handles.ReadRecord() is null)
+            DryRun(handles.Source); // test the conversion first, because sealing irreversibly raises the source's state machine version
+        var blocker = await _source.RequestSealAsync().ConfigureAwait(false);
+        var detail = blocker is null ? "which needs a leader and a complete voter set" : $"but {blocker}";
+        var reason = $"its source {SourceId:N} has to be sealed first, {detail}";
+        if (Gate.ClosedReason != reason)
+            CollectionsLog.MigrationPending(_logger, _target.StoreId, reason);
+        BlockCalls(MigrationStep.Seal, reason);
+    }
+
+    private async Task CopyAsync(MigrationHandles handles)
+    {
+        var isFirstAttempt = _readiness.Step != MigrationStep.Copy;
+        if (isFirstAttempt && !MigrationSource.CanBeSealed(handles.Source))
+            CollectionsLog.SourceNotSealed(_logger, _target.StoreId, SourceId);
+        var reason = $"this node is copying it from {SourceId:N}";
+        if (isFirstAttempt)
+            CollectionsLog.MigrationPending(_logger, _target.StoreId, reason);
+        BlockCalls(MigrationStep.Copy, reason);
+        var copiedCount = await _copier.CopyAsync(handles.Source, (Register<string>)handles.ProgressRegister, _stopSource.Token).ConfigureAwait(false);
+        if (copiedCount is { } count)
+            CollectionsLog.Migrated(_logger, count == 0 ? LogLevel.Warning : LogLevel.Information, _target.StoreId, count, SourceId);
     }
 
     /// <summary>
@@ -298,7 +327,8 @@ internal sealed class Migrator : IAsyncDisposable
     /// </summary>
     private void DryRun(CollectionReader source)
     {
-        var (state, startedAt) = (source.State, _context.Now);
+        var state = source.State;
+        var startedAt = _context.Now;
         if (_lastConversion is (var lastSourceState, HasFailed: false) && (startedAt < _nextDryRunAt || state.HasSameItemsAs(lastSourceState)))
             return;
         _copier.Convert(source);
@@ -311,7 +341,8 @@ internal sealed class Migrator : IAsyncDisposable
     {
         if (_target.Options.IgnoreLateWrites)
             return false;
-        if (_lastLateWriteCheck?.Record != record)
+        var isFirstCheckOfRecord = _lastLateWriteCheck?.Record != record;
+        if (isFirstCheckOfRecord)
         {
             if (!source.When.Online().IsMet)
                 return null;

@@ -15,6 +15,9 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// exact point. Members that run the Rust implementation (<i>legacy peers</i>) send no term history, and two Rust leaders can use the same
 /// term. This class therefore watches commits and <i>bonds</i> (connections between members) through its <c>On…</c> methods, and tracks the
 /// last local entry that could have reached the members that were lost. <see cref="Estimate"/> uses that entry as a bound.
+/// <para>For example, a partition starts at index 100, and this node's side continues to 120. Later, a Rust leader from the other side
+/// sends a snapshot. The lost members can have received at most entry 100, so entries 101 to 120 must be merged.</para>
+/// <para><c>host</c> is this node's Raft core. A <see cref="LogCursor"/> is the term and index of an entry.</para>
 /// </remarks>
 internal sealed class ForkEstimator
 {
@@ -74,9 +77,12 @@ internal sealed class ForkEstimator
         ISyncHost host, CausalHistory localHistory, CausalHistory? remoteHistory, LogCursor? forkFromTerms, LogCursor? upperBound)
     {
         // If the remote history has no term in common with the local history, it starts at a snapshot that came from Rust members.
-        var isFromRust = forkFromTerms is null && host.HasHadLegacyPeer && (remoteHistory is not null || !HasDotNetLeader(host));
+        // Without a remote history, the snapshot is from Rust unless the leader runs .NET.
+        var mayBeFromRust = forkFromTerms is null && host.HasHadLegacyPeer;
+        var isFromRust = mayBeFromRust && (remoteHistory is not null || !HasDotNetLeader(host));
 
-        // Nothing was replicated after this node became isolated. A Rust log from another side has at most what the lost members had.
+        // Two facts limit what was replicated. First, no entry left this node after the node became isolated. Second, a Rust log from
+        // the other side of a partition contains at most the local entries that the lost members had.
         var lastReplicatedEntry = GetEarlier(
             _logEndAtIsolation,
             isFromRust && IsFromOtherSide(host, upperBound ?? remoteHistory?.Terms.TermEnds[0]) ? _lastEntryOnLostPeers : null);
@@ -84,7 +90,8 @@ internal sealed class ForkEstimator
             return (LogCursor.Zero, IsExact: true); // the logs share nothing
         var boundFromTerms = forkFromTerms ?? remoteHistory?.Terms.FindLastEntry(host.Committed.Term);
         var fork = GetEarlier(boundFromTerms, GetEarlier(upperBound, lastReplicatedEntry));
-        return (fork, forkFromTerms is { } sharedEntry && AreEntriesUnique(host, localHistory, sharedEntry.Index));
+        var isExact = forkFromTerms is { } sharedEntry && AreEntriesUnique(host, localHistory, sharedEntry.Index);
+        return (fork, isExact);
     }
 
     // Called whenever the group's event loop advances the snapshot provider.
@@ -118,21 +125,27 @@ internal sealed class ForkEstimator
     /// </summary>
     public void OnSnapshotFetched(SnapshotOffer offer, CausalHistory localHistory, CollectionCore core)
     {
-        var taggedTerms = offer.Suffix?.Entries.Where(entry => MergeMarker.HasMergeTag(core, entry.Bytes.Span)).Select(static entry => entry.Term) ?? [];
-        var claimedTerms = localHistory.Terms.TermEnds.Select(static end => end.Term).Where(term => offer.CausalHistory?.ClaimedEntries[term.Value] > 0);
+        var taggedEntries = offer.Suffix?.Entries.Where(entry => MergeMarker.HasMergeTag(core, entry.Bytes.Span)) ?? [];
+        var taggedTerms = taggedEntries.Select(static entry => entry.Term);
+        var localTerms = localHistory.Terms.TermEnds.Select(static end => end.Term);
+        var claimedTerms = localTerms.Where(term => offer.CausalHistory is { } remoteHistory && remoteHistory.ClaimedEntries[term.Value] > 0);
+
+        // Skip term 1, because every separately bootstrapped log starts with that term.
         foreach (var term in taggedTerms.Concat(claimedTerms).Where(term => term != Term.One && !IsUniqueTerm(term)))
             AddUniqueTerm(term);
     }
 
-    /// <summary>If the log has not grown during the isolation, the new peer may receive further entries without requesting a catch-up.</summary>
     public void OnBondUp(ISyncHost host, BondView bond)
     {
         if (host.Log.Last.Index.IsZero)
             _replicatingPeers.Add(bond.Peer);
+
+        // If the log has not grown during the isolation, the new peer may receive further entries without requesting a catch-up.
         if (_logEndAtIsolation == host.Log.Last)
             _logEndAtIsolation = null;
     }
 
+    /// <summary>Raises <see cref="_lastEntryOnLostPeers"/> to the last entry that the disconnected member may have received.</summary>
     public void OnBondDown(ISyncHost host, BondView bond)
     {
         _replicatingPeers.Remove(bond.Peer);
@@ -141,12 +154,15 @@ internal sealed class ForkEstimator
         // A member that has announced its departure was not lost to a partition.
         if (bond.HasDeparted)
             return;
+
+        // Estimate that entry from the time of the member's last message. The timeline is recorded only in groups with legacy peers.
         var lastReceivedAt = bond.LastReceivedAt ?? host.Now;
         var lastEntry = host.HasHadLegacyPeer ? _timeline.EstimateLastReplicatedEntry(bond.Peer, lastReceivedAt) ?? _lastEntryOnLostPeers : host.Log.Last;
         if (lastReceivedAt >= _firstDisconnect.At) // the peer was still reachable after the previous partition began, so this is a new one
             _firstDisconnect = (host.Now, host.Committed.Index);
 
-        // Count only committed entries. An entry without a quorum may be missing from the log of the other side's new leader.
+        // The member also has the entries that it has acknowledged. Count only the committed ones, because an entry without a quorum may
+        // be missing from the log of the other side's new leader.
         var acknowledgedIndex = new LogIndex(Math.Min(host.GetMatchIndex(bond).Value, _firstDisconnect.Committed.Value));
         if (acknowledgedIndex > lastEntry.Index)
             lastEntry = new LogCursor(host.Log.TermAt(acknowledgedIndex) ?? lastEntry.Term, acknowledgedIndex);

@@ -13,9 +13,10 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <para>Every member of the losing side creates a merge, but only one member, the <i>proposer</i>, proposes the changes. The members
 /// coordinate through <i>markers</i>, log entries that change no data. Each member appends a Claim marker, and the sender of the first one
 /// becomes the proposer. It proposes the changes in batches, and then a Done marker. The other members drop their changes as they see them
-/// committed, and replace a stalled proposer with a Takeover marker.</para>
-/// <para><c>scope</c> says which local entries the winning log lacks (<c>MissingEntries</c>). <c>replay</c> rebuilds past states of both
-/// logs. <c>core</c> is a private instance of the collection's state machine.</para>
+/// committed, and replace a stalled proposer with a Takeover marker. A batch may start with a Versions marker, which lists key versions.</para>
+/// <para>This class implements that coordination; subclasses compute the changes. "Local" refers to the rolled-back log, and "remote" to the
+/// winning log. <c>scope.MissingEntries</c> is the set (a <see cref="VersionVector"/>) of local entries that the winning log lacks.
+/// <c>replay</c> rebuilds past states of both logs. <c>core</c> is a private instance of the collection's state machine.</para>
 /// </remarks>
 internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay)
 {
@@ -92,7 +93,7 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
     /// </summary>
     public void OnCommand(byte[] command, LogCursor cursor, Tree<StoredItem> items, bool isLedByRust)
     {
-        var id = EntryId.Create(cursor.Term, cursor.Index.Value, scope.RemoteLineage);
+        var id = EntryId.Create(cursor.Term, cursor.Index.Value, scope.RemoteLineage); // the lineage tells separately bootstrapped logs apart
         var entry = new AppliedEntry(id, command, Before: CommittedItems, After: items, MergeMarker.HasMergeTag(core, command), Marker: null);
         CommittedItems = items;
         OnCommitted(entry, mayBeFromMerge: entry.IsMergeCommand || isLedByRust);
@@ -107,22 +108,14 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
                 PostponeTakeover();
                 break;
             case MergeMarkerKind.Done:
-                var mayFinish = DropMergedChanges(mergedEntries);
-                var isOwnDoneMarker = marker.Sender == localPeer && _hasProposedDone;
-                if (mayFinish && (mergedEntries.Covers(scope.MissingEntries) || isOwnDoneMarker))
-                    IsFinished = true;
-                if (_proposer is null || _proposer == marker.Sender)
-                {
-                    _isClaimed = false;
-                    _proposer = null;
-                    MayOverlapOtherProposer = false;
-                }
-
+                OnDoneMarker(marker.Sender, mergedEntries);
                 break;
             case MergeMarkerKind.Claim when !_isClaimed:
             case MergeMarkerKind.Takeover:
                 _isClaimed = true;
                 _proposer = marker.Sender;
+
+                // Another proposer may be merging the same entries, unless both sets of entries are known and have no term in common.
                 var areEntriesUnknown = scope.MissingEntries.IsEmpty || marker.Entries.IsEmpty;
                 MayOverlapOtherProposer = !IsProposer && (areEntriesUnknown || marker.Entries.SharesTermWith(scope.EntriesToClaim));
                 PostponeTakeover();
@@ -199,6 +192,21 @@ internal abstract class Merge(CollectionCore core, PeerId localPeer, MergeScope 
 
     protected byte[] EncodeVersionsMarker(IReadOnlyList<KeyVersion> versions) =>
         new MergeMarker(MergeMarkerKind.Versions, localPeer, Entries: new()) { Versions = versions }.Encode(core);
+
+    private void OnDoneMarker(PeerId sender, VersionVector mergedEntries)
+    {
+        var mayFinish = DropMergedChanges(mergedEntries);
+        var isOwnDoneMarker = sender == localPeer && _hasProposedDone;
+        if (mayFinish && (mergedEntries.Covers(scope.MissingEntries) || isOwnDoneMarker))
+            IsFinished = true;
+        if (_proposer is not null && _proposer != sender)
+            return;
+
+        // The proposer has finished, so a member that still has changes may now claim the role.
+        _isClaimed = false;
+        _proposer = null;
+        MayOverlapOtherProposer = false;
+    }
 
     private List<byte[]> EncodeMarker(MergeMarkerKind kind, VersionVector entries) => [new MergeMarker(kind, localPeer, entries).Encode(core)];
 }

@@ -5,11 +5,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Replays the local and remote logs on a scratch state machine after a network partition, to find out what each entry changed. Normal
-/// writes do not record this, because only merges need it. The local log is the one that is rolled back. Each of <c>localRanges</c> is a
-/// past state with the entries that follow it, and there can be gaps between the ranges. <c>remoteSuffix</c> is the end of the winning log.
-/// A state's revision is its log index. A lineage id distinguishes logs that were bootstrapped separately.
+/// After a network partition, the remote log wins, and the writes of the rolled-back local log are merged into it. This class replays both
+/// logs on a scratch state machine (<c>core</c>) to find out what each entry changed, which normal writes do not record.
 /// </summary>
+/// <remarks>
+/// <para>Example: the logs agree up to entry 100, the <i>fork point</i>. The local log ends at 120, and another member has already merged it
+/// up to 110, the <i>merge base</i>. Entries 111 to 120 remain to be merged. <c>scope</c> holds both indices.</para>
+/// <para>Each of <c>localRanges</c> is a past state with the entries that follow it; there can be gaps between the ranges.
+/// <c>remoteSuffix</c> is the end of the remote log. A state's revision is its log index. A lineage identifies a log's bootstrap.</para>
+/// </remarks>
 internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<RetainedRange> localRanges, LogSuffix? remoteSuffix)
 {
     private CollectionState? _forkState = scope.ForkIndex == 0 ? CollectionState.Empty : null;
@@ -34,8 +38,7 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
     public bool HasBothLogs => HasRemoteLog && ContiguousAfterIndex <= scope.ForkIndex;
 
     /// <summary>The index after which the local log is retained without a gap.</summary>
-    public ulong ContiguousAfterIndex { get; } =
-        localRanges.Where((range, i) => i == 0 || localRanges[i - 1].EndIndex != range.State.Revision).Last().State.Revision;
+    public ulong ContiguousAfterIndex { get; } = FindStartAfterLastGap(localRanges);
 
     /// <summary>
     /// Whether the remote entries and the state at the fork point are both available. If false, the changes that <see cref="ReplayRemoteLog"/>
@@ -64,6 +67,14 @@ internal sealed class MergeReplay(CollectionCore core, MergeScope scope, List<Re
     {
         core.Restore(_forkState ?? CollectionState.Empty);
         return remoteSuffix?.Entries.Select((entry, i) => Apply(entry, remoteSuffix.ForkIndex + 1 + (ulong)i, scope.RemoteLineage)) ?? [];
+    }
+
+    private static ulong FindStartAfterLastGap(List<RetainedRange> ranges)
+    {
+        var i = ranges.Count - 1;
+        while (i > 0 && ranges[i - 1].EndIndex == ranges[i].State.Revision)
+            i--;
+        return ranges[i].State.Revision;
     }
 
     private AppliedEntry Apply(LogEntry entry, ulong index, UniqueId? lineage)

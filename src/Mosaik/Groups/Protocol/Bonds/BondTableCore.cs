@@ -13,11 +13,12 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// <remarks>
 /// <para>Both sides may dial, with at most one dial in flight per peer. The node with the larger id first waits 100–250 ms. After a failed
 /// dial or a lost bond, the backoff starts at 500 ms and doubles up to 30 s, with ±20% jitter. The backoff is reset when the peer entry
-/// changes or a bond has lasted 10 s.</para> <para>Of two competing connections, the one initiated by the node with the smaller id is kept.
-/// If the same node initiated both, the older connection is kept. An existing bond is replaced only if the peer proves that it knows the
-/// group key, and has either restarted or missed a heartbeat.</para> <para>The driver reports membership changes with
-/// <see cref="SetTarget"/>, reports the outcomes of dials and bonds, and calls <see cref="Advance"/> at <see cref="NextDeadline"/>. After
-/// each input it calls <see cref="TakeEffects"/>.</para>
+/// changes or a bond has lasted 10 s.</para>
+/// <para>Of two competing connections, the one initiated by the node with the smaller id is kept. If the same node initiated both, the
+/// older connection is kept. An existing bond is replaced only if the peer proves that it knows the group key, and has either restarted or
+/// missed a heartbeat.</para>
+/// <para>This class performs no I/O. Its caller names the peers to connect to (targets) with <see cref="SetTarget"/>, reports the outcomes
+/// of dials and bonds, and calls <see cref="Advance"/> at <see cref="NextDeadline"/>. After each input it calls <see cref="TakeEffects"/>.</para>
 /// </remarks>
 internal sealed class BondTableCore(PeerId localId, RandomSource random)
 {

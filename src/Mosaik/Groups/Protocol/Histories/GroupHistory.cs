@@ -10,7 +10,11 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// history, and members of different histories must not replicate to each other. The id is similar to etcd's cluster id
 /// (docs/protocol/histories.md). It is stored outside the log, so that earlier releases can still read every entry.
 /// </summary>
-/// <remarks>Methods return the same instance if nothing changes, so callers detect changes by reference.</remarks>
+/// <remarks>
+/// A restore starts from a backup, and a recovery from a surviving member after the quorum was lost. The new history <i>supersedes</i>
+/// (replaces) its predecessor. If two histories meet and neither has replaced the other, the younger is <i>fenced</i> (rejects all calls)
+/// until an operator chooses one. Methods return the same instance if nothing changes, so callers detect changes by reference.
+/// </remarks>
 /// <param name="Id">The id of this history.</param>
 /// <param name="Origin">The id of the original history from which this history descends through restores and recoveries.</param>
 /// <param name="CreatedAt">
@@ -74,7 +78,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
 
     public static GroupHistory CreateBootstrapped(UniqueId id, DateTimeOffset time) => new(id, id, ToTimestamp(time), ToTimestamp(time));
 
-    public static GroupHistory CreateWithRetroactiveId(UniqueId id, DateTimeOffset time) => new(id, id, 0, ToTimestamp(time));
+    public static GroupHistory CreateWithRetroactiveId(UniqueId id, DateTimeOffset time) => new(id, Origin: id, CreatedAt: 0, ToTimestamp(time));
 
     /// <summary>
     /// Creates the history for a restore or recovery. It keeps the predecessor's creation and first-write times, because it continues the
@@ -122,7 +126,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         writer.WriteBool(FencedBy is not null);
         writer.WriteRaw(FencedBy?.ToByteArray());
         writer.WriteBool(IsUnconfirmedRestore);
-        if (!SkippedRanges.IsEmpty)
+        if (!SkippedRanges.IsEmpty) // an optional trailing field
             writer.WriteCount(SkippedRanges.Length);
         foreach (var (after, before) in SkippedRanges)
         {
@@ -182,11 +186,13 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     public GroupHistory Merge(GroupHistory other)
     {
         var (older, younger) = other.IsOlderThan(this) ? (other, this) : (this, other);
+
+        // Supersede also confirms a restore, so call it only if the younger copy is confirmed.
         var merged = younger.IsUnconfirmedRestore ? older : older.Supersede(younger.SupersededIds);
         if (younger.SkippedRanges.Length > merged.SkippedRanges.Length) // earlier releases omit the skipped ranges when they forward a history
             merged = merged with { SkippedRanges = younger.SkippedRanges };
         return younger.FencedBy is { } fencingId ? merged.Fence(fencingId) : merged;
     }
 
-    public static long ToTimestamp(DateTimeOffset time) => Math.Max(1, time.ToUnixTimeMilliseconds());
+    public static long ToTimestamp(DateTimeOffset time) => Math.Max(1, time.ToUnixTimeMilliseconds()); // 0 is reserved for "unknown"
 }

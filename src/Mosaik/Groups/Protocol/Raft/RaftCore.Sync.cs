@@ -10,7 +10,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Connects the core to state sync, which repairs a lagging member by log replay or snapshot transfer. The lagging member runs a CatchUp
 // and buffers the leader's new messages meanwhile; the SyncProvider of another member serves it. Both call back into the core through
 // ICatchUpHost and ISyncHost, which are implemented here. A bond is the connection to a member. A lineage is the id of the bootstrap that
-// started a log. A legacy peer lacks the .NET protocol extensions.
+// started a log. A legacy peer lacks the .NET protocol extensions. _leadership is set only while this node is the leader, and _step
+// collects the messages and events that the current input produces.
 internal sealed partial class RaftCore : ICatchUpHost
 {
     /// <summary>Whether the state machine has discarded its data to free memory for an incoming snapshot.</summary>
@@ -126,17 +127,17 @@ internal sealed partial class RaftCore : ICatchUpHost
         _step.RaiseEvent(new RaftEvent.CatchUpCompleted(leader.Peer, _log.Last));
 
         // Append the buffered messages one by one but commit them together, because every commit publishes a state to readers.
-        var last = verifiedIndex.Value;
+        var lastAppendedIndex = verifiedIndex.Value;
         foreach (var message in bufferedMessages)
         {
             if (!TryAppendEntries(acceptedLeader, leader, message with { LeaderCommit = default }))
                 return false;
             if (!acceptedLeader.IsLogVerified)
-                return true;
-            last = message.EndIndex.Value;
+                return true; // the message did not match the log, so the remaining messages cannot be appended
+            lastAppendedIndex = message.EndIndex.Value;
         }
 
-        _log.CommitUpTo(Math.Min(leaderCommit.Value, last));
+        _log.CommitUpTo(Math.Min(leaderCommit.Value, lastAppendedIndex));
         return true;
     }
 
@@ -153,6 +154,7 @@ internal sealed partial class RaftCore : ICatchUpHost
             OnCommitted(); // prunes the log
     }
 
+    /// <summary>Passes a state sync message to the provider or to the running catch-up. Returns false if the message is malformed.</summary>
     private bool OnStateSync(BondView bond, ReadOnlyMemory<byte> message)
     {
         OnCatchUpActivity(bond.Peer);

@@ -83,8 +83,9 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
             var queues = services.GetInstances<QueueInstance>().ConvertAll(static openQueue => openQueue.Driver);
 
             // A retry starts with one job, because even a rejected batch is written to the queue's log.
+            var maxRows = blocker is null ? OutboxBatch.MaxJobs : 1;
             blocker = queues.Find(openQueue => store.IsAddressedTo(address, openQueue)) is { } queue
-                ? await ForwardAsync(queue, address, blocker is null ? OutboxBatch.MaxJobs : 1, stopToken).ConfigureAwait(false)
+                ? await ForwardAsync(queue, address, maxRows, stopToken).ConfigureAwait(false)
                 : store.ExplainUnknownAddress(address, queues);
         }
         catch (Exception error)
@@ -106,8 +107,8 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
             var receipt = await queue.ForwardAsync(batch, store.SharesQuota, stopToken).ConfigureAwait(false);
             if (page.CreateAck(receipt) is not { } ack)
                 return "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
-            // True means that the outbox and the queue disagree about the last batch, which indicates a restore.
-            if (await store.AcknowledgeAsync(ack, stopToken).ConfigureAwait(false))
+            var isRestoreDetected = await store.AcknowledgeAsync(ack, stopToken).ConfigureAwait(false);
+            if (isRestoreDetected) // the outbox and the queue disagree about the last batch, as after restoring one from a backup
                 JobsLog.HistoriesDiffer(logger, store.Name, queue.Name);
             maxRows = OutboxBatch.MaxJobs;
         }
@@ -127,13 +128,18 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     private Finding[] GetFindings()
     {
         lock (_lock)
-        {
-            return [.. _core.FindStuckQueues(_context.Now).Select(stuckQueue => new Finding(
-                "outbox-stuck", FindingLevel.Degraded,
-                $"The outbox of {store.Name} {(stuckQueue.Queue is null ? "cannot be read" : $"has overdue jobs for the work queue {SettingText.Visible(stuckQueue.Queue)}")}.",
-                FormattableString.Invariant($"The delay is {stuckQueue.Age.TotalSeconds:F0} s. {stuckQueue.Blocker ?? "Forwarding is slow, or is waiting for a reply."}"),
-                "Committed jobs are kept, but do not run.",
-                "Make sure that a node can reach both the outbox and the queue, and that the queue has a quorum and free space."))];
-        }
+            return [.. _core.FindStuckQueues(_context.Now).Select(stuck => CreateFinding(stuck.Queue, stuck.Age, stuck.Blocker))];
+    }
+
+    /// <summary>Creates a finding (a problem in the node's health report). A null queue means that polling the outbox fails.</summary>
+    private Finding CreateFinding(string? queue, TimeSpan delay, string? blocker)
+    {
+        var problem = queue is null ? "cannot be read" : $"has overdue jobs for the work queue {SettingText.Visible(queue)}";
+        var reason = blocker ?? "Forwarding is slow, or is waiting for a reply.";
+        return new Finding(
+            "outbox-stuck", FindingLevel.Degraded, $"The outbox of {store.Name} {problem}.",
+            Cause: FormattableString.Invariant($"The delay is {delay.TotalSeconds:F0} s. {reason}"),
+            Impact: "Committed jobs are kept, but do not run.",
+            Fix: "Make sure that a node can reach both the outbox and the queue, and that the queue has a quorum and free space.");
     }
 }

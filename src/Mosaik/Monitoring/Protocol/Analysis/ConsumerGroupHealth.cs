@@ -16,7 +16,8 @@ internal static class ConsumerGroupHealth
         group.Name.Length == 0 ? $"The work queue {queue}" : $"The consumer group {group.Name} of the work queue {queue}";
 
     public static string DescribeBacklog(ConsumerGroupStatistics group) =>
-        $"{Phrases.FormatCount(group.Waiting, "job")} {Phrases.Pluralize(group.Waiting, "is", "are")} waiting, the oldest for {Phrases.FormatRounded(group.OldestAge.TotalSeconds)} s.";
+        $"{Phrases.FormatCount(group.Waiting, "job")} {Phrases.Pluralize(group.Waiting, "is", "are")} waiting, "
+        + $"the oldest for {Phrases.FormatRounded(group.OldestAge.TotalSeconds)} s.";
 
     /// <summary>Returns the findings of one consumer group.</summary>
     /// <param name="queue">The queue name to show in findings, which other nodes can read.</param>
@@ -29,7 +30,8 @@ internal static class ConsumerGroupHealth
         if (group.OldestRunningAge >= (isStalled && !group.IsPaused ? hungThreshold / 6 : hungThreshold))
         {
             yield return new Finding(
-                "jobs-hung", FindingLevel.Degraded, $"{subject} has a job that does not finish.", $"The job has been running for {Phrases.FormatRounded(group.OldestRunningAge.TotalMinutes)} min.",
+                "jobs-hung", FindingLevel.Degraded, $"{subject} has a job that does not finish.",
+                $"The job has been running for {Phrases.FormatRounded(group.OldestRunningAge.TotalMinutes)} min.",
                 group.Waiting > 0 ? DescribeBacklog(group) : "The job occupies a worker, and blocks later jobs with the same key.",
                 "Find the job with 'mosaik jobs running', and restart its node. Set WorkerOptions.Timeout to limit how long a handler runs.");
         }
@@ -37,15 +39,18 @@ internal static class ConsumerGroupHealth
         if (group.MaxBytes > 0 && group.Bytes >= NearlyFullRatio * group.MaxBytes)
         {
             yield return new Finding(
-                "queue-full", FindingLevel.Degraded, $"{subject} is full or nearly full.", $"It uses {Phrases.FormatCount(group.Bytes)} of {Phrases.FormatCount(group.MaxBytes)} bytes.",
-                "Enqueuing a job for this consumer group fails immediately when there is no room.", "Add workers, remove dead letters, or raise WorkerOptions.MaxBytes.");
+                "queue-full", FindingLevel.Degraded, $"{subject} is full or nearly full.",
+                $"It uses {Phrases.FormatCount(group.Bytes)} of {Phrases.FormatCount(group.MaxBytes)} bytes.",
+                "Enqueuing a job for this consumer group fails immediately when there is no room.",
+                "Add workers, remove dead letters, or raise WorkerOptions.MaxBytes.");
         }
 
         var hasJobs = group.Waiting + group.Delayed + group.Running + group.DeadLetters > 0;
         if (group.IsPaused)
         {
             yield return new Finding(
-                "jobs-paused", group.Waiting > 0 ? FindingLevel.Degraded : FindingLevel.Notice, $"{subject} is paused.", "An operator or the application has paused it.",
+                "jobs-paused", group.Waiting > 0 ? FindingLevel.Degraded : FindingLevel.Notice, $"{subject} is paused.",
+                "An operator or the application has paused it.",
                 group.Waiting > 0 ? DescribeBacklog(group) : "New jobs will wait.", "Run 'mosaik jobs resume'.");
         }
         else if (group.FailuresSinceCompletion >= MinConsecutiveFailures && (hasJobs || group.FailedPerSecond > 0))
@@ -59,7 +64,8 @@ internal static class ConsumerGroupHealth
         else if (isStalled && group is { Workers: > 0, Running: 0 })
         {
             yield return new Finding(
-                "jobs-stalled", FindingLevel.Degraded, $"{subject} has a backlog that stands still.", "The group has workers, but no job is running.", DescribeBacklog(group),
+                "jobs-stalled", FindingLevel.Degraded, $"{subject} has a backlog that stands still.",
+                "The group has workers, but no job is running.", DescribeBacklog(group),
                 "Check that the workers' replicas are ready. A job that waits for a retry blocks later jobs with the same key: requeue or cancel that job.");
         }
     }

@@ -33,7 +33,9 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
         var peer = data.Peer is { } id ? overview.GetNodeName(id) : "a node";
         var subject = data.Subject is null ? "" : Phrases.FormatList(similarEvents.Select(other => GetSubjectName(overview, other.Data)));
         var isReportedLocally = item.Reporters.Contains(localId);
-        // TakenBack is a rollback. A collection (a group with a store) merges the rolled-back writes, so its event is not a problem.
+
+        // The meaning of data.Text and data.Number depends on the kind. TakenBack is a rollback. A collection (a group with a store) merges
+        // the rolled-back writes, so its event is not a problem.
         var (level, text, cause) = data.Kind switch
         {
             NodeEventKind.Joined => (Level.Healthy, $"{peer} joined", ""),
@@ -43,8 +45,11 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
                 Level.Degraded, isReportedLocally ? $"{peer} stopped answering" : $"{peer} stopped answering {reporterNames}",
                 Phrases.ToSentence(Phrases.DescribeOutage((OutageReason)(byte)data.Number))),
             NodeEventKind.Back => (Level.Healthy, $"{peer} answers {(isReportedLocally ? "" : $"{reporterNames} ")}again", ""),
-            NodeEventKind.Relayed => (Level.Healthy, $"{peer} is reached through a relay", $"The path from {reporterNames} goes through {data.Text}, because no direct path has been found."),
-            NodeEventKind.Direct => (Level.Healthy, $"{peer} is reached directly", $"The path from {reporterNames} now goes to {data.Text} instead of through a relay."),
+            NodeEventKind.Relayed => (
+                Level.Healthy, $"{peer} is reached through a relay",
+                $"The path from {reporterNames} goes through {data.Text}, because no direct path has been found."),
+            NodeEventKind.Direct => (
+                Level.Healthy, $"{peer} is reached directly", $"The path from {reporterNames} now goes to {data.Text} instead of through a relay."),
             NodeEventKind.NewLeader => (Level.Healthy, $"{peer} became the leader of {subject}", ExplainElection(item)),
             NodeEventKind.NoQuorum => (Level.Degraded, $"{reporterNames} lost the quorum of {subject}", $"The group has {data.Text}."),
             NodeEventKind.TakenBack when overview.Groups.Any(group => (UniqueId)group.Id == data.Subject && group.Store is not null) =>
@@ -52,14 +57,21 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
             NodeEventKind.TakenBack => (
                 Level.Degraded, $"{Phrases.FormatCount(data.Number, "write")} to {subject} {Phrases.Pluralize(data.Number, "was", "were")} rolled back",
                 $"After a partition, the log of {reporterNames} conflicted with that of the leader {peer}."),
-            NodeEventKind.VoterRemoved => (Level.Healthy, $"{peer} is no longer a voter of {subject}", "It handed over its vote, left, or restarted without its state."),
-            NodeEventKind.GroupEnded => (Level.Unhealthy, $"{subject} stopped on {peer}", Phrases.ToSentence(Phrases.DescribeGroupFailure(data.Number, peer).Reason)),
+            NodeEventKind.VoterRemoved => (
+                Level.Healthy, $"{peer} is no longer a voter of {subject}", "It handed over its vote, left, or restarted without its state."),
+            NodeEventKind.GroupEnded => (
+                Level.Unhealthy, $"{subject} stopped on {peer}", Phrases.ToSentence(Phrases.DescribeGroupFailure(data.Number, peer).Reason)),
             NodeEventKind.TooSlow => (Level.Degraded, $"{peer} missed messages of {subject}", $"It is too far behind {reporterNames}."),
-            NodeEventKind.Undecodable => (Level.Degraded, $"{reporterNames} cannot deserialize messages of {subject}", $"The messages from {peer} do not match the consumer's type."),
-            NodeEventKind.ClocksDiffer => (Level.Degraded, $"{peer} and {reporterNames} reject each other because of clock skew", $"The clock of {peer} is {data.Text} that of {reporterNames}."),
+            NodeEventKind.Undecodable => (
+                Level.Degraded, $"{reporterNames} cannot deserialize messages of {subject}",
+                $"The messages from {peer} do not match the consumer's type."),
+            NodeEventKind.ClocksDiffer => (
+                Level.Degraded, $"{peer} and {reporterNames} reject each other because of clock skew",
+                $"The clock of {peer} is {data.Text} that of {reporterNames}."),
             NodeEventKind.ClockIgnored => (Level.Degraded, $"the clock of {peer} is skewed", $"It is {data.Text} the time of the voters."),
             NodeEventKind.TimeAhead => (Level.Degraded, $"the agreed time of {subject} is in the future", $"It cannot be set back, because {data.Text}."),
-            NodeEventKind.ClockCorrected => (Level.Healthy, $"{(data.Subject is null ? $"the clock of {peer}" : $"the agreed time of {subject}")} is correct again", ""),
+            NodeEventKind.ClockCorrected when data.Subject is null => (Level.Healthy, $"the clock of {peer} is correct again", ""),
+            NodeEventKind.ClockCorrected => (Level.Healthy, $"the agreed time of {subject} is correct again", ""),
             NodeEventKind.OtherNetwork => (Level.Degraded, $"{peer} uses a different network name", $"It is a configured peer of {reporterNames}."),
             NodeEventKind.IdentityShared => (Level.Degraded, $"two processes use the identity of {peer}", $"The other process is at {data.Text}."),
             _ => (Level.Healthy, $"only one process uses the identity of {peer} again", ""),
@@ -71,8 +83,8 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
     {
         if (item.Data.OtherPeer is not { } previousLeader)
             return "";
-        var departure = events.FirstOrDefault(other =>
-            other.Data.Peer == previousLeader && other.Data.Kind is NodeEventKind.Left or NodeEventKind.Silent && (item.At - other.At).Duration() < ElectionWindow);
+        var departure = events.FirstOrDefault(other => other.Data.Peer == previousLeader
+            && other.Data.Kind is NodeEventKind.Left or NodeEventKind.Silent && (item.At - other.At).Duration() < ElectionWindow);
         return $"The previous leader, {overview.GetNodeName(previousLeader)}, " + departure?.Data.Kind switch
         {
             NodeEventKind.Left => "left.",

@@ -98,18 +98,23 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             IsSettled = nodes.Count > 0 && now - _lastNodeAddedAt >= SettleTime && nodes.TrueForAll(IsInitialPollingComplete),
         };
 
-        // The event texts need the views above, and the health analysis needs the events.
+        _lastOverview = AddEventsAndHealth(overview);
+        History.Add(_lastOverview, now);
+        return _lastOverview;
+    }
+
+    // The order matters: the event texts need the overview's nodes and groups, and the health analysis needs the events.
+    private NetworkOverview AddEventsAndHealth(NetworkOverview overview)
+    {
         var events = _events.Read(overview, _wallTimeAtStart);
         overview = overview with { Events = events.FindAll(static e => !e.IsTransient), TransientEvents = events.FindAll(static e => e.IsTransient) };
-        var mergedEvents = _events.CombineAcrossSubjects(overview);
+        var mergedEvents = _events.CombineAcrossSubjects(overview); // joins similar events of different groups or streams
         var health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_lastOverview?.Health);
 
         // The network has been healthy since the last problem or the last unhealthy event, whichever is later. Max ignores nulls.
         var lastProblemAt = health.Level > Level.Healthy ? overview.At : _lastOverview?.HealthySince;
         var lastBadEventAt = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
-        _lastOverview = overview with { MergedEvents = mergedEvents, Health = health, HealthySince = new[] { lastProblemAt, lastBadEventAt }.Max() };
-        History.Add(_lastOverview, now);
-        return _lastOverview;
+        return overview with { MergedEvents = mergedEvents, Health = health, HealthySince = new[] { lastProblemAt, lastBadEventAt }.Max() };
     }
 
     private bool IsInitialPollingComplete(ObservedNode node) => node.View.State switch
@@ -132,7 +137,8 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
                 _lastNodeAddedAt = now;
             else if (previousNode.Entry.StartedAt != observation.Entry.StartedAt)
                 samples.Clear(); // the node has restarted, which has reset its counters
-            var view = new NodeView(id, Name: "", builder.GetState(observation, samples)) { Number = previousNode?.View.Number ?? ++_lastNodeNumber };
+            var number = previousNode?.View.Number ?? ++_lastNodeNumber;
+            var view = new NodeView(id, Name: "", builder.GetState(observation, samples)) { Number = number }; // BuildOverview adds the name
             _nodes[id] = new ObservedNode(observation, samples, view);
         }
 

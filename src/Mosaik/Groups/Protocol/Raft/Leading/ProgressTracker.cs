@@ -5,7 +5,8 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
 /// The leader's view of its followers: which members count toward the quorum, and their match indices. Each
-/// <see cref="Voting.QuorumPolicy"/> creates a tracker that implements its quorum rules.
+/// <see cref="Voting.QuorumPolicy"/> creates a tracker that implements the rules of its safety mode. In Majority mode, a replicated voter
+/// set defines the quorum, as in standard Raft. A bond is the connection to a member.
 /// </summary>
 internal abstract class ProgressTracker
 {
@@ -93,10 +94,10 @@ internal abstract class ProgressTracker
     /// <summary>Whether a member could be the next leader, once it has the whole log.</summary>
     public virtual bool CanBeSuccessor(BondView bond) => bond.Departure != DeparturePhase.Final;
 
-    /// <inheritdoc cref="VoteHandover.TryRecordLeaveRequest"/>
+    /// <summary>Records whether any voter wants to leave the group. Returns true if that request is new.</summary>
     public virtual bool TryRecordLeavingVoters(ulong commitIndex) => false;
 
-    /// <inheritdoc cref="VoteHandover.MayRelease"/>
+    /// <summary>Whether a leaving member may be told that it can stop now. See <see cref="VoteHandover.MayRelease"/>.</summary>
     public virtual bool MayRelease(GroupMember member, bool isConfigCommitted) => true;
 
     /// <summary>Returns the next membership change to propose, given the current commit index, or null if none is needed.</summary>

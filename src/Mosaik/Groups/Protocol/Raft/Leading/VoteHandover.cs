@@ -3,10 +3,14 @@ using Mosaik.Groups.Protocol.Raft.Leaving;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// The leader's part of a graceful departure in Majority mode. It decides which standby (a member that can become a voter) replaces a
-/// leaving voter, and when the leaving member is released, that is, told that it may stop (docs/protocol/groups.md#leaving).
-/// A member's departure phase is None (staying), Announced (waiting for its release), Final (may stop at any moment) or null (disconnected).
+/// The leader's part of a voter's graceful shutdown, which should not cost the group its quorum (docs/protocol/groups.md#leaving).
 /// </summary>
+/// <remarks>
+/// <para>1. The voter announces that it wants to leave. Its departure phase changes from None to Announced.</para>
+/// <para>2. The leader replaces the voter with a <i>standby</i> (a member that can become a voter), or may shrink the voter set.</para>
+/// <para>3. The leader <i>releases</i> the member, that is, tells it that it may stop.</para>
+/// This class only decides whether steps 2 and 3 are allowed. A bond is the connection to a member.
+/// </remarks>
 internal sealed class VoteHandover(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, DepartureTracker departure, VoterProgress progress)
 {
@@ -51,20 +55,26 @@ internal sealed class VoteHandover(
         if (voterSet.Members.Count(other => other != member && IsAvailableForQuorum(other)) >= configs.QuorumSize)
             return true;
 
-        // The other responsive voters are no quorum. Whether the voter set must shrink is undecided until each silent voter responds or disconnects.
+        // The other responsive voters do not form a quorum. NeedsPermissionToStop means that the loss could be permanent, because a voter
+        // has no disk. The voter set may then have to shrink, which is undecided until each silent voter responds or disconnects.
         var isUndecided = departure.Selection.NeedsPermissionToStop(member)
             && voterSet.Members.Any(other => departure.GetPhase(other) == DeparturePhase.None && !IsAvailableForQuorum(other));
+
+        // Release the member anyway, unless it is configured to stay for the quorum, or a recently disconnected standby may return.
         return !departure.ShouldPreserveQuorum && !isUndecided && !departure.Selection.ExpectsReplacement(member);
     }
 
     /// <summary>
-    /// Whether voters may now be removed without replacement. That can block writes, so it is postponed while a standby exists or voters
-    /// delay their shutdown to preserve the quorum, unless a shutdown timeout is about to expire. Without a leave request, only a set that
-    /// removals have already reduced below its target size may shrink.
+    /// Whether voters may now be removed without replacement. That can block writes, so it is a last resort.
     /// </summary>
-    public bool MayShrinkVoterSet(VoterSet voterSet) => HasLeaveRequest
-        ? departure.IsUrgent || (!departure.ShouldPreserveQuorum && !HasStandby(voterSet))
-        : configs.IsReduced;
+    public bool MayShrinkVoterSet(VoterSet voterSet)
+    {
+        if (!HasLeaveRequest)
+            return configs.IsReduced; // earlier removals have already taken the set below its target size
+        if (departure.IsUrgent)
+            return true; // a leaving member's shutdown timeout is about to expire
+        return !departure.ShouldPreserveQuorum && !HasStandby(voterSet);
+    }
 
     // Require a recent response, because the connection to a crashed voter can stay open for several seconds.
     private bool IsAvailableForQuorum(GroupMember member) => departure.GetPhase(member) is DeparturePhase.None or DeparturePhase.Announced
@@ -82,6 +92,7 @@ internal sealed class VoteHandover(
         return false;
     }
 
+    // A standby is a staying non-voter that may fill a vacancy or, if the voter set is full, replace one of the leaving voters.
     private bool IsStandby(BondView bond, VoterSet voterSet) => bond.IsStayingVoterOrStandby && !voterSet.Contains(bond.Member)
         && (voterSet.Count < settings.GetTargetSize(voterSet)
             ? departure.Selection.MayFillVacancy(bond, voterSet)
