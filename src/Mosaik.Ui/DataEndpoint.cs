@@ -8,7 +8,10 @@ using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Ui;
 
-/// <summary>Serves the local items of collections to the dashboard.</summary>
+/// <summary>
+/// Serves the dashboard's data browser. A request without the <c>view</c> parameter gets the HTML page. Other requests get JSON: one page of
+/// the local items of <c>collection</c> or, without that parameter, the names of the collections.
+/// </summary>
 /// <param name="exposedNames">The collections that the application has exposed, or null for all open collections.</param>
 internal sealed class DataEndpoint(string[]? exposedNames)
 {
@@ -17,14 +20,18 @@ internal sealed class DataEndpoint(string[]? exposedNames)
     public Task HandleAsync(DashboardRequest request)
     {
         DashboardGuard.RequireDataAccess(request.Context, "MapMosaikData");
-        var (collections, view) = (request.Node.Collections, request.GetQueryText("view"));
-        var (search, start) = (request.GetQueryText("search", MaxSearchLength) ?? "", int.CreateSaturating(request.GetQueryNumber("from") ?? 0));
-        var names = exposedNames ?? collections.Services.GetInstances<CollectionInstance>().Select(static instance => instance.StoreId.Name).OfType<string>();
+        var collections = request.Node.Collections;
+        var wantsHtml = request.GetQueryText("view") is null;
+        var search = request.GetQueryText("search", MaxSearchLength) ?? "";
+        var start = int.CreateSaturating(request.GetQueryNumber("from") ?? 0);
+        var names = exposedNames ?? collections.Services.GetInstances<CollectionInstance>().Select(static c => c.StoreId.Name).OfType<string>();
         if (request.GetQueryText("collection") is not { } name)
-            return view is null ? request.WritePageAsync("data") : request.WriteAsync(new JsonTree().AddList("names", names));
-        if (!names.Contains(name, StringComparer.Ordinal) || collections.Browse(StoreId.From(name)) is not var (renderer, state, isOnline))
-            throw new BadHttpRequestException("This collection is not open on this replica, or its name was not passed to MapMosaikData.", StatusCodes.Status404NotFound);
-        if (view is null)
+            return wantsHtml ? request.WritePageAsync("data") : request.WriteAsync(new JsonTree().AddList("names", names));
+
+        var collection = names.Contains(name, StringComparer.Ordinal) ? collections.Browse(StoreId.From(name)) : null;
+        var (renderer, state, isOnline) = collection ?? throw new BadHttpRequestException(
+            "This collection is not open on this replica, or its name was not passed to MapMosaikData.", StatusCodes.Status404NotFound);
+        if (wantsHtml)
             return request.WritePageAsync("data");
 
         var (rows, nextPosition) = renderer.ReadPage(state, start, search);
@@ -37,8 +44,10 @@ internal sealed class DataEndpoint(string[]? exposedNames)
     private static JsonTree ToJson(StoredItem item)
     {
         var json = new JsonTree().Add("bytes", item.Bytes.Length);
-        return item is TableItem row
-            ? json.Add("revision", row.Revision.ToString(CultureInfo.InvariantCulture)).Add("expires", row.ExpiresAt > 0 ? row.ExpiresAt : null).Add("isEphemeral", row.Owner != 0)
-            : json;
+        if (item is not TableItem row)
+            return json;
+        return json.Add("revision", row.Revision.ToString(CultureInfo.InvariantCulture))
+            .Add("expires", row.ExpiresAt > 0 ? row.ExpiresAt : null)
+            .Add("isEphemeral", row.Owner != 0);
     }
 }

@@ -28,14 +28,18 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
         try
         {
             foreach (var batch in ReadBatches(fields, readItem, cancellation))
-                (lastBatch, totalCount) = ([batch], totalCount + batch.Items.Count);
+            {
+                lastBatch = [batch];
+                totalCount += batch.Items.Count;
+            }
         }
         catch (DecoderFallbackException)
         {
             throw new ToolException($"{file.DisplayName} starts with a UTF-16 byte order mark, but is not valid UTF-16; nothing was imported");
         }
 
-        var batches = lastBatch.Sum(static batch => batch.Items.Count) == totalCount ? lastBatch : ReadBatches(fields, readItem, cancellation);
+        var fitsInOneBatch = lastBatch.Sum(static batch => batch.Items.Count) == totalCount;
+        var batches = fitsInOneBatch ? lastBatch : ReadBatches(fields, readItem, cancellation);
         using var progress = new ProgressBar(stderr, totalCount);
         foreach (var (line, items) in batches)
         {
@@ -83,7 +87,7 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
             cancellation.ThrowIfCancellationRequested();
             lineNumber++;
             if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t\r"u8))
-                continue;
+                continue; // a blank line
             bytesLeft -= line.Length;
             if (bytesLeft < 0)
             {

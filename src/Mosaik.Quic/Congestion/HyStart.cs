@@ -51,10 +51,11 @@ internal sealed class HyStart
             if (_currentRoundMinRtt < baseline)
                 (_baselineRtt, _conservativeRoundCount) = (null, 0);
         }
-        else if (_lastRoundMinRtt != TimeSpan.MaxValue
-            && _currentRoundMinRtt - _lastRoundMinRtt >= TimeSpan.FromTicks(Math.Clamp(_lastRoundMinRtt.Ticks / RttDivisor, MinRttThreshold.Ticks, MaxRttThreshold.Ticks)))
+        else if (_lastRoundMinRtt != TimeSpan.MaxValue) // the previous round had a sample
         {
-            _baselineRtt = _currentRoundMinRtt;
+            var thresholdTicks = Math.Clamp(_lastRoundMinRtt.Ticks / RttDivisor, MinRttThreshold.Ticks, MaxRttThreshold.Ticks);
+            if (_currentRoundMinRtt - _lastRoundMinRtt >= TimeSpan.FromTicks(thresholdTicks))
+                _baselineRtt = _currentRoundMinRtt;
         }
     }
 }

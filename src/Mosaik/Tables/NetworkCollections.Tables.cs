@@ -24,6 +24,7 @@ public sealed partial class NetworkCollections
         ValidateKeyType<TKey>(nameof(TKey));
         try
         {
+            // Creating the encoder checks that the keys can be ordered. The CLI sets TypeNames and uses raw bytes, so it skips the check.
             if (options?.TypeNames is null)
                 TableKeyEncoder.Create<TKey>();
         }
@@ -32,12 +33,20 @@ public sealed partial class NetworkCollections
             throw new MosaikConfigurationException(nameof(TKey), $"cannot be ordered: {error.Message.TrimEnd('.')}");
         }
 
-        var codec = new RowCodec<TKey, TValue>(store, CreateValueCodec<TValue>(store, TableKind.Instance.ResolveFormat(options?.Format, _context.DefaultFormat)));
-        var plan = MigrationPlan.Create<KeyValuePair<TKey, TValue>>(
-            row => new TableCommand.Copy(codec.EncodeSet(codec.EncodeSortKey(row.Key), row.Key, row.Value, default)).Encode(), static _ => new TableCommand.Clear().Encode(),
-            (row, expiresAt) => new TableCommand.CopyExpiring(codec.EncodeSet(codec.EncodeSortKey(row.Key), row.Key, row.Value, RowLifetime.Until(expiresAt))).Encode());
+        var format = TableKind.Instance.ResolveFormat(options?.Format, _context.DefaultFormat);
+        var codec = new RowCodec<TKey, TValue>(store, CreateValueCodec<TValue>(store, format));
+
+        // The commands with which a migration copies another collection into this table.
+        var migrationPlan = MigrationPlan.Create<KeyValuePair<TKey, TValue>>(
+            encodeAdd: row => new TableCommand.Copy(EncodeRow(row, lifetime: default)).Encode(),
+            encodeClear: static _ => new TableCommand.Clear().Encode(),
+            encodeAddWithExpiry: (row, expiresAt) => new TableCommand.CopyExpiring(EncodeRow(row, RowLifetime.Until(expiresAt))).Encode());
         return new(Open(
-            TableKind.Instance, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.ValueCodec, [DescribeKeyType<TKey>("key")], plan,
+            TableKind.Instance, store, options, isWriter: true, createCore: null,
+            [typeof(TKey), typeof(TValue)], codec.ValueCodec, [DescribeKeyType<TKey>("key")], migrationPlan,
             (instance, signature) => new TableMachine(signature, new TableDriver(instance, Services, _logger))));
+
+        RowWrite EncodeRow(KeyValuePair<TKey, TValue> row, RowLifetime lifetime) =>
+            codec.EncodeSet(codec.EncodeSortKey(row.Key), row.Key, row.Value, lifetime);
     }
 }

@@ -47,14 +47,17 @@ internal sealed class PathProbeScheduler(AddressExchange addresses, PathProber p
         if (lacksDirectPath && !_lacksDirectPath)
             ResetBackoff();
         _lacksDirectPath = lacksDirectPath;
-        if (!_lacksDirectPath || now < NextRoundAt)
+        var isTooEarly = NextRoundAt is { } dueAt && now < dueAt; // the first round is due immediately
+        if (!_lacksDirectPath || isTooEarly)
             return;
         _lastRoundAt = now;
-        _interval = _interval < InitialInterval ? InitialInterval : 2 * _interval < MaxInterval ? 2 * _interval : MaxInterval;
+        var doubledInterval = 2 * _interval < MaxInterval ? 2 * _interval : MaxInterval;
+        _interval = _interval < InitialInterval ? InitialInterval : doubledInterval;
         addresses.BeginRound();
         foreach (var address in addresses.PeerAddresses)
         {
-            _isMigrationOnlyProbe &= !address.Equals(MigrationTarget?.Remote);
+            if (address.Equals(MigrationTarget?.Remote))
+                _isMigrationOnlyProbe = false;
             Probe(now, address);
         }
     }

@@ -2,12 +2,15 @@ namespace Mosaik.Caching.Protocol;
 
 /// <content>Builds outgoing messages. Messages are not queued: each is built from the current cache entries just before it is sent.</content>
 /// <remarks>
-/// <para>A broadcast carries this node's writes and its requests, such as <i>lookups</i> (queries after a local miss). Any other message is
-/// either one chunk of a large value, or a reply to one node. A reply carries an acknowledgement, lookup responses, and a page of entries
-/// if that node is copying the whole cache (a <i>refill</i>).</para>
-/// <para>A <i>writer</i> is the cache on one node. It numbers its writes, and a <i>watermark</i> is a position in that sequence. Heartbeats
-/// report the watermark up to which this node has processed each writer's writes. Other messages omit that list if they can. Omitting it
-/// and sending chunks are protocol <i>extensions</i>, which older nodes do not support.</para>
+/// <para>Each node has its own copy of the cache, called a <i>writer</i>. <see cref="BuildNextMessage"/> builds one of three messages:</para>
+/// <list type="bullet">
+/// <item>A broadcast, with this node's writes (from <c>_log</c>) and its requests, such as <i>lookups</i> (queries after a local miss).</item>
+/// <item>One chunk of a large value.</item>
+/// <item>A reply to one node, with lookup responses and, if that node is copying the whole cache (a <i>refill</i>), a page of entries.</item>
+/// </list>
+/// <para>A writer numbers its writes, and a <i>watermark</i> is a position in that sequence. A heartbeat lists one watermark per writer, as
+/// in "I have processed A's writes up to 17 and B's up to 4". Other messages omit that list if they can. Omitting it and sending chunks are
+/// protocol <i>extensions</i>, which older nodes do not support.</para>
 /// </remarks>
 internal sealed partial class CacheCore
 {
@@ -157,7 +160,8 @@ internal sealed partial class CacheCore
 
         // Do not request an acknowledgement in every message. Otherwise, two nodes that are both waiting for a third node would exchange
         // acknowledgements endlessly.
-        message.IsAckRequested = _shouldRequestAcks || (_acks.IsAwaitingAcks && message.WatermarkAfterWrites != message.WatermarkBeforeWrites);
+        var hasNewWrites = message.WatermarkAfterWrites != message.WatermarkBeforeWrites;
+        message.IsAckRequested = _shouldRequestAcks || (_acks.IsAwaitingAcks && hasNewWrites);
         _isHeartbeatDue = false;
         _shouldRequestAcks = false;
     }
@@ -192,16 +196,20 @@ internal sealed partial class CacheCore
             var entry = Table.Find(key);
             if (entry?.LastSentMessageNumber == _messageNumber)
                 continue; // this message already contains the entry
+
+            // If the entry is gone or older than the write, the record has no value, and only invalidates the key.
             var record = new CacheRecord(key, new CacheVersion(timestamp, WriterId, sequenceNumber));
             if (entry is not null && !record.Version.IsAfter(entry.Version))
             {
-                var includesValue = sequenceNumber > _log.HighestSentSequence - MaxResentValues && Table.CanServe(entry, now);
+                var isRecentWrite = sequenceNumber > _log.HighestSentSequence - MaxResentValues;
+                var includesValue = isRecentWrite && Table.CanServe(entry, now);
 
                 // For a large value, send only the key and version now, which invalidates the old value. The new value follows in chunks.
                 if (includesValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AllSupportExtensions)
                 {
                     var waitingWrite = isResend ? 0 : sequenceNumber; // 0 means that no write waits for the chunks
-                    includesValue = !_chunkSender.TryAdd(recipient: null, entry, waitingWrite);
+                    var isSentInChunks = _chunkSender.TryAdd(recipient: null, entry, waitingWrite);
+                    includesValue = !isSentInChunks;
                 }
 
                 record = includesValue ? CacheRecord.FromEntry(entry, now) : new CacheRecord(key, entry.Version);

@@ -33,15 +33,23 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
     {
         if (_source is { IsTransferring: true })
             _lastRequestTick = tick; // the source is sending large values, which may delay the page
-        if (_source is not null && (!_source.IsMember || tick - _lastRequestTick > settings.SilenceTimeoutTicks))
-            (_source, _isScheduled) = (null, true);
-        if (_source is not null || !(_isScheduled || _hasSourceShrunk))
+        var hasSourceFailed = _source is not null && (!_source.IsMember || tick - _lastRequestTick > settings.SilenceTimeoutTicks);
+        if (hasSourceFailed)
+        {
+            _source = null;
+            _isScheduled = true;
+        }
+
+        var needsCopy = _isScheduled || _hasSourceShrunk;
+        if (_source is not null || !needsCopy)
             return;
 
         // Nodes that miss the same writes invalidate their values at the same time. They may then choose each other as the source, based on
         // outdated value counts. So if the source has shrunk, copy again from a member that has more values than this node.
         var valueCountToExceed = _isScheduled ? 0 : table.ValidValueCount;
-        (_isScheduled, _hasSourceShrunk, _pageNumber) = (false, false, 0);
+        _isScheduled = false;
+        _hasSourceShrunk = false;
+        _pageNumber = 0;
         _source = writers.All.Where(w => w.IsMember && w.ValidValueCount > valueCountToExceed).MaxBy(static w => w.ValidValueCount);
         _initialSourceValueCount = _source?.ValidValueCount ?? 0;
         RequestPage(tick);
@@ -66,5 +74,9 @@ internal sealed class Refill(CacheSettings settings, RemoteWriterSet writers, Ca
         return true;
     }
 
-    private void RequestPage(long tick) => (_lastRequestTick, PendingRequest) = (tick, _source is null ? null : new CacheRequest(_source.Id, IsForPage: true, _pageNumber));
+    private void RequestPage(long tick)
+    {
+        _lastRequestTick = tick;
+        PendingRequest = _source is null ? null : new CacheRequest(_source.Id, IsForPage: true, _pageNumber);
+    }
 }

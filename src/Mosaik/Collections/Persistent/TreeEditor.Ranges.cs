@@ -2,8 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Collections.Persistent;
 
-// Removes a range by splitting and concatenating trees, in O(log n). If the items' total size (Weight) is tracked, updating it also visits
-// each removed item.
+// Removes a range from a copy-on-write B+tree in O(log n): it splits the tree at both ends of the range, and joins the two outer parts.
+// If the items' total size (Weight) is tracked, updating it also visits each removed item. A node's slots hold items in a leaf, and
+// children otherwise. InsertFrom(targetSlot, source, sourceStart, length) copies slots. _owner marks new nodes as editable by this editor.
 internal sealed partial class TreeEditor<T>
 {
     public void RemoveRange(int start, int length)
@@ -37,6 +38,8 @@ internal sealed partial class TreeEditor<T>
         if (right.Count == 0)
             return left;
         var (leftNode, rightNode) = (left.Root, right.Root);
+
+        // Give both trees the same height by adding single-child parents. CollapseRoot removes those that remain at the top.
         var heightDifference = GetHeight(leftNode) - GetHeight(rightNode);
         for (; heightDifference > 0; heightDifference--)
             rightNode = CreateParent(rightNode);
@@ -76,7 +79,7 @@ internal sealed partial class TreeEditor<T>
             return (left, right);
         }
 
-        var slotIndex = inner.FindChildSlot(ref index);
+        var slotIndex = inner.FindChildSlot(ref index); // makes the index relative to that child
         left.InsertFrom(0, node, 0, slotIndex);
         if (index == 0)
         {
@@ -109,6 +112,8 @@ internal sealed partial class TreeEditor<T>
             children.Add(overflowNode);
         for (var i = 1; i < rightNode.Length; i++)
             children.Add(rightNode.GetChild(i));
+
+        // Merge an underfull seam node with its left neighbor or, if it has none, its right neighbor.
         if (overflowNode is null && joinedNode.Length < TreeNode.MinLength && children.Count > 1)
         {
             var slotIndex = seam > 0 ? seam - 1 : seam;
@@ -138,12 +143,15 @@ internal sealed partial class TreeEditor<T>
             return (first, null);
         }
 
-        var (half, second) = (total / 2, new TreeNode(_owner));
+        // Distribute the items evenly over two leaves.
+        var half = total / 2;
+        var second = new TreeNode(_owner);
         var fromLeft = Math.Min(half, left.Length);
+        var fromRight = half - fromLeft;
         first.InsertFrom(0, left, 0, fromLeft);
-        first.InsertFrom(fromLeft, right, 0, half - fromLeft);
+        first.InsertFrom(fromLeft, right, 0, fromRight);
         second.InsertFrom(0, left, fromLeft, left.Length - fromLeft);
-        second.InsertFrom(left.Length - fromLeft, right, half - fromLeft, right.Length - half + fromLeft);
+        second.InsertFrom(left.Length - fromLeft, right, fromRight, right.Length - fromRight);
         return (first, second);
     }
 }

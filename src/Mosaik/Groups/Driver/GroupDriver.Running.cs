@@ -10,10 +10,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// The lifecycle of the group's event loop. The loop starts a member (a Raft core together with its journal, the write-ahead log on disk),
-// runs steps (loop iterations) until the member stops, and then persists the pending writes. In rare cases LocalMemberManager requests a new
-// member, and the cycle repeats. One such case concerns histories: each bootstrap or restore starts an independent Raft log, called a
-// history. The HistoryGate hides members with another history from the core, and may decide that the local history must be discarded.
+// The lifecycle of the group's event loop (RunAsync):
+// 1. Start the local member: a Raft core together with its journal (the write-ahead log on disk).
+// 2. Run steps (loop iterations) until the group stops or the member must restart.
+// 3. Drain the journal, which persists the pending writes. For a restart, continue with 1.
+//
+// A member restarts, for example, to discard its history. A history is the independent Raft log that each bootstrap or restore starts. The
+// HistoryGate (Gate) filters the connections to other members (bonds), so that the core sees only members with the same history.
 internal sealed partial class GroupDriver
 {
     public GroupStatistics Statistics => _context.Statistics;
@@ -84,10 +87,11 @@ internal sealed partial class GroupDriver
     {
         while (!_shutdown.ShouldStopLoop)
         {
-            // A caller whose call the last step completed may be waiting to run next on this thread. Move that caller to the thread pool.
+            // To save a thread switch, ContinuationChain lets a caller whose call has completed run next on this thread. Another step
+            // would delay that caller, so move the caller to the thread pool.
             ContinuationChain.QueueSuccessor();
 
-            // The step may run on a network receive thread, which grants library code more time than application code.
+            // The step may run inline on a network receive thread, which lets library code run longer than application code.
             ContinuationChain.HasRunBuiltInStep = IsBuiltInMachine;
             var effects = Step(); // null while the term and vote are being persisted
             var hasWork = effects is null ? _loop.HasItems : FinishStep(effects);
@@ -103,6 +107,7 @@ internal sealed partial class GroupDriver
         using var step = _loop.Enter();
         try
         {
+            // Create the Raft core, and restore its state from the journal.
             _context.PrepareStateMachine?.Invoke();
             _context.PrepareStateMachine = null;
             if (Gate?.PendingDiscard is { } discard)
@@ -139,8 +144,8 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>
-    /// Suspends the member if necessary, and retires its Raft core (fails its calls) if a restart is pending. Runs before the step's
-    /// messages are sent, because a suspended or retired member must not send them.
+    /// Suspends the member's connections after a configuration conflict or a disk problem, and retires its Raft core (fails its calls) if a
+    /// restart is pending. Runs before the step's messages are sent, because a suspended or retired member must not send them.
     /// </summary>
     private void SuspendOrRetireIfNeeded()
     {

@@ -6,10 +6,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// The replicated state of a work queue (docs/protocol/jobs.md). A command batches all that one process has to send: a heartbeat with its
-/// offers (worker capacity), settlements (job results), new jobs, and administrative requests (operations and, in the newer command format,
-/// controls). <see cref="Apply"/> handles them in that order, expires leases, and then assigns ready jobs to workers. Jobs that are
-/// enqueued before any consumer group exists wait in a placeholder group with an empty name, which the first group takes over.
+/// The replicated state machine of a work queue (docs/protocol/jobs.md). Each <i>consumer group</i> has its own backlog of jobs. A worker
+/// process holds a lease, and its heartbeat <i>offers</i> capacity to consumer groups. One command batches all that a process has to send:
+/// its heartbeat, job results (<i>settlements</i>), new jobs and administrative requests.
+/// <para>The command format has two versions, called <i>feature levels</i>. Level 2 adds the command's <c>Extension</c>. Administrative
+/// requests are called operations at level 1, and controls at level 2.</para>
 /// </summary>
 /// <param name="maxDueJobsPerCommand">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
 internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLimits.MaxBatchItems)
@@ -21,7 +22,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
     private readonly JobIds _ids = new();
     private long _lastJobNumber, _lastFencingToken;
 
-    public SessionTable Sessions { get; } = new();
+    public SessionTable Sessions { get; } = new(); // detects retried commands, and stores the replies
 
     /// <summary>The leader's timestamp on the last applied command, in Unix milliseconds.</summary>
     public long Time { get; private set; }
@@ -75,6 +76,8 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
         var extension = command.Extension;
         if (extension is not null)
             FeatureLevel = 2;
+
+        // Register the sender and its consumer groups, and handle everything that has become due.
         var sender = RenewLease(command.Number.Session, command.WorkerHeartbeat, extension?.Subscriptions);
         var allGroupsExist = Array.TrueForAll(command.AdmissionSettings.Groups, TryEnsureGroup);
         _ids.Expire(Time);
@@ -85,21 +88,9 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
             ApplyRetention(group);
         }
 
-        var results = new List<int>(command.Settlements.Length + command.Jobs.Length);
-        foreach (var settlement in command.Settlements)
-            results.Add(Settle(sender, settlement, command.AdmissionSettings));
-        var isFull = false;
-        var origin = extension?.Origin ?? JobOrigin.Publisher;
-        for (var i = 0; i < command.Jobs.Length; i++)
-        {
-            results.Add(allGroupsExist
-                ? Enqueue(command.Jobs[i], extension?.Details[i] ?? default, origin, command.AdmissionSettings, ref isFull)
-                : JobReply.TooManyGroups);
-        }
+        var results = ApplyRequests(command, sender, allGroupsExist);
 
-        results.AddRange(command.Operations.Select(ApplyOperation));
-        foreach (var control in extension?.Controls ?? [])
-            results.Add(ApplyControl(control, command.AdmissionSettings));
+        // Remove idle and expired processes, and assign ready jobs to the remaining workers.
         if (sender is { Heartbeat.Offers: [], RunningJobs.Count: 0 })
             _processes.Remove(sender.Session); // the process has no workers and no running jobs
         foreach (var expiration in command.Expirations)
@@ -110,15 +101,43 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
         Invariant.Always(_jobBytes >= 0, "a job is released only once");
     }
 
+    /// <summary>Returns one result for each settlement, job, operation and control, in that order.</summary>
+    private List<int> ApplyRequests(JobCommand command, WorkerProcess sender, bool allGroupsExist)
+    {
+        var admission = command.AdmissionSettings;
+        var results = new List<int>(command.Settlements.Length + command.Jobs.Length);
+        foreach (var settlement in command.Settlements)
+            results.Add(Settle(sender, settlement, admission));
+        var isFull = false; // set by the first job that does not fit
+        var origin = command.Extension?.Origin ?? JobOrigin.Publisher;
+        for (var i = 0; i < command.Jobs.Length; i++)
+        {
+            results.Add(allGroupsExist
+                ? Enqueue(command.Jobs[i], command.Extension?.Details[i] ?? default, origin, admission, ref isFull)
+                : JobReply.TooManyGroups);
+        }
+
+        results.AddRange(command.Operations.Select(ApplyOperation));
+        foreach (var control in command.Extension?.Controls ?? [])
+            results.Add(ApplyControl(control, admission));
+        return results;
+    }
+
     private bool TryEnsureGroup(string name)
     {
         if (FindGroup(name) is not null)
             return true;
         if (_groups.Count == JobLimits.MaxGroups)
             return false;
+
+        // Jobs that are enqueued before any consumer group exists wait in a nameless placeholder, which the first group takes over.
         var hasPlaceholderToRename = _groups is [{ Name: "" }];
         if (!hasPlaceholderToRename)
-            _groups.Add(new ConsumerGroupState(new ConsumerGroupCounters()) { Policy = new(Subscription.Unrestricted, null, IsPaused, []) });
+        {
+            var policy = new GroupPolicy(Subscription.Unrestricted, TypeRetentionDeadline: null, IsPaused, FormerTypes: []);
+            _groups.Add(new ConsumerGroupState(new ConsumerGroupCounters()) { Policy = policy });
+        }
+
         _groups[^1].Counters.Name = name;
         _groups[^1].Counters.SampleIfDue(Time);
         return true;
@@ -136,6 +155,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
         _levelOneSchedules[name] = new ScheduleOccurrence(name, definition, Time);
     }
 
+    /// <summary>Returns a <see cref="JobReply"/> code or, for dead letters, the number of affected jobs.</summary>
     private int ApplyOperation(QueueOperation operation)
     {
         switch (operation.Verb)
@@ -146,7 +166,8 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
             case Verb.RemoveGroup when FindGroup(operation.Name) is { } group:
                 return RemoveGroup(group);
             case Verb.Requeue or Verb.Remove:
-                return _groups.Where(group => operation.Name == "" || group.Name == operation.Name).Sum(group => RequeueOrRemoveDeadLetters(group, operation));
+                var selectedGroups = _groups.Where(group => operation.Name == "" || group.Name == operation.Name); // no name selects all
+                return selectedGroups.Sum(group => RequeueOrRemoveDeadLetters(group, operation));
             default:
                 return JobReply.Ignored;
         }
@@ -174,7 +195,7 @@ internal sealed partial class QueueReplicaCore(int maxDueJobsPerCommand = JobLim
             if (operation.Verb == Verb.Remove)
                 Delete(group, job);
             else
-                group.Add(UpdateJob(group, group.Take(JobListKind.DeadLetters, job), Time, null), Time);
+                group.Add(UpdateJob(group, group.Take(JobListKind.DeadLetters, job), dueAt: Time, history: null), Time);
         }
 
         return selectedJobs.Length;

@@ -6,7 +6,7 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The data type descriptor for work queues (docs/protocol/jobs.md#identity).</summary>
+/// <summary>Describes work queues to the node and the CLI: their Raft settings, id and export format (docs/protocol/jobs.md#identity).</summary>
 internal sealed record QueueType() : DataType("work-queue", "value")
 {
     public const string MachineName = "mosaik::jobs";
@@ -27,13 +27,15 @@ internal sealed record QueueType() : DataType("work-queue", "value")
     /// </summary>
     public static ExportedState Export(QueueReplicaCore replica)
     {
-        List<(string Group, string State, StoredJob Job)> jobs =
-        [
-            .. replica.RunningJobs.Select(static attempt => (attempt.Group, "running", attempt.Job)),
-            .. replica.Groups.SelectMany(static group => group.CopyLists().SelectMany(static part => part.Jobs, (part, job) =>
-                (group.Name, part.Place switch { JobListKind.DeadLetters => "dead", JobListKind.Delayed or JobListKind.Successor => "delayed", _ => "waiting" }, job))),
-        ];
-        return new(jobs.Count, jobs.OrderBy(static row => row.Job.Number).ThenBy(static row => row.Group, StringComparer.Ordinal).Select(ToExportedItem));
+        List<(string Group, string State, StoredJob Job)> jobs = [.. replica.RunningJobs.Select(static run => (run.Group, "running", run.Job))];
+        foreach (var group in replica.Groups)
+        {
+            foreach (var (listKind, listedJobs) in group.CopyLists())
+                jobs.AddRange(listedJobs.Select(job => (group.Name, GetStateName(listKind), job)));
+        }
+
+        var sortedJobs = jobs.OrderBy(static row => row.Job.Number).ThenBy(static row => row.Group, StringComparer.Ordinal);
+        return new(jobs.Count, sortedJobs.Select(ToExportedItem));
     }
 
     public override UniqueId ComputeSignature(StoreId store, string[] types) => UniqueId.From("mosaik.net/jobs/1").Derive(types[0]);
@@ -43,11 +45,25 @@ internal sealed record QueueType() : DataType("work-queue", "value")
         var replica = new QueueReplicaCore();
         return new(chunks => replica.Load(chunks), Apply, () => Export(replica));
 
-        void Apply(ReadOnlySpan<byte> bytes, long time) => replica.Apply(
-            JobCommandCodec.Instance.TryDecode(bytes, out var command) ? command : throw new InvalidDataException("A command of the work queue is malformed."), time);
+        void Apply(ReadOnlySpan<byte> bytes, long time)
+        {
+            if (!JobCommandCodec.Instance.TryDecode(bytes, out var command))
+                throw new InvalidDataException("A command of the work queue is malformed.");
+            replica.Apply(command, time);
+        }
     }
 
-    private static ExportedItem ToExportedItem((string Group, string State, StoredJob Job) row) => new([new JobBody(row.Job.Body).Payload.ToArray(), Encoding.UTF8.GetBytes(JsonText.Write(writer =>
+    private static string GetStateName(JobListKind listKind) => listKind switch
+    {
+        JobListKind.DeadLetters => "dead",
+        JobListKind.Delayed or JobListKind.Successor => "delayed", // a successor waits for a running job with the same id
+        _ => "waiting",
+    };
+
+    private static ExportedItem ToExportedItem((string Group, string State, StoredJob Job) row) =>
+        new(Parts: [new JobBody(row.Job.Body).Payload.ToArray(), Encoding.UTF8.GetBytes(FormatMetadata(row))], ExpiresAt: 0);
+
+    private static string FormatMetadata((string Group, string State, StoredJob Job) row) => JsonText.Write(writer =>
     {
         var body = new JobBody(row.Job.Body);
         writer.WriteStartObject();
@@ -60,5 +76,5 @@ internal sealed record QueueType() : DataType("work-queue", "value")
         writer.WriteNumber("attempts", row.Job.CountFailedAttempts());
         writer.WriteString("error", row.Job.History?.Error is [_, ..] error ? error : null);
         writer.WriteEndObject();
-    }))], 0);
+    });
 }

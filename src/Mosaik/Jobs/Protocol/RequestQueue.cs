@@ -9,26 +9,31 @@ namespace Mosaik.Jobs.Protocol;
 /// publishers or job handlers), and administrative requests wait separately. Publishers that wait for space therefore never block the
 /// requests that can drain a full work queue. An administrative request is an "operation" in the original command format (feature
 /// level 1), and a "control" in the newer format (level 2).
+/// <para>One batch is in flight at a time: call <see cref="StartBatch"/>, the <c>Build</c> methods, and then <see cref="OnResults"/>. A
+/// <see cref="SessionCore{TRequest}"/> holds the waiting and the batched requests of one kind.</para>
 /// </summary>
 internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, List<JobRequest> completedRequests)
 {
     public const int MaxBatchBytes = 256 * 1024;
 
-    // No-op replacements for canceled requests. All releases ignore a recurring job that is not due yet, and a request to remove a dead
-    // letter that does not exist. A canceled control is replaced by JobControl.Barrier.
-    private static readonly NewJob NoOpJob = new(JobBody.Encode([]), 0, new ScheduleOccurrence("", "", long.MaxValue));
-    public static readonly QueueOperation NoOpOperation = new(Verb.Remove, "", -1, "");
+    private const int MaxWaitingAdminRequests = 64 * JobLimits.MaxBatchItems;
+
+    // A canceled request stays in its batch as a no-op, so that the results keep their positions. The no-ops are a recurring job that is
+    // never due, the removal of a dead letter that does not exist, and JobControl.Barrier.
+    private static readonly NewJob NoOpJob = new(JobBody.Encode([]), DelayMs: 0, new ScheduleOccurrence("", "", Time: long.MaxValue));
+    public static readonly QueueOperation NoOpOperation = new(Verb.Remove, Name: "", Number: -1, Definition: "");
 
     private int _currentBufferIndex;
 
     public bool HasJobs => Array.Exists(Buffers, static buffer => buffer.Requests.WaitingCount > 0);
 
     public bool BatchRequiresLevelTwo =>
-        Controls.BatchCount > 0 || CurrentBuffer.Requests.BuildBatch(static request => request.RequiresLevelTwo, false).Contains(true);
+        Controls.BatchCount > 0 || CurrentBuffer.Requests.BuildBatch(static request => request.RequiresLevelTwo, noOp: false).Contains(true);
 
     private EnqueueBuffer CurrentBuffer => Buffers[_currentBufferIndex];
 
-    private EnqueueBuffer[] Buffers => field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueBuffer(origin, maxQueueBytes, completedRequests))];
+    private EnqueueBuffer[] Buffers =>
+        field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueBuffer(origin, maxQueueBytes, completedRequests))];
 
     private SessionCore<JobRequest> Operations => field ??= new(Fail);
 
@@ -36,10 +41,11 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
 
     public void Add(JobRequest request, TimeSpan now)
     {
-        (request.StartedAt, request.Timeout) = (now, requestTimeout);
+        request.StartedAt = now;
+        request.Timeout = requestTimeout;
         if (request.IsJob)
             Buffers[(int)request.Origin].Add(request);
-        else if (Operations.WaitingCount + Controls.WaitingCount >= 64 * JobLimits.MaxBatchItems)
+        else if (Operations.WaitingCount + Controls.WaitingCount >= MaxWaitingAdminRequests)
             request.TryComplete(JobReply.Full, completedRequests);
         else
             (request.Control is null ? Operations : Controls).Add(request);
@@ -109,8 +115,12 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
 
     private void MoveControlsToBatch()
     {
-        for (var bytes = 0; bytes < MaxBatchBytes && Controls is { BatchCount: < JobLimits.MaxBatchItems, NextRequest: { } request }; Controls.MoveNextToBatch())
+        var bytes = 0;
+        while (bytes < MaxBatchBytes && Controls.BatchCount < JobLimits.MaxBatchItems && Controls.NextRequest is { } request)
+        {
             bytes += request.Bytes;
+            Controls.MoveNextToBatch();
+        }
     }
 
     private void Fail(JobRequest request, OfflineOutcome outcome) =>

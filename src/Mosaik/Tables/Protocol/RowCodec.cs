@@ -4,7 +4,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>Encodes the keys and values of a table, and enforces their limits.</summary>
+/// <summary>
+/// Encodes the keys and values of a table, and enforces their limits. Rows are ordered by their sort key, an order-preserving key encoding.
+/// </summary>
 internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> valueCodec)
 {
     public ValueCodec<TValue> ValueCodec => valueCodec;
@@ -29,8 +31,11 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         byte[] keyBytes, valueBytes;
         try
         {
-            (keyBytes, valueBytes) = (CanonicalCodec<TKey>.Instance.Encode(key), valueCodec.Encode(value));
-            valueBytes = originalRow is null ? valueBytes : valueCodec.PreserveUnknownMembers(originalRow.GetPart(1), valueBytes);
+            const int ValuePart = 1; // a stored row has two parts: the key and the value
+            keyBytes = CanonicalCodec<TKey>.Instance.Encode(key);
+            valueBytes = valueCodec.Encode(value);
+            if (originalRow is not null)
+                valueBytes = valueCodec.PreserveUnknownMembers(originalRow.GetPart(ValuePart), valueBytes);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
@@ -55,7 +60,8 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
     public void ValidateLimit(long amount, int limit, string unit, string fix)
     {
         if (amount > limit)
-            throw new TableLimitException(FormattableString.Invariant($"The table {store:N} allows at most {limit:N0} {unit}, but this call needs {amount:N0}. Nothing was written. {fix}."));
+            throw new TableLimitException(FormattableString.Invariant(
+                $"The table {store:N} allows at most {limit:N0} {unit}, but this call needs {amount:N0}. Nothing was written. {fix}."));
     }
 
     private void ValidateKeySize(int bytes) => ValidateLimit(bytes, TableLimits.MaxKeyBytes, "bytes in a key", "Use a hash of the key");

@@ -7,9 +7,10 @@ namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
 /// Copies the items of an old collection (the <i>source</i>) into a new one (the <i>target</i>), on the target's leader. Where possible, the
-/// source is first <i>sealed</i> (made read-only). The copier converts each item into one command, saves the commands' digest in a
-/// <see cref="MigrationRecord"/>, writes the commands, and marks the record as complete. The record is kept in a replicated register, so a
-/// later leader that computes the same digest can resume at the target's item count (docs/protocol/migrations.md#copying).
+/// source is first <i>sealed</i> (made read-only).
+/// <para>Progress is saved as a <see cref="MigrationRecord"/> in a replicated register. Each item becomes one command, and the record holds
+/// the digest of all commands. If the leader fails after 300 items, and the next leader computes the same digest, that leader resumes with
+/// item 301 (docs/protocol/migrations.md#copying).</para>
 /// </summary>
 internal sealed class MigrationCopier(
     CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<Func<byte[], int>> createScratchReplica)
@@ -41,11 +42,13 @@ internal sealed class MigrationCopier(
         }
         catch (QuotaExceededException error)
         {
-            throw new MigrationFailedException("the copy would exceed a quota; see log event 5032, then raise the quota and restart, or roll back", error);
+            throw new MigrationFailedException(
+                "the copy would exceed a quota; see log event 5032, then raise the quota and restart, or roll back", error);
         }
         catch (Exception error) when (error is not (OutOfMemoryException or CollectionOfflineException))
         {
-            throw new MigrationFailedException("the conversion has failed, and nothing was changed; see log event 5032, then correct the function or roll back", error);
+            throw new MigrationFailedException(
+                "the conversion has failed, and nothing was changed; see log event 5032, then correct the function or roll back", error);
         }
     }
 
@@ -55,6 +58,7 @@ internal sealed class MigrationCopier(
     /// <exception cref="MigrationFailedException">The migration has failed, and retrying will not help.</exception>
     public async Task<int?> CopyAsync(CollectionReader source, Register<string> progressRegister, CancellationToken cancellationToken)
     {
+        // 1. Check whether a copy is needed and possible.
         var term = target.Group.When.Status.Current.Core.Term;
         var storedRecord = await progressRegister.GetAsync(cancellationToken).ConfigureAwait(false);
         var record = storedRecord.HasValue ? MigrationRecord.Parse(storedRecord.Value) : null;
@@ -72,20 +76,16 @@ internal sealed class MigrationCopier(
             // copied item increments the target's revision, so a backup taken during the copy has a revision below the item count.
             var isRestoredWithoutRecord = IsTargetRestored && record is null;
             var isCompleteCopy = isRestoredWithoutRecord && isSealed && target.ContainsRevision((ulong)Convert(source).Count);
-            var mayLackItems = sourceState.Items.Count > 0 && !isCompleteCopy;
-            if (mayLackItems && !(IsTargetRestored && target.Options.IgnoreLateWrites))
-            {
-                throw new MigrationFailedException("both collections have items, and a migration needs an empty target; migrate to a new name, "
-                    + (IsTargetRestored ? "or set IgnoreLateWrites to keep the restored collection as it is" : "or remove the declaration"));
-            }
-
+            if (sourceState.Items.Count > 0 && !isCompleteCopy)
+                ThrowUnlessTargetMayLackItems();
             await CompleteWithoutCopyAsync(sourceState, isCompleteCopy, progressRegister, storedRecord, cancellationToken).ConfigureAwait(false);
             return null;
         }
 
-        // Leave the copy to a later attempt, when the source has been sealed.
         if (!isSealed && MigrationSource.CanBeSealed(source))
-            return null;
+            return null; // a later attempt copies the source when it has been sealed
+
+        // 2. Convert the items.
         var commands = Convert(source);
         if (target.CustomStateMachine is IFeatureLevels<byte[]> levels && commands.Count > 0)
         {
@@ -96,17 +96,17 @@ internal sealed class MigrationCopier(
 
         var digest = MigrationPlan.ComputeDigest(commands);
         var copiedDigest = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
-
-        // Writing this term to the progress record fences off earlier leaders, whose next compare-exchange fails. Then check leadership
-        // again, in case this node has just overwritten a later leader's record.
-        if (!source.State.HasSameItemsAs(sourceState)
-            || !await TrySaveRecordAsync(new MigrationRecord(IsComplete: false, term.Value, copiedDigest)).ConfigureAwait(false)
-            || !await IsLeaderInTermAsync(term, cancellationToken).ConfigureAwait(false))
-        {
+        if (!source.State.HasSameItemsAs(sourceState))
             return null;
-        }
 
-        if (copiedDigest != digest) // there is no partial copy of these commands, so start from the beginning
+        // 3. Write this term to the record, which fences off earlier leaders: their next compare-exchange fails. Then check leadership
+        // again, in case this node has just overwritten a later leader's record.
+        var isTermSaved = await TrySaveRecordAsync(new MigrationRecord(IsComplete: false, term.Value, copiedDigest)).ConfigureAwait(false);
+        if (!isTermSaved || !await IsLeaderInTermAsync(term, cancellationToken).ConfigureAwait(false))
+            return null;
+
+        // 4. Write the commands. Start from the beginning unless the target holds a partial copy of the same commands.
+        if (copiedDigest != digest)
         {
             await ClearAsync(term, cancellationToken).ConfigureAwait(false);
             if (!await TrySaveRecordAsync(new MigrationRecord(IsComplete: false, term.Value, digest)).ConfigureAwait(false))
@@ -114,13 +114,17 @@ internal sealed class MigrationCopier(
         }
 
         await WriteAsync(commands, term, cancellationToken).ConfigureAwait(false);
+
+        // 5. Mark the record as complete, unless the source has changed meanwhile.
         var sourceDigest = MigrationPlan.ComputeDigest(sourceState); // lets nodes detect later writes to the source
         var completedRecord = new MigrationRecord(IsComplete: true, term.Value, sourceDigest, sourceState.Revision, target.State.Revision)
         {
             KeepsSourceSealed = isSealed,
         };
         await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
-        return source.State.HasSameItemsAs(sourceState) && await TrySaveRecordAsync(completedRecord).ConfigureAwait(false) ? commands.Count : null;
+        if (!source.State.HasSameItemsAs(sourceState))
+            return null;
+        return await TrySaveRecordAsync(completedRecord).ConfigureAwait(false) ? commands.Count : null;
 
         async Task<bool> TrySaveRecordAsync(MigrationRecord next)
         {
@@ -138,6 +142,15 @@ internal sealed class MigrationCopier(
             return;
         await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         await CompleteWithoutCopyAsync(source.State, isCompleteCopy: false, progressRegister, storedRecord, cancellationToken).ConfigureAwait(false);
+    }
+
+    // With IgnoreLateWrites, the operator accepts that a restored target lacks some of the source's items.
+    private void ThrowUnlessTargetMayLackItems()
+    {
+        if (IsTargetRestored && target.Options.IgnoreLateWrites)
+            return;
+        throw new MigrationFailedException("both collections have items, and a migration needs an empty target; migrate to a new name, "
+            + (IsTargetRestored ? "or set IgnoreLateWrites to keep the restored collection as it is" : "or remove the declaration"));
     }
 
     /// <summary>

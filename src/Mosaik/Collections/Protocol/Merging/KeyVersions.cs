@@ -8,9 +8,12 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <i>version</i> of each key that has changed since the split, so that a merge can tell which of two values is newer.
 /// </summary>
 /// <remarks>
-/// A version lists the last write to the key in each term, for example [(term 3, index 10), (term 5, index 14)]. Its final element is the
-/// <i>origin</i>, the write that produced the value. A version <i>covers</i> a write if it lists that write or a later write of the same
-/// term: the example covers (3, 8), but neither (3, 11) nor (4, 12). See docs/protocol/collections.md#versions.
+/// <para>A write is identified by its log entry (term, index). A version lists the last write to the key in each term, for example
+/// [(3, 10), (5, 14)]. Its final element is the <i>origin</i>, the write that produced the value. A version <i>covers</i> a write if it lists
+/// that write or a later write of the same term: the example covers (3, 8), but neither (3, 11) nor (4, 12).</para>
+/// <para>A merge copies values from another log in two steps. One log entry <i>announces</i> their versions (<see cref="OnAnnounced"/>). Then
+/// <i>merge commands</i> write the values (<see cref="OnWritten"/>), which keep their announced origins instead of counting as new writes.
+/// See docs/protocol/collections.md#versions.</para>
 /// </remarks>
 internal sealed class KeyVersions
 {
@@ -19,8 +22,7 @@ internal sealed class KeyVersions
 
     private readonly Dictionary<ulong, KeyState> _statesByKeyHash = [];
 
-    // The versions announced by the latest MergeMarker, the log entry that precedes a batch of merge commands. Those commands copy existing
-    // writes from another log, so they keep these versions instead of counting as new writes.
+    // The latest announcement, by key hash.
     private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announcedVersions = [];
 
     /// <summary>The states by key hash, in the order in which they were added.</summary>
@@ -49,7 +51,7 @@ internal sealed class KeyVersions
             var isStale = origin.IsCoveredBy(state.SeenWrites) && state.GetWritesSince(origin).Any(write => !write.IsCoveredBy(version));
             _announcedVersions[keyHash] = (version, isStale);
             if (state.IsOlderThan(version))
-                state.StaleOverwrite = null;
+                state.StaleOverwrite = null; // a newer value follows, so the overwritten value needs no repair
             state.AddSeenWrites(version);
         }
     }
@@ -61,7 +63,8 @@ internal sealed class KeyVersions
         state.ItemWithKey = itemWithKey;
         state.StaleOverwrite = null;
         state.IsFromApplication = !entry.IsMergeCommand;
-        state.SetOrigin(FindAnnouncedVersion(entry, keyHash)?.Writes[^1] ?? entry.Id);
+        var origin = FindAnnouncedVersion(entry, keyHash) is { } announced ? announced.Writes[^1] : entry.Id;
+        state.SetOrigin(origin);
     }
 }
 
@@ -98,7 +101,7 @@ internal sealed class KeyState
     /// <summary>
     /// Returns the part of <see cref="SeenWrites"/> that starts at the given write's term, or the whole list if that term is not listed.
     /// </summary>
-    public IEnumerable<EntryId> GetWritesSince(EntryId write) => SeenWrites.Skip(Array.FindIndex(SeenWrites, seenWrite => seenWrite.Term == write.Term));
+    public IEnumerable<EntryId> GetWritesSince(EntryId write) => SeenWrites.Skip(Array.FindIndex(SeenWrites, seen => seen.Term == write.Term));
 
     /// <summary>Whether an announced version supersedes this log's value: it has a new value, written with knowledge of this log's value.</summary>
     public bool IsOlderThan(EntryId[] version)
@@ -106,6 +109,9 @@ internal sealed class KeyState
         var hasUnseenWrite = !version.All(write => write.IsCoveredBy(SeenWrites));
         if (!hasUnseenWrite || version[^1] == Origin)
             return false;
+
+        // One leader orders all writes of a term, so a later write in the origin's term has replaced this log's value. Otherwise the
+        // version must cover the origin and every write that this log has seen since.
         var coversLaterWriteInOriginTerm = new EntryId(Origin.Term, Origin.Index + 1).IsCoveredBy(version);
         return coversLaterWriteInOriginTerm || GetWritesSince(Origin).All(write => write.IsCoveredBy(version));
     }

@@ -5,9 +5,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// A three-way merge of a keyed collection after a network partition. The other side's (remote) log has won, and this class reapplies the
-/// changes of the rolled-back local log. Changes are relative to the <i>base</i>: the last entry that both logs share (the <i>fork</i>), or
-/// the last local entry that is already merged.
+/// A three-way merge of a keyed collection after a network partition in which both sides accepted writes. The other side's (remote) log has
+/// won, so the local log was rolled back, and this class writes the lost local changes again. For example, if both sides started with
+/// {a: 1}, the local side added b, and the remote side added c, the merge proposes "add b".
+/// <para>The <i>fork</i> is the last entry that both logs share. Local changes are relative to the <i>base</i>, which is the fork or, after an
+/// earlier merge, the last local entry that is already merged.</para>
 /// </summary>
 /// <remarks>
 /// <list type="number">
@@ -18,8 +20,9 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <item><see cref="BuildNextBatch"/> proposes the pending changes as commands, tagged to tell them from the application's commands.</item>
 /// <item><see cref="OnCommitted"/> updates the preview, because the application and other members keep writing meanwhile.</item>
 /// </list>
-/// A key is passed as any item that has that key, and a single-value collection has one key. Iterators of <c>int</c> yield the cost of each
-/// step, so that the work can run in slices.
+/// <para>If the application writes a key that has a pending change, that change is sent ahead of the write, as its <i>prerequisite</i>.</para>
+/// <para>A <c>key</c> parameter is any item that has the key, and a null value means that the key is absent. A single-value collection has
+/// one key. Methods that return <c>IEnumerable&lt;int&gt;</c> are coroutines: they yield each step's cost, so that the caller can pause.</para>
 /// </remarks>
 internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeScope scope, MergeReplay replay) : Merge(core, localPeer, scope, replay)
 {
@@ -29,14 +32,14 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     // Keys whose pending changes were proposed early, because an application command depends on them.
     private readonly HashSet<ulong> _prerequisiteKeyHashes = [];
 
-    // Keys whose pending changes are not guaranteed to commit before an application command that depends on them. Such a command may see a
-    // different value than its caller saw in the preview.
+    // Keys whose pending changes may commit after an application command that depends on them, for example because the batch of
+    // prerequisites was full. Such a command may see a different value than its caller saw in the preview.
     private readonly HashSet<ulong> _unorderedKeyHashes = [];
 
     // Hashes of the values that the application has overwritten since the merge began. SupersededValues covers the time before the merge.
     private readonly HashSet<UInt128> _valuesOverwrittenDuringMerge = [];
 
-    // The MergeMarker (a coordination entry) that starts the most recent batch, while that batch is waiting to be submitted.
+    // Each batch starts with a MergeMarker, a log entry that announces the batch. This is the latest batch's marker, until it is submitted.
     private byte[]? _queuedMarker;
 
     public override bool HasPendingChanges => _pendingKeys.Count + _inFlightKeys.Count > 0;
@@ -61,7 +64,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         // Simulate the command on both states, because it may change only one of them. Removing a key whose insertion is pending changes
         // only the preview. Writing to a write-once cell whose value is pending changes only the committed state.
         var batch = new Batch();
-        foreach (var key in Simulate(command, GetPreview(revision: 0)).Concat(Simulate(command, state)).Select(static change => change.LatestItem))
+        var changes = Simulate(command, GetPreview(revision: 0)).Concat(Simulate(command, state));
+        foreach (var key in changes.Select(static change => change.LatestItem))
         {
             if (batch.IsFull)
                 _unorderedKeyHashes.Add(HashKey(key));
@@ -117,14 +121,17 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
 
         foreach (var entry in Replay.ReplayLocalLog())
         {
-            foreach (var change in entry.Id.Index > Scope.BaseIndex ? Core.GetChanges(entry.Before, entry.After) : [])
+            var unmergedChanges = entry.Id.Index > Scope.BaseIndex ? Core.GetChanges(entry.Before, entry.After) : [];
+            foreach (var change in unmergedChanges)
             {
-                if (!StoredItem.AreEqual(change.Before, Core.Find(Replay.BaseItems, change.LatestItem)))
+                var overwritesBaseValue = StoredItem.AreEqual(change.Before, Core.Find(Replay.BaseItems, change.LatestItem));
+                if (!overwritesBaseValue)
                     SupersededValues.Add(HashKeyAndValue(change.LatestItem, change.Before));
                 yield return 1;
             }
 
-            foreach (var cost in entry.Id.Index > Scope.ForkIndex ? onEntry(entry) : [])
+            var callbackCosts = entry.Id.Index > Scope.ForkIndex ? onEntry(entry) : [];
+            foreach (var cost in callbackCosts)
                 yield return cost;
             yield return entry.ReplayCost;
         }
@@ -133,7 +140,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     /// <summary>Builds the preview by resolving every key that has changed locally, and every key in <paramref name="additionalKeys"/>.</summary>
     protected IEnumerable<int> ResolveAll(CollectionState state, Merge? unfinishedMerge, IEnumerable<StoredItem> additionalKeys)
     {
-        var local = ((unfinishedMerge as KeyedMerge)?.GetPreview(revision: 0) ?? state).Items;
+        // If this merge has interrupted another merge, local readers have been seeing that merge's preview.
+        var local = unfinishedMerge is KeyedMerge interrupted ? interrupted.GetPreview(revision: 0).Items : state.Items;
         var changesSinceFork = Core.GetChanges(Replay.BaseItems, local).Concat(Core.GetChanges(Replay.ForkItems, Replay.BaseItems));
         var keys = changesSinceFork.Select(static change => change.LatestItem);
         var resolvedKeys = new HashSet<UInt128>();
@@ -168,9 +176,13 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
     /// Whether the local value wins over a concurrent remote value. A local change wins if the remote side left the key unchanged, removed
     /// the key, or holds a value that the local log has overwritten.
     /// </summary>
-    protected bool ShouldLocalValueWin(StoredItem key, StoredItem? local, StoredItem? remote) =>
-        Core.Find(Replay.BaseItems, key) is var baseValue && !StoredItem.AreEqual(local, baseValue)
-        && (StoredItem.AreEqual(remote, baseValue) || remote is null || SupersededValues.Contains(HashKeyAndValue(key, remote)));
+    protected bool ShouldLocalValueWin(StoredItem key, StoredItem? local, StoredItem? remote)
+    {
+        var baseValue = Core.Find(Replay.BaseItems, key);
+        var hasChangedLocally = !StoredItem.AreEqual(local, baseValue);
+        return hasChangedLocally
+            && (StoredItem.AreEqual(remote, baseValue) || remote is null || SupersededValues.Contains(HashKeyAndValue(key, remote)));
+    }
 
     /// <summary>Adds a local change to the report, either as merged or as discarded in a conflict. Returns true for a conflict.</summary>
     protected bool ReportOutcome(StoredItem key, StoredItem? local, StoredItem? result, bool wasMerged)
@@ -189,18 +201,13 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         return true;
     }
 
-    /// <summary>Updates the preview. With a Rust leader, any entry may be from a merge, even if it is not tagged as a merge command.</summary>
+    /// <summary>
+    /// Updates the preview. If the leader runs the Rust implementation, even an entry without the merge tag may be from a merge.
+    /// </summary>
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
-        // An application command may write the value that the committed state already has. It then causes no committed change, but must
-        // still override the pending change in the preview.
-        var mayOverridePendingChange = !entry.IsMergeCommand && _unorderedKeyHashes.Count > 0;
-        foreach (var change in mayOverridePendingChange ? Simulate(entry.Command, GetPreview(revision: 0)) : [])
-        {
-            var key = change.LatestItem;
-            if (StoredItem.AreEqual(change.After, Core.Find(CommittedItems, key)) && _unorderedKeyHashes.Contains(HashKey(key)))
-                ApplyToPreview(entry, key, change.After);
-        }
+        if (!entry.IsMergeCommand && _unorderedKeyHashes.Count > 0)
+            OverrideUnorderedChanges(entry);
 
         foreach (var change in Core.GetChanges(entry.Before, entry.After))
         {
@@ -209,7 +216,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
             _prerequisiteKeyHashes.Remove(HashKey(key));
             if (StoredItem.AreEqual(change.After, previewValue))
             {
-                PostponeTakeover(); // one member proposes the merge, and the others take over only if it makes no progress
+                // The pending change is committed. One member proposes the merge, and the others take over only if it makes no progress.
+                PostponeTakeover();
             }
             else if (mayBeFromMerge && IsStale(entry, key, change.After) && Core.CanReplace(change.After))
             {
@@ -228,6 +236,18 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         }
     }
 
+    // An application command may write the value that the committed state already has. It then causes no committed change, but must
+    // still override the pending change in the preview.
+    private void OverrideUnorderedChanges(AppliedEntry entry)
+    {
+        foreach (var change in Simulate(entry.Command, GetPreview(revision: 0)))
+        {
+            var key = change.LatestItem;
+            if (StoredItem.AreEqual(change.After, Core.Find(CommittedItems, key)) && _unorderedKeyHashes.Contains(HashKey(key)))
+                ApplyToPreview(entry, key, change.After);
+        }
+    }
+
     /// <summary>Whether a merge command has written a value that is older than the value in the preview.</summary>
     protected virtual bool IsStale(AppliedEntry entry, StoredItem key, StoredItem? value) =>
         (entry.IsMergeCommand && _valuesOverwrittenDuringMerge.Contains(HashKeyAndValue(key, value)))
@@ -242,6 +262,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         Core.Put(key, value);
     }
 
+    /// <summary>Drops the pending changes that another member's merge has resolved. Returns true if no pending change remains.</summary>
     protected override bool DropMergedChanges(VersionVector mergedEntries)
     {
         for (var remainingCount = _pendingKeys.Count; remainingCount > 0; remainingCount--)
@@ -293,7 +314,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId localPeer, MergeS
         return true;
     }
 
-    /// <summary>Returns the changes that a command would make to a state.</summary>
+    /// <summary>Returns the changes that a command would make to a state. It borrows <c>Core</c>, and then restores the preview.</summary>
     private IEnumerable<TreeChange<StoredItem>> Simulate(byte[] command, CollectionState state)
     {
         var preview = GetPreview(revision: 0);

@@ -7,13 +7,14 @@ using Mosaik.Networking.Driver;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Connects one group to the node's backup: a leader uploads, a follower audits (checks that committed writes reach the store), and a
-/// member without data restores. The methods run on the group's event loop unless they are asynchronous or marked as thread-safe.
+/// Coordinates the continuous backup of one Raft group to an object store. The leader uploads committed entries (<see cref="Uploader"/>), a
+/// follower checks that they arrive (<see cref="BackupAudit"/>), and a member without data restores them (<see cref="GroupRestore"/>).
 /// </summary>
 /// <remarks>
-/// Each bootstrap, restore or recovery starts an independent Raft log, called a history, which is backed up separately. The
-/// <see cref="HistoryGate"/> knows which history the local log belongs to. Each term of leadership has its own <see cref="Uploader"/>. A
-/// closed uploader accepts no more entries but still sends its buffer, so it can overlap with the next uploader.
+/// <para>Each bootstrap, restore or recovery starts an independent Raft log, called a <i>history</i>, which is backed up separately. The
+/// <see cref="HistoryGate"/> knows which history the local log belongs to.</para>
+/// <para>Each term of leadership has its own uploader. A closed uploader accepts no more entries but still sends its buffer, so it can overlap
+/// with the next uploader. The methods run on the group's event loop unless they are asynchronous or marked as thread-safe.</para>
 /// </remarks>
 internal sealed class GroupBackup : IAsyncDisposable
 {
@@ -106,20 +107,22 @@ internal sealed class GroupBackup : IAsyncDisposable
             return;
         HasLeader = raft.Leader is not null;
         if (HasLeader && raft.Role != RaftRole.Leader)
-            _audit?.StartProbe();
+            _audit?.StartProbe(); // tests this follower's access to the store
         if (raft.IsOnline)
             Rollback.OnOnline();
 
         var history = FindHistoryToBackUp(gate);
         if (history is not null && History?.Id != history.Id)
-            _audit?.ScheduleCheck(history, index: 1);
+            _audit?.ScheduleCheck(history, index: 1); // a new history's first entry must reach the store
         History = history;
 
         var isLeader = raft.Role == RaftRole.Leader;
         if (_uploader is { IsClosed: false } currentUploader)
         {
-            // SupersededIds changes when an operator resolves a split brain. A new uploader may then take over the discarded side's backup.
-            if (isLeader && currentUploader.Term == raft.Term && currentUploader.History.SupersededIds == history?.SupersededIds)
+            // SupersededIds lists the histories that this history replaces. The list changes when an operator resolves a split brain, and a
+            // new uploader may then take over the discarded side's backup.
+            var isStillLeader = isLeader && currentUploader.Term == raft.Term;
+            if (isStillLeader && currentUploader.History.SupersededIds == history?.SupersededIds)
                 return;
             currentUploader.Close();
         }
@@ -157,9 +160,10 @@ internal sealed class GroupBackup : IAsyncDisposable
             };
         }
 
-        return _audit?.BehindSince is { } behindSince
-            ? status with { Lag = Context.Now - behindSince, Error = "a follower cannot find the group's writes in its own destination" }
-            : status with { ExclusionReason = IsMigrationPending() ? "its migration is not complete" : null, CheckError = _audit?.ProbeError?.Message };
+        if (_audit?.BehindSince is { } behindSince)
+            return status with { Lag = Context.Now - behindSince, Error = "a follower cannot find the group's writes in its own destination" };
+        var exclusionReason = IsMigrationPending() ? "its migration is not complete" : null;
+        return status with { ExclusionReason = exclusionReason, CheckError = _audit?.ProbeError?.Message };
     }
 
     /// <summary>Waits until the store has all writes that this member committed as a leader. The member must no longer accept writes.</summary>
@@ -173,10 +177,12 @@ internal sealed class GroupBackup : IAsyncDisposable
             _hasFinalFlushStarted = true;
         }).ConfigureAwait(false);
         var node = Context.NodeContext;
-        using var deadline = new Deadline(Context.TimeProvider, node.VoteHandoverTimeout, "Completing a backup", null, null, node.Termination);
+        using var deadline = new Deadline(Context.TimeProvider, node.VoteHandoverTimeout, "Completing a backup", cancellationToken: node.Termination);
         await Task.WhenAll(uploaders.Select(static uploader => uploader.Completion))
             .WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (uploaders is [.., { BehindSince: { } behindSince } latest] && (latest.Error is not null || !latest.Completion.IsCompleted))
+        if (uploaders.LastOrDefault() is not { BehindSince: { } behindSince } latest)
+            return; // nothing is left to upload
+        if (latest.Error is not null || !latest.Completion.IsCompleted)
             BackupLog.Incomplete(Context.Logger, Context.GroupId, Context.Now - behindSince);
     }
 

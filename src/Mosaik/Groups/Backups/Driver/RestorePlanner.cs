@@ -86,7 +86,11 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     private async Task<RestorePlan> CreatePlanAsync(BackupReader reader, DateTimeOffset? time, CancellationToken stopToken)
     {
         if (await reader.FindRestorePointAsync(groupBackup.GroupDirectory, time, stopToken).ConfigureAwait(false) is { } point)
-            return new RestorePlan((reader, point), point.PrecedesGap ? $"the backup has a gap, so the state of {BackupLocation.FormatTime(point.Time)} was restored" : null);
+        {
+            var gapNote = point.PrecedesGap ? $"the backup has a gap, so the state of {BackupLocation.FormatTime(point.Time)} was restored" : null;
+            return new RestorePlan((reader, point), gapNote);
+        }
+
         await ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
         return new RestorePlan(null, "the backup contains no write to them, so they started empty");
     }
@@ -103,12 +107,12 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         {
             var directory = name[groupBackup.NamePrefix.Length..];
             if (groupBackup.NodeBackup.IsOpen(directory))
-                continue;
+                continue; // this node runs that group too, so its data is not left behind
             if (await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
             {
                 throw CreateMismatchException(
-                    $"the backup contains it as \"{WireNames.FormatForDisplay(otherEpoch.Record.Label)}\", with other types, another key or other options; use that definition "
-                    + "with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty");
+                    $"the backup contains it as \"{WireNames.FormatForDisplay(otherEpoch.Record.Label)}\", with other types, another key or "
+                    + "other options; use that definition with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty");
             }
         }
     }

@@ -4,11 +4,16 @@ namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>
 /// The epochs and snapshots in the backup of one group, and the rules for choosing among them (docs/protocol/continuous-backup.md#epochs).
-/// An epoch is the part that one history (the Raft log since a bootstrap, restore or recovery) has written. Times are Unix milliseconds.
+/// Each bootstrap, restore or recovery of the group starts a new Raft log, called a <i>history</i>. Each history uploads to its own numbered
+/// section of the backup, an <i>epoch</i>: for example, epoch 1 before a restore and epoch 2 after it. Times are Unix milliseconds.
 /// </summary>
 /// <remarks>
-/// The index is parsed from object names. Below <c>index/GROUP/EPOCH/</c>, the object <c>history</c> is the epoch's record,
-/// <c>state-INDEX-TIME-HISTORY-NONCE</c> is a snapshot, and <c>floor-INDEX</c> is a retention floor: everything before it has expired.
+/// The index is parsed from the names of these objects in the store:
+/// <code>
+/// index/GROUP/EPOCH/history                          the epoch's record, which identifies its history
+/// index/GROUP/EPOCH/state-INDEX-TIME-HISTORY-NONCE   the manifest of a snapshot
+/// index/GROUP/EPOCH/floor-INDEX                      the retention floor: everything before this epoch and log index has expired
+/// </code>
 /// </remarks>
 internal sealed class BackupIndex
 {
@@ -72,7 +77,7 @@ internal sealed class BackupIndex
     {
         var name = new EpochName(GroupDirectory, number, BackupNames.Abbreviate(record.History.Id));
         Epochs.Add(new BackupEpoch(name, record));
-        _snapshots.RemoveAll(snapshot => snapshot.Epoch.Number == number && snapshot.Epoch != name);
+        _snapshots.RemoveAll(snapshot => snapshot.Epoch.Number == number && snapshot.Epoch != name); // written by another history
     }
 
     public BackupEpoch? FindEpoch(GroupHistory history) => Epochs.FindLast(epoch => epoch.Record.History.Id == history.Id);
@@ -93,17 +98,18 @@ internal sealed class BackupIndex
     /// <param name="isStateless">Whether the group holds no data, so that any history may replace another.</param>
     public bool CanStartEpoch(GroupHistory history, bool isStateless)
     {
-        if (Epochs is not [.., { Record.History: var latestHistory }])
+        if (Epochs.Count == 0)
             return true;
+        var latestHistory = Epochs[^1].Record.History;
         if (isStateless)
             return latestHistory.Id != history.Id;
 
-        // A history supersedes (replaces) those that it was restored or recovered from, and those that an operator has discarded. So a
-        // restored copy and its original supersede each other if the operator discards the unconfirmed copy. The original then wins.
+        // A history supersedes (replaces) those that it was restored or recovered from, and those that an operator has discarded. This can
+        // be mutual: B is restored from A, but the operator discards B instead of confirming it. The original, A, then wins.
         if (history.Supersedes(latestHistory.Id))
             return latestHistory.IsUnconfirmedRestore || !latestHistory.Supersedes(history.Id);
         if (FindEpoch(history) is not null || latestHistory.Supersedes(history.Id))
-            return false;
+            return false; // the history has already had its epoch, or has been replaced
 
         // A history restored from an old backup file cannot name the later histories, but shares their Origin (their first ancestor).
         var isLaterRestore = history.Origin == latestHistory.Origin && history.StartedAt > latestHistory.StartedAt;
@@ -112,7 +118,8 @@ internal sealed class BackupIndex
 
     /// <summary>Whether the backup contains data that was written after this <c>RestoreFrom</c> setting had been applied.</summary>
     public bool HasAppliedRestore(BackupLocation restore) =>
-        Epochs.Exists(epoch => epoch.Record.AppliedRestoreDigest == restore.Digest && _snapshots.Exists(snapshot => snapshot.Epoch.Number >= epoch.Name.Number));
+        Epochs.Exists(epoch => epoch.Record.AppliedRestoreDigest == restore.Digest
+            && _snapshots.Exists(snapshot => snapshot.Epoch.Number >= epoch.Name.Number));
 }
 
 internal sealed record BackupEpoch(EpochName Name, EpochRecord Record);

@@ -1,6 +1,9 @@
 namespace Mosaik.Groups.Backups.Protocol;
 
-/// <summary>The log objects that continue a snapshot without a gap. Objects may overlap, because two leaders can upload the same entries.</summary>
+/// <summary>
+/// Selects the log objects (uploaded ranges of Raft entries) that continue a backup's snapshot without a gap. Objects may overlap, because two
+/// leaders can upload the same entries. For a snapshot at index 10 and the objects 8-15, 14-20 and 25-30, the chain ends at index 20.
+/// </summary>
 internal sealed class LogChain
 {
     /// <summary>The cost of one request, expressed as the number of bytes that could be downloaded in the same time.</summary>
@@ -14,16 +17,20 @@ internal sealed class LogChain
         (EndIndex, EndTime) = (snapshot.Index, snapshot.Time);
         foreach (var log in logs)
         {
-            if (log.LastIndex <= EndIndex || log.FirstIndex > nextSnapshot?.Index)
+            var isAfterNextSnapshot = nextSnapshot is not null && log.FirstIndex > nextSnapshot.Index;
+            if (log.LastIndex <= EndIndex || isAfterNextSnapshot)
                 continue;
             if (log.FirstIndex > EndIndex + 1)
             {
+                // An object is "linked" if all earlier entries were restorable when it was written, so a gap before it means a loss.
                 HasMissingObject |= log.IsLinked;
                 continue;
             }
 
             Logs.Add(log);
-            (EndIndex, EndTime, HasMissingObject) = (log.LastIndex, Math.Max(EndTime, log.LastTime), false);
+            EndIndex = log.LastIndex;
+            EndTime = Math.Max(EndTime, log.LastTime);
+            HasMissingObject = false;
         }
     }
 

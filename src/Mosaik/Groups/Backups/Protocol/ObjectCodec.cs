@@ -67,8 +67,10 @@ internal sealed class ObjectCodec(string? key, string? previousKey)
             return null;
         var body = GC.AllocateUninitializedArray<byte>(bytes.Length - MaxOverhead);
         var usesCurrentKey = TryDecrypt(key, name, content.Span, body);
-        return usesCurrentKey || TryDecrypt(previousKey, name, content.Span, body) ? new ObjectBody(body, usesCurrentKey) : throw new BackupException(
-            BackupProblem.Mismatch, "the backup is encrypted with a key that is not configured; set that key as Mosaik:BackupKey or Mosaik:PreviousBackupKey");
+        if (usesCurrentKey || TryDecrypt(previousKey, name, content.Span, body))
+            return new ObjectBody(body, usesCurrentKey);
+        throw new BackupException(BackupProblem.Mismatch,
+            "the backup is encrypted with a key that is not configured; set that key as Mosaik:BackupKey or Mosaik:PreviousBackupKey");
     }
 
     private static bool TryDecrypt(string? secret, string name, ReadOnlySpan<byte> content, Span<byte> body)

@@ -17,7 +17,8 @@ internal sealed partial class JournalFiles
     public static void VerifyNewestSegmentExists(IDisk disk)
     {
         var names = disk.ListFiles();
-        if (names.Max(static name => ParseFileNumber(name, MarkerExtension)) is { } newest && !names.Any(name => ParseFileNumber(name, SegmentExtension) >= newest))
+        var highestMarker = names.Max(static name => ParseFileNumber(name, MarkerExtension)); // null if there is no marker file
+        if (highestMarker is { } newest && !names.Any(name => ParseFileNumber(name, SegmentExtension) >= newest))
             throw new JournalDamagedException($"{FormatFileName(newest, SegmentExtension)} is missing");
     }
 
@@ -29,7 +30,8 @@ internal sealed partial class JournalFiles
     {
         if (_segmentInNewestMarker == _segment.Number)
             return;
-        var name = FormatFileName(_segmentInNewestMarker = _segment.Number, MarkerExtension);
+        _segmentInNewestMarker = _segment.Number;
+        var name = FormatFileName(_segment.Number, MarkerExtension);
         _disk.CreateFile(name).Dispose();
         _disk.FlushDirectory();
         DeleteNewestSegmentMarkers(_disk, except: name);

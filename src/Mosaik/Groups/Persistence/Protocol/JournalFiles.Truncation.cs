@@ -1,8 +1,9 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Detects a truncated last segment, which would otherwise look like a valid but shorter journal. Segment headers now record the file
-// length, but headers from earlier releases do not. For such a segment, this code checks whether an earlier release could have created a
-// file of the observed length (docs/protocol/storage.md#truncated-segments).
+// The journal (write-ahead log) is a series of preallocated files, called segments, that are filled with batches of entries. A truncated last
+// segment would look like a valid but shorter journal. A segment's header records the file length, unless an earlier release wrote it. For
+// such a legacy segment, this code checks whether that release could have chosen the observed length: the usual length after the previous
+// segment, the minimum length, or a length that fits one large batch (docs/protocol/storage.md#truncated-segments).
 internal sealed partial class JournalFiles
 {
     // The maximum ratio of the space reserved for a batch to its actual size. The worst case is an empty entry: 5 bytes reserved, 1 used.
@@ -14,9 +15,12 @@ internal sealed partial class JournalFiles
     /// </exception>
     private void CheckLegacySegmentLength(List<Segment> segments)
     {
-        // Skip segments that have no "newest segment" marker file. A segment restored from a backup has no marker until a node writes to
-        // it, and it legitimately ends right after its last batch.
-        if (segments is not [.., { Header.Length: 0 } lastSegment] || !ListNumberedFiles(MarkerExtension).Any(marker => marker.Number == lastSegment.Header.Number))
+        if (segments is not [.., { Header.Length: 0 } lastSegment])
+            return;
+
+        // A node that writes to a segment creates a marker file with the segment's number. A segment restored from a backup has no marker
+        // yet, and legitimately ends right after its last batch.
+        if (!ListNumberedFiles(MarkerExtension).Any(marker => marker.Number == lastSegment.Header.Number))
             return;
         var bytes = ReadSegment(lastSegment);
         var reader = new SegmentReader(bytes, lastSegment.Header);
@@ -29,8 +33,8 @@ internal sealed partial class JournalFiles
         // If unused blocks follow the last batch, no batch was lost. Only a completely full segment is compared with the previous segment.
         var isFull = reader.Position == bytes.Count;
         var mayBeSizedForBatch = bytes.Count > _sizes.MinBytes && bytes.Count <= MaxReservedPerByte * firstBatchEnd;
-        if (bytes.Count < _sizes.MinBytes
-            || (isFull && !mayBeSizedForBatch && segments is [.., var previous, _] && !IsPlausibleLength(GetFileLength(previous.Name), bytes.Count)))
+        var mustMatchPrevious = isFull && !mayBeSizedForBatch && segments.Count > 1;
+        if (bytes.Count < _sizes.MinBytes || (mustMatchPrevious && !IsPlausibleLength(GetFileLength(segments[^2].Name), bytes.Count)))
             throw new JournalDamagedException($"{lastSegment.Name} is truncated to {bytes.Count} bytes");
     }
 
@@ -40,11 +44,14 @@ internal sealed partial class JournalFiles
         var usualLength = _sizes.GetNextLength(previous);
         if (length == usualLength)
             return true;
+        if (length != _sizes.MinBytes)
+            return false;
 
-        // When the disk is full, a segment is created with the minimum size instead. Accept that size, unless the length of the
-        // preallocated next segment shows that this segment originally had the usual size.
-        return length == _sizes.MinBytes
-            && (!_disk.ListFiles().Contains(PreallocatedName, StringComparer.Ordinal) || GetFileLength(PreallocatedName) != _sizes.GetNextLength(usualLength)
-                || _sizes.GetNextLength(usualLength) == _sizes.GetNextLength(length));
+        // When the disk is full, a segment is created with the minimum length instead. Accept that length, unless the preallocated next
+        // segment has a length that can only follow the usual length.
+        if (!_disk.ListFiles().Contains(PreallocatedName, StringComparer.Ordinal))
+            return true;
+        var nextLength = GetFileLength(PreallocatedName);
+        return nextLength != _sizes.GetNextLength(usualLength) || nextLength == _sizes.GetNextLength(length);
     }
 }

@@ -6,8 +6,8 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// Converts the journal of an <see cref="Safety.Available"/> group (the seed) into the initial journal of the corresponding Majority group
-/// (docs/protocol/definitions.md#from-available-to-majority). The source journal is kept.
+/// Keeps a group's data when its safety mode changes from <see cref="Safety.Available"/> (no quorum) to Majority. The old journal (the snapshot
+/// and Raft log on disk), called the seed, is copied into the new group's directory (docs/protocol/definitions.md#from-available-to-majority).
 /// </summary>
 internal static class SeedConversion
 {
@@ -31,17 +31,21 @@ internal static class SeedConversion
         (ILogStore Log, RestoredLog Restored) source, IDisk target, GroupId group, PeerId localId, RandomSource random, SegmentSizes sizes)
     {
         Clear(target);
-        var (term, log) = (source.Restored.HardState.Term, new InMemoryLogStore());
+        var term = source.Restored.HardState.Term;
+        var log = new InMemoryLogStore();
         using var files = JournalFiles.Open(target, group, Incarnation.Random(random), random, log, out _, sizes);
         var batch = new JournalBatch();
+
+        // Copy the state machine's snapshot, if there is one, and then the log entries.
         if (source.Restored.Snapshot is { Header.ContainsLogEntries: false } snapshot)
         {
             using var writer = new SnapshotWriter(target);
             foreach (var chunk in snapshot.Chunks)
                 writer.Write(chunk.Span);
             writer.Complete();
-            batch.StartAfterSnapshot(snapshot.Header.Cursor);
-            files.WriteCheckpoint(writer, snapshot.Header.Cursor, LogIndex.Zero, batch, term, null, snapshot.Header.Cursor.Index);
+            var cursor = snapshot.Header.Cursor;
+            batch.StartAfterSnapshot(cursor);
+            files.WriteCheckpoint(writer, cursor, configIndex: LogIndex.Zero, batch, term, vote: null, commitIndex: cursor.Index);
             batch = new JournalBatch();
         }
 
@@ -50,18 +54,18 @@ internal static class SeedConversion
             batch.Append(index, entry.Term, (byte[])[(byte)EntryKind.Command, .. entry.Bytes.Span]); // Majority entries start with a kind byte
             if (batch.EntryBytes < BytesPerBatch)
                 continue;
-            files.Write(batch, term, null, index);
+            files.Write(batch, term, vote: null, commitIndex: index);
             batch = new JournalBatch();
         }
 
-        files.Write(batch, term, null, source.Log.Last.Index);
+        files.Write(batch, term, vote: null, commitIndex: source.Log.Last.Index);
         GroupDirectory.Recover(files, source.Log.Last.Index, term, localId);
     }
 
     /// <summary>Deletes all files in the target directory. The directory must not contain data that is still needed.</summary>
     public static void Clear(IDisk target)
     {
-        target.Delete(GroupFile.FileName);
+        target.Delete(GroupFile.FileName); // first, so that a partly cleared directory never looks complete
         target.FlushDirectory();
         foreach (var name in target.ListFiles())
             target.Delete(name);

@@ -7,9 +7,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Encodes and decodes the definitions (safety mode, types and state) of a node's groups. The node publishes them as a ticket (an opaque
-/// attachment) in its peer entry (docs/protocol/definitions.md#announcements). The ticket is a list of length-prefixed records, one per
-/// group. Each record starts with a family key, which all groups of the same name share. The keys 0 and 1 mark a record of cluster ids.
+/// Encodes and decodes the definitions (safety mode, types and state) of a node's groups, so that peers can detect groups with the same name
+/// but other settings (docs/protocol/definitions.md#announcements). The bytes are gossiped as a <i>ticket</i>: an opaque attachment to the
+/// node's membership record (<see cref="PeerEntry"/>).
+/// <para>The ticket is a list of length-prefixed records. Each starts with a 6-byte <i>family key</i>, which groups of the same name share:</para>
+/// <code>
+/// cluster record (optional, first): reserved family key 0 or 1 | the ids of the node's cluster
+/// group record: family key | flags | group id or its prefix | voter count | member count | optional seed position | description
+/// </code>
 /// </summary>
 internal static class DefinitionCodec
 {
@@ -37,7 +42,8 @@ internal static class DefinitionCodec
     /// Encodes the cluster ids and as many groups as the limits allow. <paramref name="isConfirmed"/> is false if the node has not found
     /// its configured cluster yet.
     /// </summary>
-    public static byte[] Encode(IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? clusterIds = null, bool isConfirmed = true)
+    public static byte[] Encode(
+        IEnumerable<(UniqueId Family, DiscoveredGroup Group)> records, IReadOnlyList<Guid>? clusterIds = null, bool isConfirmed = true)
     {
         clusterIds ??= [];
         var reservedFamilyKey = isConfirmed ? ConfirmedClusterFamilyKey : UnconfirmedClusterFamilyKey;
@@ -45,10 +51,13 @@ internal static class DefinitionCodec
         var record = new PostcardWriter(default);
         try
         {
-            // The cluster ids are sent in a record with a reserved family. Earlier releases either skip it or parse it as a group that
-            // matches nothing.
+            // Earlier releases either skip the cluster record or parse it as a group that matches nothing.
             if (clusterIds.Count > 0)
-                writer.WriteBytes([reservedFamilyKey, .. new byte[FamilyBytes - 1], .. clusterIds.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
+            {
+                var idBytes = clusterIds.SelectMany(static id => id.ToByteArray(bigEndian: true));
+                writer.WriteBytes([reservedFamilyKey, .. new byte[FamilyBytes - 1], .. idBytes]);
+            }
+
             var textBytes = 0;
             var maxGroups = clusterIds.Count > 0 ? MaxRecords - 1 : MaxRecords;
             foreach (var (family, group) in records.Take(maxGroups))
@@ -90,7 +99,7 @@ internal static class DefinitionCodec
         return records;
     }
 
-    /// <summary>Decodes a peer's cluster ids. If present, they are in the first record, which is marked by a family of zero.</summary>
+    /// <summary>Decodes the cluster record. Returns an empty list if there is none.</summary>
     /// <remarks>
     /// If <paramref name="includesUnconfirmed"/> is true, also returns the configured id of a peer that has not found its cluster yet.
     /// </remarks>
@@ -98,11 +107,12 @@ internal static class DefinitionCodec
     {
         List<Guid> ids = [];
         var reader = new PostcardReader(bytes);
-        if (!reader.TryReadBytes(out var record) || record.Length < FamilyBytes
-            || GetFamilyKey(record) > (includesUnconfirmed ? UnconfirmedClusterFamilyKey : ConfirmedClusterFamilyKey))
+        var maxFamilyKey = includesUnconfirmed ? UnconfirmedClusterFamilyKey : ConfirmedClusterFamilyKey;
+        if (!reader.TryReadBytes(out var record) || record.Length < FamilyBytes || GetFamilyKey(record) > maxFamilyKey)
             return ids;
-        for (record = record[FamilyBytes..]; record.Length >= ClusterIdBytes && ids.Count < ClusterCore.MaxIds; record = record[ClusterIdBytes..])
-            ids.Add(new Guid(record[..ClusterIdBytes], bigEndian: true));
+        var idCount = Math.Min((record.Length - FamilyBytes) / ClusterIdBytes, ClusterCore.MaxIds);
+        for (var i = 0; i < idCount; i++)
+            ids.Add(new Guid(record.Slice(FamilyBytes + (i * ClusterIdBytes), ClusterIdBytes), bigEndian: true));
         return ids;
     }
 
@@ -115,6 +125,7 @@ internal static class DefinitionCodec
         return !families.Contains(ConfirmedClusterFamilyKey) && !families.Contains(UnconfirmedClusterFamilyKey);
     }
 
+    // The records are Base64 strings, so that the set compares them by content.
     private static HashSet<string> SplitRecords(ReadOnlySpan<byte> bytes)
     {
         HashSet<string> records = new(StringComparer.Ordinal);

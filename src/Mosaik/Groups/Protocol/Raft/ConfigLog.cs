@@ -31,7 +31,7 @@ internal sealed class ConfigLog
     /// <inheritdoc cref="ReducedVoterSetRules.GetQuorumSize"/>
     public int QuorumSize => Last?.GetQuorumSize() ?? 0;
 
-    /// <summary>The feature level of the last configuration entry, committed or not.</summary>
+    /// <summary>The feature level (the enabled version of the state machine's commands) of the last entry, committed or not.</summary>
     public int Level => Last?.Level ?? 1;
 
     /// <summary>Whether the last configuration entry, committed or not, marks the group as sealed (read-only for a migration).</summary>
@@ -43,9 +43,9 @@ internal sealed class ConfigLog
         // Only the first entry can bootstrap. Only Activate changes (raises) the feature level, and only Seal toggles IsSealed.
         if (!entry.IsValidTransitionFrom(Current) || (entry.Change == ConfigChangeKind.Bootstrap && index != 1))
             return false;
-        if (entry.Change == ConfigChangeKind.Activate ? entry.Level <= Level : entry.Level != Level)
-            return false;
-        if (entry.IsSealed != (entry.Change == ConfigChangeKind.Seal ? !IsSealed : IsSealed))
+        var isLevelValid = entry.Change == ConfigChangeKind.Activate ? entry.Level > Level : entry.Level == Level;
+        var isSealValid = entry.Change == ConfigChangeKind.Seal ? entry.IsSealed != IsSealed : entry.IsSealed == IsSealed;
+        if (!isLevelValid || !isSealValid)
             return false;
         _entries.Add((index, entry));
         return true;

@@ -7,11 +7,15 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Raft elections: when this node campaigns, how it changes roles, and how it votes (docs/protocol/groups.md#elections). The rules of the
-// safety mode are in _quorum: Majority mode has a voter set, whereas in Available mode each side of a partition elects a leader. Unlike in
-// standard Raft, a member can also abstain: it does not oppose the candidate, but stays out of the quorum.
-// A bond is the connection to another member. A lineage is the id of the bootstrap that started a log. The driver is the event loop that
-// calls this class. Message handlers return false on a protocol violation.
+// Raft elections: when this node campaigns, how it changes roles, and how it votes (docs/protocol/groups.md#elections).
+// These rules differ from standard Raft:
+// - _quorum holds the rules of the safety mode. Majority mode has a voter set. In Available mode, each side of a partition elects a leader.
+// - A member can abstain: it does not oppose the candidate, but stays out of the quorum.
+// - A new group waits for the bootstrap delay before its first election, so that its members can find each other.
+// - The leader of term 1 gives the log an id, its lineage, which tells apart logs that were started independently.
+//
+// The driver (the group's event loop) calls the public methods. Between BeginInput and EndInput, _step collects the resulting messages and
+// events in RaftEffects. A bond is the connection to another member. Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
     /// <summary>
@@ -68,7 +72,8 @@ internal sealed partial class RaftCore
         BeginInput(now, effects);
         BecomeFollower(GetRecoveryTerm(_term));
         var entry = ConfigEntry.CreateRecovery(_settings.Member, _log.Configs.Last);
-        Invariant.Always(_log.TryAppend(new LogEntry(_term, entry.Encode())), "a recovery may follow any voter set");
+        var isAppended = _log.TryAppend(new LogEntry(_term, entry.Encode()));
+        Invariant.Always(isAppended, "a recovery may follow any voter set");
         beforeElection?.Invoke();
         BecomeCandidate();
         EndInput();
@@ -76,8 +81,8 @@ internal sealed partial class RaftCore
 
     /// <summary>Whether the log ends with the entry that made this member the only voter in the given term.</summary>
     public bool EndsWithRecovery(Term term) => _log.Last.Term == term
-        && _log.Configs.FindEntry(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } entry
-        && entry.Subject == _settings.Member;
+        && _log.Configs.FindEntry(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } recoveryEntry
+        && recoveryEntry.Subject == _settings.Member;
 
     /// <summary>Applies a log that ends with a recovery entry, and continues the log at <paramref name="target"/>.</summary>
     public void SkipLogTo(LogCursor target, TimeSpan now, RaftEffects effects)
@@ -151,7 +156,7 @@ internal sealed partial class RaftCore
         _electionTimer.FireWhenAllowed();
     }
 
-    // Leadership transfer: the named successor campaigns without waiting for its election timer.
+    // Leadership transfer: the named successor campaigns without waiting for its election timer, unless it is about to stop (Final).
     private void CampaignAsSuccessor()
     {
         if (IsInSync && MayCampaign && Departure != DeparturePhase.Final && _quorum.MayRequestVotes(_log.Last))
@@ -212,7 +217,8 @@ internal sealed partial class RaftCore
 
     private void BeginTerm(Term term, GroupMember? vote)
     {
-        (_term, _votedFor) = (term, vote);
+        _term = term;
+        _votedFor = vote;
         _bootstrapHistory.InvalidateComparisons();
         _earlyElection.Disable();
     }
@@ -220,7 +226,7 @@ internal sealed partial class RaftCore
     // Discards the state of the current leader or candidacy. Pending calls fail, unless they are carried over a leadership transfer.
     private void ClearRoleState()
     {
-        EndQuiescence();
+        EndQuiescence(); // quiescence is the pause of heartbeats in an idle group
         FlushResponse();
         if (Leader is { } formerLeader)
             _step.RaiseEvent(new RaftEvent.LeaderLost(formerLeader, _term));
@@ -262,7 +268,7 @@ internal sealed partial class RaftCore
 
         if (!_quorum.HasLeaderStickiness || request.Term <= _term || request.IsSuccessor)
             return false;
-        return _leadership?.HasQuorum ?? HasLeaderContact;
+        return _leadership is not null ? _leadership.HasQuorum : HasLeaderContact;
     }
 
     /// <summary>
@@ -288,8 +294,12 @@ internal sealed partial class RaftCore
             return Vote.Abstained;
         if (_votedFor is { } vote && vote != candidate)
             return Vote.Denied;
+
+        // The local log does not count against the candidate if this node has diverged or was on the smaller side.
         if (State == RaftState.Diverged || side == PartitionSideOrder.Larger)
             return CastVote(candidate, Vote.Abstained);
+
+        // The local log is better, so this node should campaign soon.
         if (last < _log.Last || side == PartitionSideOrder.Smaller)
         {
             OnOutdatedLogSeen();
@@ -302,7 +312,7 @@ internal sealed partial class RaftCore
         }
 
         if (_quorum.ShouldWithholdVote(last))
-            return Vote.Denied;
+            return Vote.Denied; // the candidate's log is up to date, but the group must not start yet
         return CastVote(candidate, _quorum.DecideVote(areLogsEqual: _log.Last == last, _electionTimer.IsRecentlyJoined));
     }
 

@@ -79,8 +79,8 @@ internal sealed partial class RaftCore
         EndQuiescence();
         _preVote = (CreateElection(), _step.Now);
 
-        // If a connection-level heartbeat extended the first timeout, shorten this round to compensate. Otherwise a failed leader would be
-        // dropped late.
+        // A heartbeat of the underlying connection also counts as contact with the leader, and extends the election timeout. If that was
+        // the last contact, shorten this round to compensate. Otherwise a failed leader would be dropped late.
         var wasTimeoutExtended = _acceptedLeader is { } leader && leader.LastContactAt == leader.ContactExtendedUntil;
         _electionTimer.RestartFrom(wasTimeoutExtended ? _step.Now - (_settings.HeartbeatInterval / 2) : _step.Now);
         _step.Broadcast(RaftFrames.EncodePreVote(RaftMessageKind.PreVote, new PreVote(_term, _log.Last)));
@@ -134,7 +134,7 @@ internal sealed partial class RaftCore
         }
 
         if (!hasPriority && _preVote is { } round)
-            _preVote = round with { Votes = null };
+            _preVote = round with { Votes = null }; // withdraw in favor of the requester
         _electionTimer.Postpone(_step.Now + DelayAfterGrant);
         _step.Send(bond, RaftFrames.EncodePreVote(RaftMessageKind.PreVoteGranted, request));
     }

@@ -6,15 +6,18 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>
-/// Stores the cron schedules that application code declares in a work queue's original format (feature level 1), so that they do not prevent
-/// a downgrade of the library (docs/protocol/schedules.md#feature-level-1). That format has only <see cref="ScheduleOccurrence"/> records
-/// (Name, Definition, Time), and cannot change a record without enqueuing a job. A schedule is therefore spread over two kinds of records.
-/// Below, <c>|</c> stands for <see cref="Separator"/>.
-/// <para>The occurrence record has the schedule's name and the time of its last run. Its definition is <c>zone cron[|wall time]</c>.</para>
-/// <para>
-/// Each change adds a declaration record, and the highest number applies. Its name is <c>|{hash of the schedule's name}{number}</c>. Its
-/// definition is <c>name|cron|zone|numbers</c>, where six numbers hold the rest of the <see cref="StoredSchedule"/>.
-/// </para>
+/// Stores cron schedules in a work queue's original format (feature level 1), so that the library can still be downgraded
+/// (docs/protocol/schedules.md#feature-level-1). That format has only <see cref="ScheduleOccurrence"/> records (Name, Definition, Time), and
+/// cannot change a record without enqueuing a job. A schedule is therefore spread over two kinds of records:
+/// <list type="bullet">
+/// <item>One <i>occurrence record</i>, whose Time is the schedule's last run.</item>
+/// <item>A numbered <i>declaration record</i> for each change to the schedule. The highest number applies.</item>
+/// </list>
+/// <code>
+/// Record       Name                      Definition ("|" stands for Separator)
+/// occurrence   {name}                    {zone} {cron}[|{wall-clock time}]
+/// declaration  |{hash of name}{number}   {name}|{cron}|{zone}|{six numbers; see CreateDeclaration}
+/// </code>
 /// </summary>
 internal static class LevelOneSchedules
 {
@@ -33,8 +36,11 @@ internal static class LevelOneSchedules
         return [.. records.Where(record => record.Name == name || record.Name.StartsWith(prefix, StringComparison.Ordinal))];
     }
 
-    public static ScheduleVersion GetVersion(ScheduleOccurrence[] records) =>
-        new(0, Array.Find(records, IsOccurrenceRecord)?.Time ?? 0, records.Select(GetDeclarationNumber).DefaultIfEmpty().Max());
+    /// <summary>Returns the version of one schedule's records, for a compare-and-swap.</summary>
+    public static ScheduleVersion GetVersion(ScheduleOccurrence[] records) => new(
+        Token: 0, // used only at level 2
+        LastOccurrenceAt: Array.Find(records, IsOccurrenceRecord)?.Time ?? 0,
+        DeclarationNumber: records.Select(GetDeclarationNumber).DefaultIfEmpty().Max());
 
     public static IEnumerable<StoredSchedule> ReadSchedules(IEnumerable<ScheduleOccurrence> records) => records
         .GroupBy(static record => IsOccurrenceRecord(record) ? record.Name : record.Definition.Split(Separator)[0], StringComparer.Ordinal)
@@ -43,12 +49,18 @@ internal static class LevelOneSchedules
     /// <summary>Returns the operation that records a change without a run, or null if level 1 cannot represent the new state.</summary>
     public static QueueOperation? CreateDeclaration(ScheduleChange change)
     {
-        if (change.Value is not { Job: null, IsPaused: false, PendingTriggerCount: 0, Rule: { Missed: MissedRuns.RunOnce, Overlap: OverlappingRuns.Wait } } value)
+        if (change.Value is not { Job: null, IsPaused: false, PendingTriggerCount: 0 } value)
             return null;
-        var text = string.Join(Separator, value.Name, value.Rule.Cron, value.Rule.TimeZoneId, FormattableString.Invariant(
-            $"{value.ApplicationHash} {value.DeclarerHash} {change.ExpectedVersion.LastOccurrenceAt} {value.ProcessedUntil} {value.LastRunAt} {value.RetiredAt}"));
-        var name = GetDeclarationPrefix(value.Name) + (change.ExpectedVersion.DeclarationNumber + 1).ToString(CultureInfo.InvariantCulture);
-        return text.Length <= JobLimits.MaxTextLength ? new(Verb.AddSchedule, name, 0, text) : null;
+        if (value.Rule is not { Missed: MissedRuns.RunOnce, Overlap: OverlappingRuns.Wait })
+            return null;
+
+        // The hashes identify the application and the node that declare the schedule. The other numbers are Unix milliseconds.
+        var version = change.ExpectedVersion;
+        var numbers = FormattableString.Invariant(
+            $"{value.ApplicationHash} {value.DeclarerHash} {version.LastOccurrenceAt} {value.ProcessedUntil} {value.LastRunAt} {value.RetiredAt}");
+        var definition = string.Join(Separator, value.Name, value.Rule.Cron, value.Rule.TimeZoneId, numbers);
+        var name = GetDeclarationPrefix(value.Name) + (version.DeclarationNumber + 1).ToString(CultureInfo.InvariantCulture);
+        return definition.Length <= JobLimits.MaxTextLength ? new(Verb.AddSchedule, name, Number: 0, definition) : null;
     }
 
     /// <summary>Returns the request for a run that is due.</summary>
@@ -59,9 +71,15 @@ internal static class LevelOneSchedules
     /// </remarks>
     public static ScheduleOccurrence CreateOccurrence(ScheduleChange change, ScheduleRule rule, long wallTime, long queueTime)
     {
-        var (definition, lastOccurrenceAt) = (FormatDefinition(rule), change.ExpectedVersion.LastOccurrenceAt);
-        if (change.RunAt <= lastOccurrenceAt || queueTime - wallTime > QuorumClock.ToleranceMs)
-            definition = JobText.Truncate(definition, JobLimits.MaxTextLength - WallTimeSuffixLength) + Separator + wallTime.ToString(CultureInfo.InvariantCulture);
+        var definition = FormatDefinition(rule);
+        var lastOccurrenceAt = change.ExpectedVersion.LastOccurrenceAt;
+        var isQueueClockAhead = change.RunAt <= lastOccurrenceAt || queueTime - wallTime > QuorumClock.ToleranceMs;
+        if (isQueueClockAhead)
+        {
+            var suffix = Separator + wallTime.ToString(CultureInfo.InvariantCulture);
+            definition = JobText.Truncate(definition, JobLimits.MaxTextLength - WallTimeSuffixLength) + suffix;
+        }
+
         return new(change.Name, definition, Math.Max(change.RunAt, lastOccurrenceAt + 1));
     }
 
@@ -71,14 +89,18 @@ internal static class LevelOneSchedules
         var occurrenceFields = (Array.Find(records, IsOccurrenceRecord)?.Definition ?? "").Split(Separator);
         var ranAt = occurrenceFields is [_, var wallTime] ? ParseTime(wallTime) : Math.Clamp(version.LastOccurrenceAt, 0, CronSchedule.Never);
 
-        // An older library version writes no declaration record. The rule is then unknown, so no next run can be computed.
-        if (records.MaxBy(GetDeclarationNumber)?.Definition.Split(Separator) is not [_, var cron, var zone, var numbers]
-            || numbers.Split(' ') is not [var applicationHash, var declarerHash, var lastOccurrenceAtDeclaration, var processedUntil, var lastRun, var retiredAt])
-            return new(name, new(occurrenceFields[0], "", default, default)) { Version = version, ProcessedUntil = ranAt, NextRunAt = CronSchedule.Never };
+        var latestDeclarationFields = records.MaxBy(GetDeclarationNumber)?.Definition.Split(Separator);
+        if (latestDeclarationFields is not [_, var cron, var zone, var numbers]
+            || numbers.Split(' ') is not [var applicationHash, var declarerHash, var knownOccurrence, var processedUntil, var lastRun, var retiredAt])
+        {
+            // An older library version writes no declaration record. The rule is then unknown, so no next run can be computed.
+            var unknownRule = new ScheduleRule(Cron: occurrenceFields[0], TimeZoneId: "", MissedRuns.RunOnce, OverlappingRuns.Wait);
+            return new(name, unknownRule) { Version = version, ProcessedUntil = ranAt, NextRunAt = CronSchedule.Never };
+        }
 
         // A run after the declaration has updated only the occurrence record, so the times in the declaration are outdated.
-        var hasRunSince = version.LastOccurrenceAt > ParseTime(lastOccurrenceAtDeclaration);
-        var schedule = new StoredSchedule(name, new(cron, zone, default, default))
+        var hasRunSince = version.LastOccurrenceAt > ParseTime(knownOccurrence);
+        var schedule = new StoredSchedule(name, new ScheduleRule(cron, zone, MissedRuns.RunOnce, OverlappingRuns.Wait))
         {
             Version = version,
             ApplicationHash = ParseNumber(applicationHash),

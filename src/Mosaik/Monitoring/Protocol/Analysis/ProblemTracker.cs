@@ -15,19 +15,22 @@ internal sealed class ProblemTracker
 
     public (List<Problem> Confirmed, List<Problem> Resolved) Update(HealthAssessment health, TimeSpan now)
     {
-        var (previousProblems, confirmedProblems) = (_trackedProblems, new List<Problem>());
+        var previousProblems = _trackedProblems;
+        var confirmedProblems = new List<Problem>();
         _trackedProblems = [];
         foreach (var problem in health.Problems.Concat(health.Notices).Take(MaxTrackedProblems))
         {
             // A problem can be reworded while it lasts, for example when a second node fails, so its duration is tracked by its code.
             var firstSeenAt = previousProblems.Find(previousEntry => previousEntry.Problem.Code == problem.Code)?.FirstSeenAt ?? now;
-            var isConfirmed = now - firstSeenAt >= (DeploymentCodes.Contains(problem.Code, StringComparer.Ordinal) ? DeploymentConfirmationDelay : ConfirmationDelay);
+            var delay = DeploymentCodes.Contains(problem.Code, StringComparer.Ordinal) ? DeploymentConfirmationDelay : ConfirmationDelay;
+            var isConfirmed = now - firstSeenAt >= delay;
             if (isConfirmed && !previousProblems.Exists(previousEntry => previousEntry.IsConfirmed && previousEntry.Matches(problem)))
                 confirmedProblems.Add(problem);
             _trackedProblems.Add(new TrackedProblem(problem, firstSeenAt, isConfirmed));
         }
 
-        var resolvedProblems = previousProblems.Where(previousEntry => previousEntry.IsConfirmed && !_trackedProblems.Exists(entry => entry.Problem.Code == previousEntry.Problem.Code));
+        var resolvedProblems = previousProblems.Where(previousEntry =>
+            previousEntry.IsConfirmed && !_trackedProblems.Exists(entry => entry.Problem.Code == previousEntry.Problem.Code));
         return (confirmedProblems, [.. resolvedProblems.Select(static previousEntry => previousEntry.Problem)]);
     }
 

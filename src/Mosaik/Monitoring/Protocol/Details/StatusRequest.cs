@@ -21,11 +21,12 @@ internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeD
     public static StatusRequest Read(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
-        return reader.TryReadByte(out var tag) && tag == SectionTag && reader.TryReadByte(out var depth)
-            && reader.TryReadUInt32(out var seconds) && reader.TryReadUInt64(out var lastEventSequence)
-            ? new StatusRequest(
-                (StatusDepth)Math.Min(depth, (byte)StatusDepth.Details), TimeSpan.FromSeconds(Math.Min(seconds, MaxProbeSeconds)), lastEventSequence)
-            : default;
+        if (!reader.TryReadByte(out var tag) || tag != SectionTag)
+            return default;
+        if (!reader.TryReadByte(out var depth) || !reader.TryReadUInt32(out var seconds) || !reader.TryReadUInt64(out var lastEventSequence))
+            return default;
+        var supportedDepth = (StatusDepth)Math.Min(depth, (byte)StatusDepth.Details);
+        return new StatusRequest(supportedDepth, TimeSpan.FromSeconds(Math.Min(seconds, MaxProbeSeconds)), lastEventSequence);
     }
 
     public byte[] Encode(NetworkId network)

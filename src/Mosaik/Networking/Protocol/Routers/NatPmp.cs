@@ -10,6 +10,7 @@ namespace Mosaik.Networking.Protocol.Routers;
 internal sealed class NatPmp : MappingProtocol
 {
     private const byte Version = 0, ExternalAddressOpcode = 0, MapUdpOpcode = 1, ResponseBit = 0x80;
+    private const int AddressResponseBytes = 12, MapRequestBytes = 12, MapResponseBytes = 16;
 
     private MappingTarget _target = null!; // set by BeginMapping
     private IPAddress? _externalAddress;
@@ -18,20 +19,29 @@ internal sealed class NatPmp : MappingProtocol
 
     public override string Name => "NAT-PMP";
 
-    public override RouterRequest CurrentRequest =>
-        new RouterRequest.Datagram(_externalAddress is null ? [Version, ExternalAddressOpcode] : CreateMapRequest(), new IPEndPoint(_target.Router, Pcp.Port));
+    public override RouterRequest CurrentRequest => new RouterRequest.Datagram(
+        _externalAddress is null ? [Version, ExternalAddressOpcode] : CreateMapRequest(), new IPEndPoint(_target.Router, Pcp.Port));
 
-    public override void BeginMapping(MappingTarget target, uint lifetimeSeconds) => (_target, _lifetimeSeconds, _externalAddress) = (target, lifetimeSeconds, null);
+    public override void BeginMapping(MappingTarget target, uint lifetimeSeconds)
+    {
+        _target = target;
+        _lifetimeSeconds = lifetimeSeconds;
+        _externalAddress = null;
+    }
 
     public override void BeginRelease() => (_lifetimeSeconds, _externalAddress) = (0, _target.ObservedAddress);
 
+    // A response has: version (1 byte), opcode (1), result (2), epoch (4), and then either the external address (4) or the mapping's internal
+    // port (2), external port (2) and lifetime (4). Returns null for a datagram that does not answer the current request.
     public override MappingStep? HandleResponse(int port, ReadOnlySpan<byte> datagram)
     {
-        if (port != Pcp.Port || datagram is not [Version, var opcode, _, _, ..] || opcode != ((_externalAddress is null ? ExternalAddressOpcode : MapUdpOpcode) | ResponseBit))
+        var requestOpcode = _externalAddress is null ? ExternalAddressOpcode : MapUdpOpcode;
+        if (port != Pcp.Port || datagram is not [Version, var opcode, _, _, ..] || opcode != (requestOpcode | ResponseBit))
             return null;
-        if (BinaryPrimitives.ReadUInt16BigEndian(datagram[2..]) is not 0 and var result)
+        var result = BinaryPrimitives.ReadUInt16BigEndian(datagram[2..]);
+        if (result != 0)
             return new MappingStep.Refused($"result {result}");
-        if (datagram.Length < (_externalAddress is null ? 12 : 16))
+        if (datagram.Length < (_externalAddress is null ? AddressResponseBytes : MapResponseBytes))
             return null;
         if (_externalAddress is null)
         {
@@ -48,10 +58,11 @@ internal sealed class NatPmp : MappingProtocol
 
     private byte[] CreateMapRequest()
     {
-        var request = new byte[12];
+        var suggestedExternalPort = _lifetimeSeconds == 0 ? 0 : _grantedPort ?? _target.InternalEndPoint.Port;
+        var request = new byte[MapRequestBytes];
         request[1] = MapUdpOpcode;
         BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(4), (ushort)_target.InternalEndPoint.Port);
-        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(6), (ushort)(_lifetimeSeconds == 0 ? 0 : _grantedPort ?? _target.InternalEndPoint.Port));
+        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(6), (ushort)suggestedExternalPort);
         BinaryPrimitives.WriteUInt32BigEndian(request.AsSpan(8), _lifetimeSeconds);
         return request;
     }

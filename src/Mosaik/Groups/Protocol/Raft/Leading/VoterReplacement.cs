@@ -4,15 +4,17 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Chooses the leader's next membership change in Majority mode. A voter is replaced if it is lost or leaving, or if a standby (a member
-/// that can become a voter) is a better choice. Each replacement takes two log entries: the first adds the standby, and the second removes
-/// the voter (docs/protocol/groups.md#replacing-voters). So a set at its target size gets an addition, and a larger set gets a removal.
-/// <para>A bond is the connection to a member, and a durable member has a disk. A member's departure phase is None (staying), Announced
+/// Chooses the Raft leader's next membership change, to keep the voter set at its target size (docs/protocol/groups.md#replacing-voters).
+/// A voter is replaced by a <i>standby</i> (a non-voting member that can become a voter) if the voter is lost or leaving, or if the standby
+/// is a better choice. A replacement takes two log entries, for example {A, B, C} to {A, B, C, D} to {A, B, D}.
+/// <para>A voter is <i>lost</i> if it has restarted without its state, has departed, or has been disconnected for too long. A voter set is
+/// <i>reduced</i> if voters were removed without replacement.</para>
+/// <para>A <i>bond</i> is the connection to a member, and a durable member has a disk. A member's departure phase is None (staying), Announced
 /// (wants to leave), Final (may stop at any moment) or null (disconnected). A member with a lower rank is a better voter.</para>
 /// </summary>
 internal sealed class VoterReplacement(
-    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters lostVoters, VoterProgress progress, DepartureTracker departure,
-    VoteHandover leavingVoterHandover)
+    RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters lostVoters, VoterProgress progress,
+    DepartureTracker departure, VoteHandover leavingVoterHandover)
 {
     private readonly VoterSelection _selection = departure.Selection;
     private readonly VoterCountAgreement _agreement = new(settings, bonds);
@@ -38,11 +40,15 @@ internal sealed class VoterReplacement(
         var size = settings.GetTargetSize(voterSet);
         if (ProposeResize(voterSet, size, commitIndex) is { } resize)
             return resize;
-        if (voterSet.Count <= size && leavingVoterHandover.MayShrinkVoterSet(voterSet)
-            && ProposeRemovalWithoutReplacement(voterSet, size) is { } reduction && CanCommit(reduction))
+
+        // A shutdown may require removing a voter even though no standby replaces it.
+        var mayReduce = voterSet.Count <= size && leavingVoterHandover.MayShrinkVoterSet(voterSet);
+        if (mayReduce && ProposeRemovalWithoutReplacement(voterSet, size) is { } reduction && CanCommit(reduction))
             return reduction;
         if (voterSet.Count < size)
             return ProposeFillVacancy(voterSet, commitIndex);
+
+        // A set at its target size starts a replacement by adding a standby. A larger set completes the replacement by removing a voter.
         var change = voterSet.Count <= size ? ProposeAdd(voterSet, commitIndex) : ProposeRemove(voterSet);
         return change is not null && CanCommit(change) ? change : null;
     }
@@ -57,13 +63,14 @@ internal sealed class VoterReplacement(
 
     private bool IsPresent(GroupMember member) => member == settings.Member || bonds.HasVoter(member);
 
-    // A resize entry changes only the target size and keeps the same voters. Later entries then add or remove one voter at a time.
+    // Proposes a new target size if enough members are configured with it. The entry keeps the same voters, and later entries add or
+    // remove one voter at a time.
     private ConfigEntry? ProposeResize(VoterSet voterSet, int size, ulong commitIndex)
     {
         var desiredSize = _agreement.GetTargetCount(size);
 
-        // A reduced voter set (one that lost voters without replacement) uses special quorum rules, which a resize entry turns off. Resize
-        // such a set only if its ordinary quorum is a majority of the new size.
+        // A reduced voter set uses special quorum rules, which a resize entry turns off. Resize such a set only if its ordinary quorum is
+        // a majority of the new size.
         var isQuorumTooSmall = configs.IsReduced && voterSet.QuorumSize <= desiredSize / 2;
         if (desiredSize == size || isQuorumTooSmall || !CanCommit(CreateResizeEntry(voterSet, desiredSize)))
             return null;
@@ -77,7 +84,8 @@ internal sealed class VoterReplacement(
         return desiredSize < size || availableCount >= desiredSize ? CreateResizeEntry(voterSet, desiredSize) : null;
     }
 
-    private ConfigEntry CreateResizeEntry(VoterSet voterSet, int size) => new(ConfigChangeKind.Resize, settings.Member, new VoterSet(voterSet.Members, size));
+    private ConfigEntry CreateResizeEntry(VoterSet voterSet, int size) =>
+        new(ConfigChangeKind.Resize, settings.Member, new VoterSet(voterSet.Members, size));
 
     // Removal without replacement requires an explicit target size in the configuration. If there is none, propose that size first.
     private ConfigEntry? ProposeRemovalWithoutReplacement(VoterSet voterSet, int size)
@@ -90,7 +98,8 @@ internal sealed class VoterReplacement(
             : new ConfigEntry(ConfigChangeKind.Remove, voterToDrop, voterSet.Without(voterToDrop));
     }
 
-    /// <summary>Adds a caught-up standby to an undersized voter set: by Add after a reduction, by Rebuild after a recovery or resize.</summary>
+    // Adds a standby to an undersized voter set. The entry's kind is Add for a reduced set. It is Rebuild for a set that is undersized
+    // because of a forced recovery or a larger target size.
     private ConfigEntry? ProposeFillVacancy(VoterSet voterSet, ulong commitIndex)
     {
         BondView? choice = null;
@@ -156,7 +165,7 @@ internal sealed class VoterReplacement(
     private BondView? FindStandbyForRebalance(VoterSet voterSet, ulong commitIndex)
     {
         if (bonds.Count < voterSet.Count)
-            return null;
+            return null; // the other voters and one standby cannot all be connected
         foreach (var member in voterSet.Members)
         {
             if (departure.GetPhase(member) != DeparturePhase.None)
@@ -180,9 +189,13 @@ internal sealed class VoterReplacement(
         voters.All(member => member == settings.Member || progress.HasRespondedSinceStandbyConnected(member, standby.Member));
 
     // Keeps a standby with a disk for a voter with a disk that may have crashed, unless a leaving member's shutdown is about to time out.
-    private bool IsReservedForDurableVoter(BondView standby, VoterSet voterSet) =>
-        standby.IsDurable && !departure.IsUrgent && !voterSet.Members.All(_selection.HasDisk)
-        && !HaveAllResponded(voterSet.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
+    private bool IsReservedForDurableVoter(BondView standby, VoterSet voterSet)
+    {
+        if (!standby.IsDurable || departure.IsUrgent || voterSet.Members.All(_selection.HasDisk))
+            return false;
+        var connectedDurableVoters = voterSet.Members.Where(member => _selection.HasDisk(member) && IsPresent(member));
+        return !HaveAllResponded(connectedDurableVoters, standby);
+    }
 
     private BondView ChooseBetter(BondView? best, BondView next, VoterSet voterSet) =>
         best is null || _selection.GetRank(next.Member, voterSet).CompareTo(_selection.GetRank(best.Member, voterSet)) < 0 ? next : best;
@@ -195,13 +208,10 @@ internal sealed class VoterReplacement(
             && progress.GetMatchIndex(bond.Member) >= Math.Min(commitIndex, _commitAtPreviousHeartbeat);
     }
 
-    // Chooses the voter to remove from an oversized set, in this order:
-    // 1. A lost voter: it has restarted without its state, has departed, or has been absent for the replacement delay.
-    // 2. A briefly absent voter, but only if the set is shrinking and not completing a replacement.
-    // 3. A leaving voter.
-    // 4. The worst-ranked voter, but only if all are present. Otherwise wait until the absent voter returns or is lost.
+    // Chooses the voter to remove from an oversized set. The numbered cases are in order of preference.
     private ConfigEntry? ProposeRemove(VoterSet voterSet)
     {
+        // 1. A lost voter.
         (GroupMember Member, VoterRemoval Reason)? choice = null;
         var isAnyAbsent = false;
         var removableVoters = _selection.GetRemovableVoters(voterSet);
@@ -218,17 +228,24 @@ internal sealed class VoterReplacement(
             }
         }
 
+        // 2. A briefly absent voter, but only if the set is shrinking and not completing a replacement.
         var isReplacing = configs.Last?.Change == ConfigChangeKind.Add;
         if (choice is null && isAnyAbsent && !isReplacing)
             choice = (removableVoters.First(member => !IsPresent(member)), VoterRemoval.Absent);
+
+        // 3. A leaving voter. In cases 1 to 3, an absent or leaving voter with a disk goes before a voter without a disk.
         choice ??= FindLeavingVoter(removableVoters);
         if (choice is { } first && !_selection.HasDisk(first.Member))
             choice = FindMissingDurableVoter(removableVoters) ?? choice;
+
+        // 4. The worst-ranked voter, but only if all are present. Otherwise wait until the absent voter returns or is lost.
         if (choice is null && isAnyAbsent)
             return null;
         var worst = removableVoters.MaxBy(member => _selection.GetRank(member, voterSet));
-        _lastProposedRemoval = choice ?? (isReplacing ? ChooseVoterToDisplace(worst, voterSet) : (worst, VoterRemoval.Surplus));
-        var removedVoter = _lastProposedRemoval.Value.Member;
+        choice ??= isReplacing ? ChooseVoterToDisplace(worst, voterSet) : (worst, VoterRemoval.Surplus);
+
+        _lastProposedRemoval = choice;
+        var removedVoter = choice.Value.Member;
         return voterSet.Contains(removedVoter) ? new ConfigEntry(ConfigChangeKind.Remove, removedVoter, voterSet.Without(removedVoter)) : null;
     }
 
@@ -256,7 +273,7 @@ internal sealed class VoterReplacement(
     // last, so that leadership changes only once.
     private (GroupMember, VoterRemoval)? FindLeavingVoter(GroupMember[] removableVoters)
     {
-        GroupMember[] leavingVoters = [.. removableVoters.Where(member => departure.GetPhase(member) > DeparturePhase.None)];
+        GroupMember[] leavingVoters = [.. removableVoters.Where(m => departure.GetPhase(m) is not (null or DeparturePhase.None))];
         if (leavingVoters.Length == 0)
             return null;
         var first = leavingVoters.MinBy(m => (departure.GetPhase(m) != DeparturePhase.Final, _selection.HasDisk(m), m == settings.Member));
@@ -285,7 +302,7 @@ internal sealed class VoterReplacement(
         if (IsPresent(member))
             return null;
         if (bonds.Contains(member.PeerId) || member.PeerId == settings.LocalId)
-            return VoterRemoval.Superseded;
+            return VoterRemoval.Superseded; // the voter's node is connected as a new member, so it has restarted without its state
         if (lostVoters.HasDeparted(member))
             return VoterRemoval.Departed;
         var isInfinite = settings.VoterReplacementDelay < TimeSpan.Zero;

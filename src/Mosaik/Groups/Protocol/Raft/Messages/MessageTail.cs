@@ -22,11 +22,11 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong SnapshotBytesType = 0x24;
     private const ulong OptionalResponseType = 0x26;
 
-    /// <summary>
-    /// An upper bound for the bytes that <see cref="Write"/> writes: for each field, the type and length bytes plus the value, where a
-    /// varint has up to 10 bytes.
-    /// </summary>
-    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartitionSide.MaxLength + 2 + 10 + 2 + 2 + 10 + 2;
+    private const int FieldCount = 8, NumberFieldCount = 3, TypeAndLengthBytes = 2, MaxVarintBytes = 10;
+
+    /// <summary>An upper bound for the bytes that <see cref="Write"/> writes.</summary>
+    public const int MaxLength = (FieldCount * TypeAndLengthBytes) + (NumberFieldCount * MaxVarintBytes) + UniqueId.Length + PeerId.Length
+        + PartitionSide.MaxLength - 1; // PartitionSide counts its own length byte
 
     /// <summary>The target of a leadership transfer.</summary>
     public PeerId? Successor { get; init; }
@@ -102,7 +102,7 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
     private static void WriteNumber(ref PostcardWriter writer, ulong type, ulong number)
     {
-        Span<byte> buffer = stackalloc byte[10];
+        Span<byte> buffer = stackalloc byte[MaxVarintBytes];
         var value = new PostcardWriter(buffer);
         value.WriteUInt64(number);
         writer.WriteTlv(type, value.Written);
