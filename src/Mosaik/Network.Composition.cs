@@ -84,13 +84,16 @@ public sealed partial class Network
     private static IEnumerable<ISubsystem> CreateSubsystems(Network network) => CreateSubsystems(network, static n => n.CreateGossip());
 
     /// <summary>
-    /// Creates the subsystems with a custom gossip implementation. If <paramref name="createGossip"/> returns null, gossip is disabled and
-    /// peer entries are refreshed by catalog synchronization instead.
+    /// Creates the subsystems with a custom gossip implementation. An observer (a read-only node) has no gossip, and neither has a node for
+    /// which <paramref name="createGossip"/> returns null. Such nodes refresh peer entries by catalog synchronization instead.
     /// </summary>
     internal static IEnumerable<ISubsystem> CreateSubsystems(Network network, Func<Network, IGossip?> createGossip) =>
     [
-        network.AddDiscovery(network._options.Discovery.IsObserver ? null : createGossip(network)), .. network.CreatePeerSearches(), network.AddStreams(),
-        network.AddGroups(), network.AddProtocols(),
+        network.AddDiscovery(network._options.Discovery.IsObserver ? null : createGossip(network)),
+        .. network.CreatePeerSearches(),
+        network.AddStreams(),
+        network.AddGroups(),
+        network.AddProtocols(),
     ];
 
     private ILogger CreateLogger(string module) =>
@@ -119,7 +122,7 @@ public sealed partial class Network
         driver.Seeds.UsesMdnsOrDht = _options.Mdns || _options.DhtNodes.Count > 0;
         driver.Seeds.IsPortClosed = _options.PortProbe;
         if (_options.PortProbe is null && UsesSystemSockets)
-            driver.Seeds.IsPortClosed = static (endPoint, token) => ClosedPortProbe.IsClosedAsync(endPoint, static () => true, token);
+            driver.Seeds.IsPortClosed = static (endPoint, token) => ClosedPortProbe.IsClosedAsync(endPoint, isStillNeeded: static () => true, token);
         foreach (var name in DnsSeeds)
             driver.Seeds.AddName(name);
         return driver;
@@ -235,7 +238,7 @@ public sealed partial class Network
         _collections = new NetworkCollections(services, Streams, CreateLogger("Collections"));
         _groups.BeforeLeaving = services.PrepareToLeaveAsync;
 
-        // Lets the memory budget shrink the collections' cache of deserialized values.
+        // The memory budget calls this to limit the collections' cache of deserialized values, and gets the cache's current size back.
         context.Budget.LimitDecodedValues = limit =>
         {
             Collections.DecodedCache.MaxBytes = limit;
@@ -249,12 +252,13 @@ public sealed partial class Network
     private void AddMonitor()
     {
         var peerNames = new PeerNameCache(Local);
+        // Status reports include the number of configured ways to find peers. Each host name of a seed counts separately.
         var seedCount = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
             + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
         var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, seedCount);
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
-        _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold));
+        _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
         if (_options.ReportsHealth || _options.PrometheusEndpoint is not null)
         {
             var meter = MosaikDiagnostics.GetMeter(_options.MeterFactory);

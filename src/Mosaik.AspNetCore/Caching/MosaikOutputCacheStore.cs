@@ -10,7 +10,8 @@ namespace Mosaik.AspNetCore.Caching;
 /// A response must not be stored if one of its tags was evicted after the request started. The store API does not report when a request
 /// starts, so this class adds a middleware that runs first and records the tracker's version, which counts evictions.
 /// </remarks>
-internal sealed class MosaikOutputCacheStore(IOutputCacheStore inner, EvictionBroadcaster evictions) : IOutputCacheStore, IStartupFilter, IAsyncDisposable, IDisposable
+internal sealed class MosaikOutputCacheStore(IOutputCacheStore inner, EvictionBroadcaster evictions)
+    : IOutputCacheStore, IStartupFilter, IAsyncDisposable, IDisposable
 {
     /// <summary>Longer tags are replaced by their digests.</summary>
     private const int MaxTagBytes = 16 * 1024;
@@ -27,13 +28,15 @@ internal sealed class MosaikOutputCacheStore(IOutputCacheStore inner, EvictionBr
 
     public async ValueTask SetAsync(string key, byte[] value, string[]? tags, TimeSpan validFor, CancellationToken cancellationToken)
     {
-        var (startVersion, allTags) = (_requestStartVersion.Value ?? evictions.Tracker.Version, EvictionBroadcaster.WithShardTag(key, tags?.Select(static tag => CacheText.HashIfInvalid(tag, MaxTagBytes))));
+        var startVersion = _requestStartVersion.Value ?? evictions.Tracker.Version;
+
+        // A store can remove entries only by tag, so every entry gets an extra, last tag that assigns it to one of 16 shards.
+        var allTags = EvictionBroadcaster.WithShardTag(key, tags?.Select(static tag => CacheText.HashIfInvalid(tag, MaxTagBytes)));
         if (evictions.Tracker.IsEvictedSince(startVersion, allTags))
             return;
         await inner.SetAsync(key, value, allTags, validFor, cancellationToken).ConfigureAwait(false);
 
-        // An eviction that ran between the check and the write did not remove this entry. A store can remove entries only by tag, so evict
-        // the entry's shard. Each entry belongs to one of 16 shards, whose tag WithShardTag appended last.
+        // An eviction that ran between the check and the write has missed this entry, so evict the entry's shard.
         if (evictions.Tracker.IsEvictedSince(startVersion, allTags))
             await inner.EvictByTagAsync(allTags[^1], CancellationToken.None).ConfigureAwait(false);
     }

@@ -19,7 +19,7 @@ internal sealed class BenchSender(Producer<byte[]> producer, int messageBytes, i
     /// <returns>The CPU time per measured message, in microseconds.</returns>
     public async Task<double> RunAsync(TimeSpan duration, CancellationToken cancellation)
     {
-        await SendAsync(WarmUpDuration, 0, cancellation).ConfigureAwait(false);
+        await SendAsync(WarmUpDuration, phase: 0, cancellation).ConfigureAwait(false);
         var cpuAtStart = Environment.CpuUsage.TotalTime;
         var firstSequence = _nextSequence;
         await SendAsync(duration, BenchMessage.MeasurementPhase, cancellation).ConfigureAwait(false);
@@ -35,26 +35,25 @@ internal sealed class BenchSender(Producer<byte[]> producer, int messageBytes, i
     {
         var startedAt = Stopwatch.GetTimestamp();
         var ticksPerMessage = messagesPerSecond > 0 ? (double)Stopwatch.Frequency / messagesPerSecond : 0;
-        for (long i = 0; Stopwatch.GetElapsedTime(startedAt) < duration; i++)
+        var sentCount = 0L;
+        long NextDueAt() => startedAt + (long)(sentCount * ticksPerMessage);
+        while (Stopwatch.GetElapsedTime(startedAt) < duration)
         {
             var now = Stopwatch.GetTimestamp();
-            if (messagesPerSecond > 0 && startedAt + (long)(i * ticksPerMessage) > now)
+            var dueAt = messagesPerSecond > 0 ? NextDueAt() : now;
+            if (dueAt <= now)
             {
-                // Messages that become due during this delay are timestamped with the time at which the delay completes, so the delay does
-                // not count as latency. Time spent waiting for a slow send does count as latency.
-                await Task.Delay(PacingInterval, cancellation).ConfigureAwait(false);
-                var resumedAt = Stopwatch.GetTimestamp();
-                while (startedAt + (long)(i * ticksPerMessage) <= resumedAt && Stopwatch.GetElapsedTime(startedAt) < duration)
-                {
-                    await WriteAsync(resumedAt, phase, cancellation).ConfigureAwait(false);
-                    i++;
-                }
-
-                i--;
+                await WriteAsync(dueAt, phase, cancellation).ConfigureAwait(false);
+                sentCount++;
                 continue;
             }
 
-            await WriteAsync(messagesPerSecond > 0 ? startedAt + (long)(i * ticksPerMessage) : now, phase, cancellation).ConfigureAwait(false);
+            // Messages that become due during this delay are timestamped with the time at which the delay completes, so the delay does
+            // not count as latency. Time spent waiting for a slow send does count as latency.
+            await Task.Delay(PacingInterval, cancellation).ConfigureAwait(false);
+            var resumedAt = Stopwatch.GetTimestamp();
+            for (; NextDueAt() <= resumedAt && Stopwatch.GetElapsedTime(startedAt) < duration; sentCount++)
+                await WriteAsync(resumedAt, phase, cancellation).ConfigureAwait(false);
         }
     }
 

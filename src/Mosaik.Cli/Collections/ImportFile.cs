@@ -51,16 +51,18 @@ internal sealed class ImportFile(Stream content, string displayName) : IDisposab
     /// <exception cref="DecoderFallbackException">The file is not valid UTF-16.</exception>
     public IEnumerable<ReadOnlyMemory<byte>> ReadLines()
     {
+        // A file without any LF is assumed to end its lines with CR.
         var separator = ReadBlocks().Any(static block => block.Span.Contains((byte)'\n')) ? (byte)'\n' : (byte)'\r';
         var line = new ArrayBufferWriter<byte>();
         foreach (var block in ReadBlocks())
         {
             var remainder = block;
-            for (; remainder.Span.IndexOf(separator) is >= 0 and var end; remainder = remainder[(end + 1)..])
+            while (remainder.Span.IndexOf(separator) is >= 0 and var end)
             {
                 line.Write(remainder.Span[..end]);
                 yield return line.WrittenMemory;
                 line.ResetWrittenCount();
+                remainder = remainder[(end + 1)..];
             }
 
             if (line.WrittenCount <= MaxLineBytes)

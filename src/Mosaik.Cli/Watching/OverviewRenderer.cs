@@ -9,8 +9,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Watching;
 
 /// <summary>
-/// Renders a view of the network for a terminal of any size: the problems first, then the tables. The number beside each column title is
-/// its rank: a narrow terminal drops the highest rank first.
+/// Renders a view of the network for a terminal of any size: the problems first, then the tables. <see cref="ScreenState"/> holds the user's
+/// search and sort order. The number beside each column title is its rank: a narrow terminal drops the highest rank first, and never rank 0.
 /// </summary>
 internal static class OverviewRenderer
 {
@@ -22,7 +22,8 @@ internal static class OverviewRenderer
     {
         screen ??= new ScreenState();
         List<string> lines = [.. HealthText.RenderLines(overview, width, isCompact: true)];
-        lines.Add(TextWidth.Truncate($"network {overview.Network:N}, {overview.Nodes.Count} {Phrases.Pluralize(overview.Nodes.Count, "node", "nodes")}", width));
+        var nodeCount = overview.Nodes.Count;
+        lines.Add(TextWidth.Truncate($"network {overview.Network:N}, {nodeCount} {Phrases.Pluralize(nodeCount, "node", "nodes")}", width));
         if (screen.ShowsEvents)
         {
             lines.AddRange("", TextWidth.Truncate("EVENTS", width));
@@ -55,8 +56,10 @@ internal static class OverviewRenderer
     /// <summary>Describes a node's state, with its uptime or the time at which it stopped responding.</summary>
     public static string FormatNodeState(NodeView node, DateTimeOffset now) => node switch
     {
-        { Outage: { } outage } => $"{(node.State == NodeState.Unresponsive ? "no answer" : "unreachable")} since {HealthText.FormatTime(outage.Since, now)}",
-        { State: NodeState.Up, Uptime: { } uptime } => $"up {DurationText.Format(TimeSpan.FromSeconds(Math.Max(1, Math.Floor(uptime.TotalSeconds))))}",
+        { Outage: { } outage, State: NodeState.Unresponsive } => $"no answer since {HealthText.FormatTime(outage.Since, now)}",
+        { Outage: { } outage } => $"unreachable since {HealthText.FormatTime(outage.Since, now)}",
+        { State: NodeState.Up, Uptime: { } uptime } =>
+            $"up {DurationText.Format(TimeSpan.FromSeconds(Math.Max(1, Math.Floor(uptime.TotalSeconds))))}",
         { State: NodeState.UpWithoutStatus } => "up, no status report",
         _ => Unknown,
     };
@@ -81,6 +84,8 @@ internal static class OverviewRenderer
             ("NAME", 0), ("STATE", 0), ("REACHES", 3), ("LEADS", 5), ("PATH", 2), ("RTT", 1), ("CPU %", 4),
             .. zoneColumn, ("ID", 6), ("ADDRESS", 8), ("VERSION", 9), ("TAGS", 7),
         ]);
+
+        // Nodes probe each other. REACHES shows how many of the running nodes answered a node's probes.
         var runningNodes = overview.Nodes.Where(static node => node.State != NodeState.Unresponsive).Select(static node => node.Id).ToHashSet();
         var probesByNode = overview.Paths.Where(path => runningNodes.Contains(path.To)).ToLookup(static path => path.From, static path => path.State);
         var groupsByLeader = overview.Groups.ToLookup(static group => group.Leader, static group => group.Name);

@@ -29,10 +29,13 @@ internal static class HostServices
         /// Resolves the node for an integration. If the node is not registered, throws an exception that mentions
         /// <paramref name="method"/>, the integration's registration method.
         /// </summary>
-        public Network RequireNode(string method, string? key = null) =>
-            (key is null ? provider.GetService<Network>() : provider.GetKeyedService<Network>(key)) ?? throw new InvalidOperationException(key is null
+        public Network RequireNode(string method, string? key = null)
+        {
+            var node = key is null ? provider.GetService<Network>() : provider.GetKeyedService<Network>(key);
+            return node ?? throw new InvalidOperationException(key is null
                 ? $"{method} requires a Mosaik node. Call services.AddMosaik(\"network name\") before or after it."
                 : $"The NodeKey of {method} does not match a registered node. Call services.AddKeyedMosaik(\"{key}\").");
+        }
     }
 }
 

@@ -1,8 +1,8 @@
 namespace Mosaik.Mainline.Protocol;
 
 /// <summary>
-/// Tracks the put queries for one item and combines their responses into a result. If a majority reports the same conflict, the publication
-/// fails immediately. Otherwise it succeeds if any node has stored the item once all queries have completed.
+/// Tracks the DHT put queries (BEP 44) for one item and combines their responses into a result. If a majority reports the same conflict, the
+/// publication fails immediately. Otherwise it succeeds if any node has stored the item once all queries have completed.
 /// </summary>
 internal sealed class Publication(MutableItem item, long? cas)
 {
@@ -26,7 +26,7 @@ internal sealed class Publication(MutableItem item, long? cas)
     public void OnSent(int nodeCount)
     {
         _sentCount = nodeCount;
-        UpdateResult();
+        Result ??= DecideResult();
     }
 
     /// <summary>Records one node's response or timeout.</summary>
@@ -38,19 +38,21 @@ internal sealed class Publication(MutableItem item, long? cas)
         _storedCount += isStored ? 1 : 0;
         _casMismatchCount += error?.Code == KrpcError.CasMismatch.Code ? 1 : 0;
         _outdatedCount += error?.Code == KrpcError.NotMostRecent.Code ? 1 : 0;
-        UpdateResult();
+        Result ??= DecideResult();
     }
 
-    private void UpdateResult()
+    private PutResult? DecideResult()
     {
-        if (Result is not null)
-            return;
-        Result = 2 * _casMismatchCount > _sentCount ? PutResult.CasMismatch
-            : 2 * _outdatedCount > _sentCount ? PutResult.NotMostRecent
-            : _completedCount < _sentCount ? null
-            : _storedCount > 0 ? PutResult.Stored
-            : _casMismatchCount > 0 ? PutResult.CasMismatch
-            : _outdatedCount > 0 ? PutResult.NotMostRecent
-            : PutResult.Timeout;
+        if (2 * _casMismatchCount > _sentCount)
+            return PutResult.CasMismatch;
+        if (2 * _outdatedCount > _sentCount)
+            return PutResult.NotMostRecent;
+        if (_completedCount < _sentCount)
+            return null;
+        if (_storedCount > 0)
+            return PutResult.Stored;
+        if (_casMismatchCount > 0)
+            return PutResult.CasMismatch;
+        return _outdatedCount > 0 ? PutResult.NotMostRecent : PutResult.Timeout;
     }
 }

@@ -48,8 +48,8 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             _memberships.IntersectWith(candidates); // the OS drops the group memberships of a removed interface
             return
             [
-                .. candidates.Where(TryJoin).GroupBy(static f => f.Index)
-                    .Select(static n => new MulticastInterface(n.Key, n.Any(static f => !f.IsIpv6))),
+                .. candidates.Where(TryJoin).GroupBy(static membership => membership.Index)
+                    .Select(static joined => new MulticastInterface(joined.Key, joined.Any(static membership => !membership.IsIpv6))),
             ];
         }
     }
@@ -114,10 +114,11 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
             return true;
         try
         {
-            if (networkInterface.IsIpv6)
-                _ipv6Socket!.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.AddMembership, new IPv6MulticastOption(Ipv6Group.Address, networkInterface.Index));
+            var (index, isIpv6) = networkInterface; // GetAddressFamilies lists only the IP versions that have a socket
+            if (isIpv6)
+                _ipv6Socket!.SetSocketOption(SocketOptionLevel.IPv6, SocketOptionName.AddMembership, new IPv6MulticastOption(Ipv6Group.Address, index));
             else
-                _ipv4Socket!.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.AddMembership, new MulticastOption(Ipv4Group.Address, networkInterface.Index));
+                _ipv4Socket!.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.AddMembership, new MulticastOption(Ipv4Group.Address, index));
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {

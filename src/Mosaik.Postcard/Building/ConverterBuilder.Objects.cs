@@ -56,15 +56,20 @@ internal sealed partial class ConverterBuilder
         if (members.Count == 0 && !ReferenceEquals(state, UnionCaseState) && HiddenState.HasInstanceState(typeof(T)))
             throw CreateUnsupportedError<T>("none of its state is publicly readable and settable, so it would be deserialized empty");
         var converter = (PostcardConverter<T>)constructor.Accept(this, members)!; // VisitConstructor returns a converter
+        var probes = CreateProbes(objectShape, members);
+        return probes.Length == 0 ? converter : new ProbingConverter<T>(converter, probes);
+    }
+
+    private GetterProbe<T>[] CreateProbes<T>(IObjectTypeShape<T> objectShape, List<WireMember> members)
+    {
         var unserializedGetters = objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p));
         // Also probe members whose constructor may transform its argument, because deserialization would transform the value again.
         var transformedMembers = members.Where(m => customConverters.Count == 0 && HiddenState.MayBeConvertedTwice(m));
-        GetterProbe<T>[] probes = // in these states, VisitProperty returns a probe
+        return // in these states, VisitProperty returns a probe
         [
             .. unserializedGetters.Where(HiddenState.MayExposePrivateField).Select(p => (GetterProbe<T>)p.Accept(this, GetterProbeState)!),
             .. transformedMembers.Select(m => (GetterProbe<T>)m.Property.Accept(this, SerializedMemberProbeState)!),
         ];
-        return probes.Length == 0 ? converter : new ProbingConverter<T>(converter, probes);
     }
 
     public override object? VisitConstructor<TDeclaringType, TArgumentState>(
@@ -72,21 +77,23 @@ internal sealed partial class ConverterBuilder
     {
         var members = (List<WireMember>)state!; // passed by VisitObject
         var writers = new MemberWriter<TDeclaringType>[members.Count];
-        var readers = new object[members.Count];
+        var readers = new object[members.Count]; // each is a LateMember, or a MemberReader that fills the object or its constructor arguments
         for (var i = 0; i < members.Count; i++)
         {
-            _path.Push($"{typeof(TDeclaringType).Name}.{members[i].Property.Name}");
-            (writers[i], readers[i]) = ((MemberWriter<TDeclaringType>, object))members[i].Property.Accept(this, members[i])!; // VisitProperty returns the pair
-            writers[i].Name = members[i].Property.Name;
+            var property = members[i].Property;
+            _path.Push($"{typeof(TDeclaringType).Name}.{property.Name}"); // for error messages
+            var writerAndReader = property.Accept(this, members[i])!; // calls VisitProperty
+            (writers[i], readers[i]) = ((MemberWriter<TDeclaringType>, object))writerAndReader;
+            writers[i].Name = property.Name;
             _path.Pop();
         }
 
         if (constructorShape.Parameters.Count == 0)
         {
             return new MutableObjectConverter<TDeclaringType>(
-                constructorShape.GetDefaultConstructor(),
-                writers,
-                Array.ConvertAll(readers, static r => r is LateMember<TDeclaringType> lateMember ? lateMember.CreateReader() : (MemberReader<TDeclaringType>)r));
+                constructorShape.GetDefaultConstructor(), writers,
+                Array.ConvertAll(readers, static r =>
+                    r is LateMember<TDeclaringType> lateMember ? lateMember.CreateReader() : (MemberReader<TDeclaringType>)r));
         }
 
         var createArguments = constructorShape.GetArgumentStateConstructor();

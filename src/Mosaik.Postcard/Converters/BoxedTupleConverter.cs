@@ -30,7 +30,9 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
                     + $"Replace {typeof(T).GetDisplayName()} with a record that has [GenerateShape].")),
     ];
 
-    public static bool IsNeeded => !RuntimeFeature.IsDynamicCodeSupported && typeof(T).IsValueType && default(T) is ITuple && typeof(T).Namespace == nameof(System);
+    public static bool IsNeeded => !RuntimeFeature.IsDynamicCodeSupported && IsValueTuple;
+
+    private static bool IsValueTuple => typeof(T).IsValueType && default(T) is ITuple && typeof(T).Namespace == nameof(System);
 
     public override int MinimumSize => _items.Sum(static item => item.Converter.MinimumSize);
 
@@ -43,7 +45,8 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value)
     {
-        object tuple = value = default!; // not null: T is a value tuple
+        value = default!;
+        object tuple = value!; // not null: T is a value tuple, boxed once so that SetValue modifies the same copy
         foreach (var (field, converter) in _items)
         {
             if (!converter.TryReadBoxed(ref reader, out var item))

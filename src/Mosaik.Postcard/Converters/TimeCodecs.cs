@@ -27,7 +27,7 @@ internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
         var start = reader.Position;
         if (!reader.TryReadUInt64(out var nanosecondsAndSign))
             return false;
-        if (nanosecondsAndSign >= 2 * NegativeFlag)
+        if (nanosecondsAndSign >= 2 * NegativeFlag) // a bit above the flag is set
             return reader.Fail(PostcardError.VarintRange, start);
         var nanoseconds = (uint)nanosecondsAndSign;
 
@@ -36,8 +36,9 @@ internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
             + ((nanoseconds % NanosecondsPerSecond) / (uint)TimeSpan.NanosecondsPerTick);
         if (nanosecondsAndSign >= NegativeFlag)
         {
+            const ulong MaxMagnitude = 1UL << 63; // that of long.MinValue
             value = new TimeSpan((long)(0 - (ulong)ticks));
-            return (ticks > 0 && ticks <= 1UL << 63) || reader.Fail(PostcardError.InvalidValue, start);
+            return (ticks > 0 && ticks <= MaxMagnitude) || reader.Fail(PostcardError.InvalidValue, start);
         }
 
         value = ticks < (ulong)TimeSpan.MaxValue.Ticks ? new TimeSpan((long)(ulong)ticks) : TimeSpan.MaxValue;

@@ -63,7 +63,7 @@ internal sealed partial class QuicConnectionCore
     {
         transmit = default;
         var path = _addresses.Current;
-        // DATAGRAM frames cannot be split, so always probe when they are enabled.
+        // A larger MTU is worth probing for during a bulk transfer, and whenever DATAGRAM frames, which cannot be split, are enabled.
         bool IsBulkTransfer() => Statistics.BytesSent >= PathMtuController.MinBytesBeforeProbing && _streams.HasPendingFrames;
         var shouldProbe = path.IsValidated && (IsBulkTransfer() || _datagrams is { MaxLength: > 0 });
         if (!_mtu.TryTakeProbe(now, shouldProbe, out var size, out var frame) || buffer.Length < size)
@@ -137,6 +137,7 @@ internal sealed partial class QuicConnectionCore
     /// <summary>Builds one datagram and returns its length, 0 when there is nothing to send.</summary>
     private int BuildDatagram(TimeSpan now, Span<byte> datagram, bool canSendData)
     {
+        // Coalesce one packet per encryption level. Datagrams with an Initial packet must be padded to 1200 bytes (RFC 9000 §14.1).
         var padToMinimum = false;
         foreach (var state in _levels.All)
         {
@@ -145,10 +146,12 @@ internal sealed partial class QuicConnectionCore
         }
         if (_builder.Length == 0)
             return 0;
-        if (_addresses.TryClearPaddingFlag() || padToMinimum)
+        var validatesPath = _addresses.TryClearPaddingFlag(); // path validation needs the same padding
+        var isAlmostFull = datagram.Length - _builder.Length is > 0 and <= MaxSegmentPadding;
+        if (validatesPath || padToMinimum)
             _builder.PadTo(datagram, PacketHeader.MinInitialDatagramSize);
-        else if (datagram.Length - _builder.Length is > 0 and <= MaxSegmentPadding && canSendData && _streams.HasPendingFrames)
-            _builder.PadTo(datagram, datagram.Length);
+        else if (isAlmostFull && canSendData && _streams.HasPendingFrames)
+            _builder.PadTo(datagram, datagram.Length); // a shorter datagram would end the batch
         return _builder.Seal(now, datagram);
     }
 
@@ -175,6 +178,8 @@ internal sealed partial class QuicConnectionCore
         if (space.Acks.IsPending)
             _builder.WriteAck(now, ref writer, reservedBytes: hasPathFrames ? PathAddressManager.MaxFrameBytes : 0);
         var ackBytes = writer.BytesWritten;
+
+        // After the ACK comes data, or else path frames, or else an occasional PING that makes the peer acknowledge our ACKs.
         if (shouldSendData)
         {
             if (isApplication)

@@ -61,6 +61,8 @@ public sealed class Register<T> : RegisterReader<T>
 
     private ValueTask<ReplyAt<bool>> CompareExchangeCoreAsync(Optional<T> expected, Optional<T> replacement, CancellationToken cancellationToken) =>
         RunCompareExchangeAsync(
-            (expected, replacement), expected, replacement, () => Instance.State.Items is { Count: > 0 } items ? items[0].GetPart(0).ToArray() : null,
-            (expectedBytes, replacementBytes) => RegisterCommands<T>.EncodeCompareExchange(expectedBytes, replacementBytes, Codec), cancellationToken);
+            arguments: (expected, replacement), expected, replacement,
+            readStoredBytes: () => Instance.State.Items is { Count: > 0 } items ? items[0].GetPart(0).ToArray() : null,
+            encode: (expectedBytes, replacementBytes) => RegisterCommands<T>.EncodeCompareExchange(expectedBytes, replacementBytes, Codec),
+            cancellationToken);
 }

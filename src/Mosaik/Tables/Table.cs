@@ -24,6 +24,8 @@ namespace Mosaik.Collections;
 public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCollection<TableRow<TKey, TValue>>
     where TKey : notnull
 {
+    // Every write is submitted as a Proposal: "if these reads are unchanged, apply these writes". Its result (ulong?) is the new revision,
+    // 0 if nothing changed, or null after a conflict. Rows are indexed by their sort key, an order-preserving encoding of the key.
     private readonly TableDriver _driver;
     private readonly GroupsContext _context;
     private readonly TimeSpan _writeTimeout;
@@ -99,8 +101,12 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <exception cref="CollectionEncodingException">The value cannot be serialized.</exception>
     /// <exception cref="CollectionOfflineException">No leader committed the write within <see cref="CollectionOptions.WriteTimeout"/>.</exception>
     /// <exception cref="CollectionClosedException">The table was closed or has failed, or the node is shutting down.</exception>
-    public async ValueTask<Revision> SetAsync(TKey key, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default) =>
-        new(await WriteAsync(Codec.EncodeSet(Codec.EncodeSortKey(key), key, value, lifetime), expected: null, cancellationToken).ConfigureAwait(false) ?? 0);
+    public async ValueTask<Revision> SetAsync(TKey key, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default)
+    {
+        var write = Codec.EncodeSet(Codec.EncodeSortKey(key), key, value, lifetime);
+        var revision = await WriteAsync(write, expected: null, cancellationToken).ConfigureAwait(false);
+        return new Revision(revision ?? 0); // an unconditional write cannot conflict
+    }
 
     /// <summary>Adds a row if the key does not exist.</summary>
     /// <returns>True if the row was added.</returns>
@@ -152,7 +158,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         var sortKey = Codec.EncodeSortKey(key);
         var state = expected > Revision ? await GetCurrentStateAsync(cancellationToken).ConfigureAwait(false) : Instance.State;
         var originalRow = state.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
-        var revision = await WriteAsync(Codec.EncodeSet(sortKey, key, value, lifetime, originalRow), expected, cancellationToken).ConfigureAwait(false);
+        var write = Codec.EncodeSet(sortKey, key, value, lifetime, originalRow);
+        var revision = await WriteAsync(write, expected, cancellationToken).ConfigureAwait(false);
         return revision is null ? null : new Revision(revision.Value);
     }
 
@@ -229,7 +236,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             foreach (var (item, checkpoint) in state.GetChangesAfter(after, previousState as TableState))
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                yield return new(item is null ? null : new TableRow<TKey, TValue>(item, Codec.ValueCodec, bypassesDecodeCache: true), checkpoint);
+                var row = item is null ? null : new TableRow<TKey, TValue>(item, Codec.ValueCodec, bypassesDecodeCache: true);
+                yield return new TableChange<TKey, TValue>(row, checkpoint);
             }
 
             after = state.Checkpoint;
@@ -253,8 +261,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
         CommitAsync(proposal, chain: null, timeout, _driver.HistoryDiscarded, cancellationToken);
 
-    // Returns the revision, 0 if nothing changed, or null after a conflict. historyDiscarded is canceled when the history of the table is
-    // replaced, which invalidates the revisions read earlier.
+    // A chain, if given, commits several local transactions in one round trip. historyDiscarded is canceled when the table's Raft log is
+    // replaced by an unrelated log, which invalidates the revisions read earlier.
     private ValueTask<ulong?> CommitAsync(
         Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken historyDiscarded, CancellationToken cancellationToken)
     {
@@ -264,12 +272,13 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             return gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken);
         return Submit();
 
-        // Checks the quota before submitting. The second estimate is more precise, because it takes the existing rows into account.
+        // Checks the quota before submitting. getGrowth is the more precise estimate, because it takes the existing rows into account.
         ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
-            TableCore.EstimateGrowth(proposal),
-            (Table: this, proposal, chain, timeout, historyDiscarded, cancellationToken),
-            static call => call.Table._driver.Writer.SubmitAsync(call.proposal, call.chain, call.timeout, call.historyDiscarded, call.cancellationToken),
-            static call => TableCore.EstimateGrowth(call.proposal, call.Table.Instance.PublishedState.Items));
+            bytes: TableCore.EstimateGrowth(proposal),
+            state: (Table: this, proposal, chain, timeout, historyDiscarded, cancellationToken),
+            submit: static call =>
+                call.Table._driver.Writer.SubmitAsync(call.proposal, call.chain, call.timeout, call.historyDiscarded, call.cancellationToken),
+            getGrowth: static call => TableCore.EstimateGrowth(call.proposal, call.Table.Instance.PublishedState.Items));
     }
 
     private ValueTask<ulong?> WriteAsync(RowWrite write, Revision? expected, CancellationToken cancellationToken)

@@ -3,7 +3,7 @@ using Mosaik.Networking;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <summary>A value that was passed to <c>SetAsync</c>.</summary>
+/// <summary>A value that was passed to <c>HybridCache.SetAsync</c>.</summary>
 /// <param name="TypeDigest">The digest of its type's name.</param>
 /// <param name="TagGenerations">The id and generation (version number) of each of its tags.</param>
 /// <param name="Entry">The value, as the L2 cache would store it.</param>
@@ -13,9 +13,9 @@ internal sealed record SharedValue(ulong TypeDigest, Dependency[] TagGenerations
 }
 
 /// <summary>
-/// Replicates the values passed to <c>SetAsync</c> to all servers. Each value is stored under its key's generation (version number), so it
-/// becomes unreachable when the generation is replaced. As a result, even a server that does not open this cache can invalidate a value,
-/// and losing a value causes only a miss.
+/// Replicates the values passed to <c>HybridCache.SetAsync</c> to all servers. Every key and tag has a generation (version number), which
+/// invalidation replaces; a <see cref="Dependency"/> is the id of a key or tag with its generation. Each value is stored under its key's
+/// generation, so invalidation makes it unreachable, even from a server that does not open this cache. Losing a value causes only a miss.
 /// </summary>
 /// <param name="cache">The shared cache, or null if no value may be exchanged.</param>
 internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposable
@@ -42,21 +42,25 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
             }
         });
         if (bytes.Length <= MaxValueBytes)
-            await cache.SetAsync(keyDependency.Generation, bytes, lifetime, null, CancellationToken.None).ConfigureAwait(false);
+            await cache.SetAsync(keyDependency.Generation, bytes, lifetime, slidingLifetime: null, CancellationToken.None).ConfigureAwait(false);
     }
 
     /// <summary>Returns null on a miss. May query the other servers, because a generation can arrive before its value.</summary>
     public async Task<SharedValue?> FindAsync(Dependency keyDependency, string key)
     {
+        if (cache is null || !keyDependency.MayHaveValue)
+            return null;
         try
         {
-            if (cache is null || !keyDependency.MayHaveValue || (await cache.GetAsync(keyDependency.Generation, CancellationToken.None).ConfigureAwait(false)).Value is not { } bytes)
+            var lookup = await cache.GetAsync(keyDependency.Generation, CancellationToken.None).ConfigureAwait(false);
+            if (lookup.Value is not { } bytes)
                 return null;
             using var reader = new BinaryReader(new MemoryStream(bytes));
-            var (type, tags) = (reader.ReadUInt64(), new List<Dependency>());
+            var typeDigest = reader.ReadUInt64();
+            var tags = new List<Dependency>();
             for (var remainingCount = reader.Read7BitEncodedInt(); remainingCount > 0; remainingCount--)
-                tags.Add(new(reader.ReadUInt64(), reader.ReadUInt64()));
-            return StoredEntry.Read(reader, key) is { } entry ? new SharedValue(type, [.. tags], entry) : null;
+                tags.Add(new Dependency(Id: reader.ReadUInt64(), Generation: reader.ReadUInt64()));
+            return StoredEntry.Read(reader, key) is { } entry ? new SharedValue(typeDigest, [.. tags], entry) : null;
         }
         catch (NetworkClosedException)
         {

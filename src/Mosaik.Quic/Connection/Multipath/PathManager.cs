@@ -16,7 +16,8 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// own active path. To prevent a feedback loop, PATH_STATUS frames report only local observations and never echo the peer's status.</para>
 /// <para>Only the client opens paths, and only to addresses that answered a probe. The client also decides which paths to keep, because two
 /// sides that decided independently could abandon each other's choice. The client keeps one direct path, plus the relayed path as a
-/// backup.</para> <para>The server abandons a path in one case: a direct path has received nothing for a long time. This is needed for iroh
+/// backup.</para>
+/// <para>The server abandons a path in one case: a direct path has received nothing for a long time. This is needed for iroh
 /// (Rust) clients, which keep using a path as long as they receive packets on it, even if all packets that they send are lost.</para>
 /// <para>Frame and timer handlers only record state. <see cref="Update"/> acts on that state before anything is sent.</para>
 /// </remarks>
@@ -111,6 +112,7 @@ internal sealed class PathManager(
             case FrameType.RemoveAddress:
                 scheduler.Addresses.OnRemoveAddress(frame.SequenceNumber);
                 return null;
+            // REACH_OUT asks this side to probe an address of the peer, which punches a hole into the local NAT.
             case FrameType.ReachOut when frame.Address is var address && scheduler.Addresses.OnReachOut(frame.SequenceNumber, address):
                 scheduler.Probe(now, address);
                 return null;
@@ -126,12 +128,13 @@ internal sealed class PathManager(
     {
         if (scheduler.Prober.MatchResponse(data) is not { } address)
         {
+            // The response answers no probe, so it may answer the challenge that validates an open path.
             foreach (var slot in table.Slots)
                 slot.Path?.Addresses.OnPathResponse(now, data);
         }
         else if (!isClient)
         {
-            scheduler.Prober.Stop(address);
+            scheduler.Prober.Stop(address); // the hole is punched, and opening the path is up to the client
         }
         else if (_reachableAddress is null || address == scheduler.MigrationTarget)
         {
@@ -177,6 +180,8 @@ internal sealed class PathManager(
         foreach (var slot in table.Slots)
             UpdateSlot(now, slot);
         var selectedPath = SelectActivePath(activePath);
+
+        // Ask the peer (PATH_STATUS) to avoid unhealthy paths, and to avoid the relay while a direct path works.
         var hasDirect = HasHealthyPath(directOnly: true);
         foreach (var slot in table.Slots)
         {
@@ -185,6 +190,8 @@ internal sealed class PathManager(
         }
         if (isClient)
             scheduler.StartRoundIfDue(now, lacksDirectPath: !hasDirect);
+
+        // A migration has succeeded once its target is the active path, and has failed once nothing tries to reach the target.
         if (scheduler.MigrationTarget is { } to && (selectedPath.Addresses.Current.Address == to || !IsProbingOrValidating(to)))
         {
             scheduler.EndMigration();
@@ -240,6 +247,7 @@ internal sealed class PathManager(
             existingPath.Loss.ProbeNow(now);
             if (isRequested && existingPath.IsValidated)
                 AbandonAllExcept(existingSlot);
+            scheduler.Prober.Stop(address);
         }
         else if ((isRequested || NeedsDirectPath()) && table.NextUnusedSlot is { } slot)
         {
@@ -247,12 +255,8 @@ internal sealed class PathManager(
             path.IdleSince = now;
             path.Addresses.Current.BeginValidation(now, path.Loss.ProbeTimeout);
             Open(slot, path);
+            scheduler.Prober.Stop(address);
         }
-        else
-        {
-            return;
-        }
-        scheduler.Prober.Stop(address);
     }
 
     private void UpdateSlot(TimeSpan now, PathSlot slot)
@@ -265,7 +269,7 @@ internal sealed class PathManager(
         if (path.Loss.ProbeTimeoutCount >= SuspectProbeTimeouts && path.SuspectSince is null)
             path.MarkSuspect(now);
         var address = path.Addresses.Current;
-        // A client's new address counts as validated from the start, so the client must also wait for the answer to its challenge.
+        // On a client, address.IsValidated is true from the start. The path is validated only once its challenge has been answered too.
         var isChallengeUnanswered = isClient && (address.IsValidating || address.ValidationFailed);
         if (!path.IsValidated && address.IsValidated && !isChallengeUnanswered)
             OnValidated(slot, path);
@@ -295,6 +299,7 @@ internal sealed class PathManager(
 
     private void OnValidated(PathSlot slot, ConnectionPath path)
     {
+        // The new path is needed if the application asked for it, or if no healthy path is at least as good (direct beats relayed).
         var isNeeded = path.Addresses.Current.Address == scheduler.MigrationTarget || !HasHealthyPath(directOnly: !IsRelayed(path));
         path.IsValidated = true;
         if (!IsRelayed(path))
@@ -306,8 +311,8 @@ internal sealed class PathManager(
     }
 
     /// <summary>
-    /// Abandons all paths except <paramref name="retainedSlot"/> and the target of a requested migration. If <paramref name="retainedSlot"/> is direct, the
-    /// relayed path also stays open as a backup.
+    /// Abandons all paths except <paramref name="retainedSlot"/> and the target of a requested migration. If the retained path is direct,
+    /// the relayed path also stays open as a backup.
     /// </summary>
     private void AbandonAllExcept(PathSlot retainedSlot)
     {

@@ -43,7 +43,7 @@ internal sealed class CacheCodec(PostcardConverter keyConverter, ValueCodec? val
     public IDatumCodec<CacheMessage> GetFallbackCodec(string conflict)
     {
         onIncompatible(conflict);
-        return new CacheCodec(keyConverter, null, onUndecodable, onIncompatible);
+        return new CacheCodec(keyConverter, valueCodec: null, onUndecodable, onIncompatible);
     }
 
     private static (string, LayoutUse, PostcardConverter) DescribeKeyType(PostcardConverter keyConverter) => ("key", LayoutUse.Key, keyConverter);

@@ -54,7 +54,8 @@ internal sealed class KeyUpdateBatcher<TKey>(
 
     private async Task RunAsync(TKey key, byte[] keyBytes)
     {
-        for (var batch = new List<PendingUpdate>(); TryFillBatch(batch, keyBytes);)
+        var batch = new List<PendingUpdate>();
+        while (TryFillBatch(batch, keyBytes))
         {
             var startedAt = context.Now;
             var succeeded = await TryExchangeAsync(key, batch).ConfigureAwait(false);
@@ -90,7 +91,12 @@ internal sealed class KeyUpdateBatcher<TKey>(
 
             // If any update is canceled, the batch's command is not resent. The remaining updates are then retried in a new CAS.
             var isWithdrawn = false;
-            bool WithdrawIfCanceled() => isWithdrawn = batch.Exists(static u => u.Token.IsCancellationRequested);
+            bool WithdrawIfCanceled()
+            {
+                isWithdrawn = batch.Exists(static u => u.Token.IsCancellationRequested);
+                return isWithdrawn;
+            }
+
             var canBeCanceled = batch.Exists(static u => u.Token.CanBeCanceled);
             var succeeded = await compareExchange(key, oldValue, value, canBeCanceled ? WithdrawIfCanceled : null).ConfigureAwait(false);
             if (!succeeded || isWithdrawn)
@@ -105,6 +111,7 @@ internal sealed class KeyUpdateBatcher<TKey>(
         }
     }
 
+    /// <summary>Returns true if the node must pause. A failed CAS, an idle gap as long as a pause, or the pause itself ends the streak.</summary>
     private bool UpdateStreakAndCheckLimit(byte[] key, bool succeeded, TimeSpan startedAt, TimeSpan roundTrip)
     {
         lock (_lock)

@@ -3,7 +3,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol;
 
-// This part of the core reconnects to missing peers: peers that disappeared without sending a leave notification.
+// Reconnects to missing peers: peers that disappeared without sending a leave notification. Every peer gossips its entry in the catalog
+// (the membership list) as a keep-alive. If that is overdue, this node retries catalog syncs until the peer returns or is given up.
 internal sealed partial class DiscoveryCore
 {
     private readonly MissingPeers _missingPeers = new();
@@ -30,15 +31,15 @@ internal sealed partial class DiscoveryCore
 
     /// <summary>
     /// Marks peers as missing if their keep-alives are overdue, and gives up on peers that have been missing for too long. The same timer
-    /// also drives <see cref="Rust.RustPeerPings"/>.
+    /// also schedules the pings that make Rust peers switch to this node's current address (<see cref="Rust.RustPeerPings"/>).
     /// </summary>
     private void ScanForMissingPeers(DiscoveryTime now)
     {
         if (!DetectsMissingPeers || now.Monotonic < _nextScanAt)
             return;
         _nextScanAt = now.Monotonic + MissingPeers.ScanInterval;
-        _rustPings.CollectDue(
-            now.Monotonic, _catalog.State.SignedEntries.Keys.Where(id => _isFreshSigned(id) && _catalog.GetSigned(id) is { Entry.IsRustPeer: true }), Effects.Pings);
+        var rustPeers = _catalog.State.SignedEntries.Keys.Where(id => _isFreshSigned(id) && _catalog.GetSigned(id) is { Entry.IsRustPeer: true });
+        _rustPings.CollectDue(now.Monotonic, rustPeers, Effects.Pings);
         foreach (var entry in _catalog.TakeOverdue(now.WallMs))
             MarkMissing(entry.Entry, now);
         if (_announceCore is { IsIsolated: true })
@@ -47,14 +48,14 @@ internal sealed partial class DiscoveryCore
             _syncs.StopReconnecting(id);
     }
 
-    /// <summary>
-    /// Starts reconnecting to a peer that has disappeared. In a large network, only about 32 randomly selected nodes do so. Ignores peers
-    /// that are known only because the application supplied their entries.
-    /// </summary>
     private void MarkMissing(PeerEntry entry, DiscoveryTime now)
     {
-        if (_hasLeft || _missingPeers.Contains(entry.Id) || !_syncs.Contains(entry.Id) || !_syncs.IsRandomlySelected())
+        if (_hasLeft || _missingPeers.Contains(entry.Id))
             return;
+        if (!_syncs.Contains(entry.Id))
+            return; // the peer is known only because the application supplied its entry
+        if (!_syncs.IsRandomlySelected())
+            return; // in a large network, only about 32 nodes try to reconnect
         _missingPeers.TryAdd(entry, now.Monotonic, out var evicted);
         if (evicted is { } evictedPeer)
             _syncs.StopReconnecting(evictedPeer);

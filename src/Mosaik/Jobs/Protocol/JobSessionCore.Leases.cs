@@ -2,11 +2,12 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Decides when this process renews its lease and, if it is the leader, when it expires the leases of other processes. Every command renews
-// the lease of its sender. When a lease expires, the queue reassigns the jobs of that process.
+// Each process of a work queue holds a lease, which every command of that process renews. When a lease expires, the queue reassigns the
+// jobs of that process. This file decides when this process renews and, on the leader, when other leases expire. Replica is the local
+// copy of the queue's state. It has each process's last heartbeat, with one offer (a number of job slots) per consumer group.
 //
 // An idle process saves renewals by switching to a long lease:
-// 1. After one lease period without work (_isIdle), the process offers the queue zero slots (capacity for concurrent jobs).
+// 1. After one lease period without work (_isIdle), the process offers zero slots.
 // 2. Once its replica shows it without slots and jobs (IsIdleConfirmed), the process requests the long lease, which now cannot delay a job.
 // 3. When its replica shows work, the process offers its slots again.
 internal sealed partial class JobSessionCore
@@ -20,7 +21,7 @@ internal sealed partial class JobSessionCore
     private long _lastEnqueuedCount;
     private bool _isIdle;
 
-    private bool IsIdleConfirmed => _isIdle && Replica.FindProcess(_sessionId)?.HasNoSlotsOrJobs == true;
+    private bool IsIdleConfirmed => _isIdle && Replica.FindProcess(_sessionId) is { HasNoSlotsOrJobs: true };
 
     private long LeaseMs => Math.Max((long)Math.Ceiling(_settings.Lease.TotalMilliseconds), IsIdleConfirmed ? JobLimits.MinIdleLeaseMs : 0);
 
@@ -36,13 +37,16 @@ internal sealed partial class JobSessionCore
     // A job can stay unassigned despite a free slot: the queue assigns the job of a crashed process only to the sender of a command, and a
     // clock jump makes every process look unresponsive. An early renewal is a command that gets such a job assigned.
     private bool HasFreeSlotForReadyJob(WorkerProcess localProcess) => Array.Exists(localProcess.Heartbeat.Offers, offer =>
-        Replica.FindGroup(offer.Group) is { Policy.IsPaused: false, OldestReadyAt: not long.MaxValue } && offer.Slots > localProcess.CountRunning(offer.Group));
+        Replica.FindGroup(offer.Group) is { Policy.IsPaused: false, OldestReadyAt: not long.MaxValue } // MaxValue: no job is ready
+        && offer.Slots > localProcess.CountRunning(offer.Group));
 
     // A new leader waits for a quarter of each lease, so that live processes can renew their leases after an outage.
     // SoleHolder is set if this process is the only possible member, so there is no other process to wait for.
     private TimeSpan GetExpirationTime(WorkerProcess process) => _leaderSince is { } leaderSince
-        ? Max(_leases.GetExpiration(process.Session), leaderSince + TimeSpan.FromMilliseconds(_leases.SoleHolder is null ? process.Heartbeat.LeaseMs / 4 : 0))
-        : TimeSpan.MaxValue;
+        ? Max(
+            _leases.GetExpiration(process.Session),
+            leaderSince + TimeSpan.FromMilliseconds(_leases.SoleHolder is null ? process.Heartbeat.LeaseMs / 4 : 0))
+        : TimeSpan.MaxValue; // only the leader expires leases
 
     private void DetectIdleness(TimeSpan now)
     {
@@ -51,8 +55,10 @@ internal sealed partial class JobSessionCore
         var hasWork = _attempts.Count > 0 || _workers.Count == 0 || _requests.HasJobs;
         foreach (var worker in _workers)
         {
-            if (Replica.FindGroup(worker.Offer.Group) is { Policy.IsPaused: false } group)
-                (enqueuedCount, hasWork) = (enqueuedCount + group.Counters.EnqueuedCount, hasWork || group.OldestReadyAt != long.MaxValue);
+            if (Replica.FindGroup(worker.Offer.Group) is not { Policy.IsPaused: false } group)
+                continue;
+            enqueuedCount += group.Counters.EnqueuedCount;
+            hasWork = hasWork || group.OldestReadyAt != long.MaxValue;
         }
 
         if (hasWork || enqueuedCount != _lastEnqueuedCount || _lastBusyAt is null)

@@ -6,6 +6,8 @@ namespace Mosaik.Jobs.Protocol;
 // The parts of a work queue's state machine that version 2 of the command format adds (docs/protocol/jobs.md#feature-level-2):
 // - A control is an administrative request, such as cancel or pause. Its result is the number of affected jobs, or a JobReply code.
 // - A subscription lists the job types that a consumer group receives. It is merged from the subscriptions of the group's workers, which
+// Every consumer group has its own copy of each job. A job has a number, assigned by the queue, and optionally an id, chosen by the
+// application. A running job cannot be deleted, so it is withdrawn: marked so that it is not retried.
 //   are the processes that have sent an offer (their capacity) for the group.
 internal sealed partial class QueueReplicaCore
 {
@@ -31,7 +33,9 @@ internal sealed partial class QueueReplicaCore
     public List<Assignment> FindRunning(string id)
     {
         var bytes = Encoding.UTF8.GetBytes(id);
-        return _ids.Find(id)?.CopyCount > 0 ? [.. RunningJobs.Where(attempt => new JobBody(attempt.Job.Body).Id.SequenceEqual(bytes))] : [];
+        if (_ids.Find(id) is not { CopyCount: > 0 })
+            return [];
+        return [.. RunningJobs.Where(attempt => new JobBody(attempt.Job.Body).Id.SequenceEqual(bytes))];
     }
 
     private static StoredJob[] SelectJobs(ConsumerGroupState group, JobState state, long number)
@@ -60,7 +64,7 @@ internal sealed partial class QueueReplicaCore
                 ConcurrencyLimit = int.CreateSaturating(control.Number);
                 return JobReply.Accepted;
             case ControlVerb.Forward when control.Batch is { } batch:
-                // The time that a job has waited in the outbox counts toward its delay. Negative JobReply codes are rejections.
+                // Enqueues jobs from an outbox. The time that a job has waited there counts toward its delay. A negative result is a rejection.
                 Receipts.Accept(batch, row => PreparedJob.Decode(row.Job) is { } job
                     && EnqueuePreparedJob(job with { DelayMs = Math.Max(0, job.DelayMs - row.WaitedMs) }, admission) >= 0);
                 return JobReply.Accepted;
@@ -92,7 +96,7 @@ internal sealed partial class QueueReplicaCore
     {
         var withdrawnJobs = _processes[attempt.Session].WithdrawnJobs;
         if (withdrawnJobs.GetValueOrDefault(attempt.FencingToken) >= reason)
-            return false;
+            return false; // already withdrawn; only Replaced can be upgraded, to Canceled
         withdrawnJobs[attempt.FencingToken] = reason;
         return true;
     }
@@ -175,7 +179,7 @@ internal sealed partial class QueueReplicaCore
         if (requestedSubscriptions.Count == 0)
             return;
         var mergedSubscription = requestedSubscriptions.Aggregate(static (all, next) => all.Merge(next));
-        if (group.Policy.TypeRetentionDeadline is not null)
+        if (group.Policy.TypeRetentionDeadline is not null) // a worker has left recently, so keep the current types too
             mergedSubscription = mergedSubscription with { Types = mergedSubscription.Merge(group.Policy.Subscription).Types };
         var formerTypes = group.Policy.Subscription.Types.Concat(group.Policy.FormerTypes).Except(mergedSubscription.Types, StringComparer.Ordinal);
         group.Policy = group.Policy with { Subscription = mergedSubscription, FormerTypes = [.. formerTypes.Take(JobLimits.MaxTypes)] };

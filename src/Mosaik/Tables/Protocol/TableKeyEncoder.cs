@@ -22,8 +22,8 @@ internal sealed class TableKeyEncoder
     private const int MaxNodes = 256;
 
     private readonly Field[] _fields;
-    private readonly List<PostcardConverter?>? _converters;
-    private int _nodeCount;
+    private readonly List<PostcardConverter?>? _converters; // by type index; null if only the layout is known, not the .NET types
+    private int _nodeCount; // the layout nodes (types) that CreateFields has visited
 
     /// <exception cref="NotSupportedException">The type cannot be ordered.</exception>
     public TableKeyEncoder(Layout layout, int typeIndex, List<PostcardConverter?>? converters = null)
@@ -36,8 +36,8 @@ internal sealed class TableKeyEncoder
     private delegate bool Transcoder(ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnumOffsets);
 
     /// <summary>
-    /// Whether the key contains an enum with negative values. Readers must then correct the stored order with
-    /// <see cref="SignedEnumOrder"/>.
+    /// Whether the key contains an enum with negative values. Enums are encoded as unsigned numbers, so those values are stored last, and
+    /// readers must correct the order with <see cref="SignedEnumOrder"/>.
     /// </summary>
     public bool HasSignedEnums { get; private set; }
 
@@ -92,13 +92,15 @@ internal sealed class TableKeyEncoder
         var (lowerBound, signedEnumOffsets) = encoder.EncodeBound(CanonicalCodec<TPrefix>.Instance.Converter.Encode(in prefix));
         lowerBound = IsSingleString ? lowerBound[..^2] : lowerBound;
 
-        // Append 0xff to get the upper bound, because no encoded field starts with 0xff. This leaves the prefix's enum bytes unchanged.
+        // Incrementing the prefix could change an enum's bytes. Append 0xff instead, which works because no encoded field starts with 0xff.
         if (signedEnumOffsets.Length > 0)
             return (new(lowerBound, signedEnumOffsets), new([.. lowerBound, byte.MaxValue], signedEnumOffsets));
 
         // Increment the prefix to get the upper bound. For an empty prefix, use 0xff, which is greater than every sort key.
         var incrementIndex = lowerBound.AsSpan().LastIndexOfAnyExcept(byte.MaxValue);
-        byte[] upperBound = incrementIndex < 0 ? [byte.MaxValue] : [.. lowerBound.AsSpan(0, incrementIndex), (byte)(lowerBound[incrementIndex] + 1)];
+        byte[] upperBound = incrementIndex < 0
+            ? [byte.MaxValue]
+            : [.. lowerBound.AsSpan(0, incrementIndex), (byte)(lowerBound[incrementIndex] + 1)];
         return (new KeyBound(lowerBound, []), new KeyBound(upperBound, []));
     }
 
@@ -126,7 +128,7 @@ internal sealed class TableKeyEncoder
         var length = 16 - ((int)UInt128.LeadingZeroCount(isNegative ? ~bits : bits) / 8);
         Span<byte> bytes = stackalloc byte[16];
         BinaryPrimitives.WriteUInt128BigEndian(bytes, bits);
-        writer.WriteByte((byte)(isNegative ? 0x7f - length : 0x80 + length));
+        writer.WriteByte((byte)(isNegative ? 0x7f - length : 0x80 + length)); // long negative numbers sort first, long positive ones last
         writer.WriteRaw(bytes[^length..]);
         return true;
     }
@@ -142,8 +144,10 @@ internal sealed class TableKeyEncoder
         foreach (var value in bytes)
         {
             writer.WriteByte(Math.Min(value, (byte)0xfe));
-            if (value is 0 or >= 0xfe)
-                writer.WriteByte(Math.Max(value, (byte)1));
+            if (value == 0)
+                writer.WriteByte(1);
+            else if (value >= 0xfe)
+                writer.WriteByte(value);
         }
 
         writer.WriteRaw([0, 0]);

@@ -30,9 +30,9 @@ internal sealed class TransactionChain
     private readonly TableItem _hotRow;
     private readonly byte[] _hotKey;
     private readonly RowIndex _pendingRows = RowIndex.CreateKeyIndex();
-    private readonly List<ReadCondition> _conditions; // the reads of all transactions, starting with the hot row
+    private readonly List<ReadCondition> _conditions; // the reads of all transactions, hot row first; a read's To is null unless it is a range
     private readonly List<(Proposal Proposal, PendingTransaction Pending)> _links = [];
-    private (LifetimeKind Kind, long Milliseconds) _hotLifetime;
+    private (LifetimeKind Kind, long Milliseconds) _hotLifetime; // the hot row's time to live after the last link
     private long _remainingBytes, _remainingRows = TableLimits.MaxTransactionRows;
 
     private TransactionChain(TableState committedState, TableItem hotRow, int maxBytes)
@@ -52,7 +52,7 @@ internal sealed class TransactionChain
     /// <summary>Whether a caller has canceled its transaction, so that the chain must not be sent or resent.</summary>
     public Func<bool> IsAnyTransactionCanceled { get; set; } = static () => false;
 
-    /// <summary>Starts a chain, or returns null if the first transaction must be committed alone, as for an ephemeral (owned) row.</summary>
+    /// <summary>Starts a chain. Returns null if the hot row is absent or tied to a process (Owner), or the transaction cannot be chained.</summary>
     public static TransactionChain? Start(TableState committedState, byte[] hotKey, Proposal first, int maxBytes)
     {
         if (committedState.Items.Find(hotKey) is not { Owner: 0 } hotRow)
@@ -67,7 +67,7 @@ internal sealed class TransactionChain
     /// <summary>Appends a transaction that has run on the pending state. Returns false if the transaction needs a later round.</summary>
     public bool TryAdd(Proposal proposal)
     {
-        // Omit reads of the hot key alone (To is null unless a range was read), because the first condition already checks that key.
+        // Omit single-key reads of the hot row, because the first condition already checks that key.
         ReadCondition[] reads = [.. proposal.Conditions.Where(read => read.To is not null || !read.Covers(_hotKey)).Select(ToCommittedCondition)];
         var link = proposal with { Conditions = reads, Writes = [.. proposal.Writes] };
         var bytes = link.CountBytes() + (ExtraItemsPerLink * _conditions[0].CountBytes());
@@ -80,6 +80,8 @@ internal sealed class TransactionChain
         _remainingRows -= rows;
         _conditions.AddRange(reads);
         _links.Add((link, new PendingTransaction()));
+
+        // Make the writes visible to the next transaction.
         foreach (ref var write in link.Writes.AsSpan())
         {
             if (IsHotRowWrite(write))
@@ -98,8 +100,8 @@ internal sealed class TransactionChain
     {
         ReadCondition[] successorConditions = [ReadCondition.FromKey(_hotKey, AbsentRevision), ReadCondition.FromKey(GuardKey, AbsentRevision)];
         var links = _links.Select((link, i) => new Proposal(
-            i == 0 ? [.. _conditions] : successorConditions,
-            i == _links.Count - 1 ? link.Proposal.Writes : [.. link.Proposal.Writes, new(WriteKind.Remove, _hotKey, [])],
+            Conditions: i == 0 ? [.. _conditions] : successorConditions,
+            Writes: i == _links.Count - 1 ? link.Proposal.Writes : [.. link.Proposal.Writes, new(WriteKind.Remove, _hotKey, [])],
             link.Proposal.Conflicts));
         var cleanup = new Proposal(Conditions: [], Writes: [new(WriteKind.Remove, GuardKey, [])]);
         return [CreateGuard(), .. links, cleanup];
@@ -119,7 +121,7 @@ internal sealed class TransactionChain
 
     public ulong? GetRevision(int transactionIndex) => _links[transactionIndex].Pending.Revision;
 
-    // The guard row carries the hot row's key, because earlier versions report the guard's tombstone in the change feed.
+    // Earlier versions report the guard row's removal in the change feed, so its content needs a decodable key: the hot row's (part 0).
     private Proposal CreateGuard() => new(
         Conditions: [ReadCondition.FromKey(_hotKey, AbsentRevision)],
         Writes: [new(WriteKind.Set, GuardKey, TableItem.EncodeContent(key: _hotRow.GetPart(0), value: []))]);
@@ -135,13 +137,14 @@ internal sealed class TransactionChain
         var mayExpireImmediately = Array.Exists(link.Writes, static write =>
             write is { Kind: WriteKind.Set } and ({ Lifetime: LifetimeKind.Until } or { Lifetime: LifetimeKind.Duration, Milliseconds: 0 }));
 
-        // Enqueuing jobs needs a newer command format (feature level), which only the first transaction can activate.
+        // A transaction can also enqueue jobs. That needs a newer command format, which only a chain's first transaction can activate.
         var needsActivation = _links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs();
 
         // A range read returns a snapshot that the caller may keep, and that snapshot would show wrong revisions and lifetimes for
         // uncommitted rows.
-        var readsPendingRange = Array.Exists(link.Conditions, read =>
-            read.To is not null && _links.Exists(earlierLink => Array.Exists(earlierLink.Proposal.Writes, write => read.Covers(write.SortKey))));
+        bool CoversPendingWrite(ReadCondition range) =>
+            _links.Exists(earlierLink => Array.Exists(earlierLink.Proposal.Writes, write => range.Covers(write.SortKey)));
+        var readsPendingRange = Array.Exists(link.Conditions, read => read.To is not null && CoversPendingWrite(read));
         var needsLaterRound = mayExpireImmediately || needsActivation || readsPendingRange;
 
         // IsMetadataNeeded means that the transaction has looked at the revision or lifetime of an uncommitted row, which is not known yet.

@@ -223,7 +223,8 @@ internal sealed partial class HyParViewCore(
     {
         Invariant.Holds(_activeView.Count <= options.ActiveViewCapacity && _passiveView.Count <= options.PassiveViewCapacity);
         Invariant.Holds(!_activeView.Contains(localId) && !_passiveView.Contains(localId));
-        Invariant.Holds(_peerData.Count <= _activeView.Count + _passiveView.Count + _pendingPeers.Count, "peer data is kept only for active, passive and pending peers");
+        var knownPeerCount = _activeView.Count + _passiveView.Count + _pendingPeers.Count;
+        Invariant.Holds(_peerData.Count <= knownPeerCount, "peer data is kept only for active, passive and pending peers");
         Invariant.Holds(_lateReplyExpected.Count <= MaxTrackedPeers && _disconnectSentTo.Count <= MaxTrackedPeers);
         for (var i = 0; i < _activeView.Count; i++)
             Invariant.Holds(!_passiveView.Contains(_activeView[i]));

@@ -74,7 +74,7 @@ internal readonly record struct PeerEntryLayout
     public static bool TryReadRest(ref PostcardReader reader, ref PeerEntryLayout layout)
     {
         var start = reader.Position - layout.AddressStart - PeerId.Length;
-        if (!EndpointAddress.TryReadAddresses(ref reader, null)
+        if (!EndpointAddress.TryReadAddresses(ref reader, destination: null)
             || !TryReadIds(ref reader, start, out var tags)
             || !TryReadIds(ref reader, start, out var streams)
             || !TryReadIds(ref reader, start, out var groups)

@@ -24,7 +24,7 @@ internal sealed partial class Uploader
 
     private readonly GroupBackup _groupBackup;
     private readonly RaftCore _raft;
-    private readonly HistoryGate _historyGate;
+    private readonly HistoryGate _historyGate; // its Claim names the history that this member currently belongs to
     private readonly BackupReader _reader;
     private readonly Signal _wakeSignal;
 
@@ -33,7 +33,7 @@ internal sealed partial class Uploader
     private readonly UploadCore _core;
     private long _budgetedBytes;
 
-    private volatile SnapshotUpload? _snapshot;
+    private volatile SnapshotUpload? _snapshot; // the snapshot that is being uploaded, if any
     private volatile BackupException? _error;
     private volatile SnapshotFailure? _snapshotFailure;
     private volatile bool _isClosed, _isCanceled;
@@ -62,11 +62,12 @@ internal sealed partial class Uploader
 
     public bool IsClosed => _isClosed;
 
-    /// <summary>The reason why uploads currently fail, or the problem that the periodic check has found in the destination.</summary>
+    /// <summary>The reason why uploads currently fail, or a permanent problem that <see cref="MaintainAsync"/> has found in the store.</summary>
     public BackupException? Error => _error ?? (_lastMaintenanceError is { IsTransient: false } problem ? problem : null);
 
     /// <summary>The reason why snapshots keep failing, or null. Unlike <see cref="Error"/>, the value is not cleared by an upload of the log.</summary>
-    public BackupException? SnapshotError => _snapshotFailure is { } failure && Now - failure.FirstFailedAt > SnapshotGracePeriod ? failure.Cause : null;
+    public BackupException? SnapshotError =>
+        _snapshotFailure is { } failure && Now - failure.FirstFailedAt > SnapshotGracePeriod ? failure.Cause : null;
 
     /// <inheritdoc cref="UploadCore.BehindSince"/>
     public TimeSpan? BehindSince => WithLockedCore(static core => core.BehindSince);
@@ -183,7 +184,7 @@ internal sealed partial class Uploader
     /// </summary>
     private async Task ResumeAsync(BackupIndex index, EpochName epoch, CancellationToken stopToken)
     {
-        // Each early return leaves the buffer unlinked, so that the upload starts with a snapshot.
+        // The chain is the stored log after the snapshot. Each early return leaves the buffer unlinked, which forces a new snapshot.
         if (await _reader.FindEpochEndAsync(index, epoch, stopToken).ConfigureAwait(false) is not var (snapshot, chain))
             return;
         var (_, body) = await _reader.Client.ReadAsync(snapshot.ManifestName, stopToken).ConfigureAwait(false);
@@ -202,12 +203,14 @@ internal sealed partial class Uploader
     {
         while (!_isCanceled)
         {
-            var isFinal = _isClosed;
-            if (isFinal && BehindSince is null)
-                return;
-            if (_snapshot is null && WithLockedCore(core => !core.IsLinked || (!isFinal && IsSnapshotDue(core))))
+            // After Close, the loop only drains the buffer, and takes a snapshot only to cover a gap.
+            var isDraining = _isClosed;
+            if (isDraining && BehindSince is null)
+                return; // the store has all captured writes
+            if (_snapshot is null && WithLockedCore(core => !core.IsLinked || (!isDraining && IsSnapshotDue(core))))
                 await RunOnLoopAsync(() => BeginSnapshot(epoch, backgroundTasks, stopToken)).ConfigureAwait(false);
-            if (WithLockedCore(core => core.BeginUpload(Now, isFinal)) is var (name, body))
+            var dueEntries = WithLockedCore(core => core.BeginUpload(Now, isDraining)); // null if nothing is due
+            if (dueEntries is var (name, body))
             {
                 await _reader.Client.WriteAsync(name.Format(epoch), body, stopToken).ConfigureAwait(false);
                 OnUploaded(static core => core.EndUpload());
@@ -227,7 +230,8 @@ internal sealed partial class Uploader
 
         // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
         var maxAgeMs = NodeBackup.Settings.Retention.TotalMilliseconds / 4;
-        return core.HasLogAfterSnapshot && (_lastSnapshot.Layout != _groupBackup.Layout || NodeBackup.UnixTimeMs - _lastSnapshot.Time > maxAgeMs);
+        return core.HasLogAfterSnapshot
+            && (_lastSnapshot.Layout != _groupBackup.Layout || NodeBackup.UnixTimeMs - _lastSnapshot.Time > maxAgeMs);
     }
 
     private void BeginSnapshot(EpochName epoch, TaskSet backgroundTasks, CancellationToken stopToken)
@@ -293,6 +297,7 @@ internal sealed partial class Uploader
         return ReportAndShouldRetry(error);
     }
 
+    /// <summary>Runs an action on the group's event loop. Throws to stop the uploader if the member has left the uploaded history.</summary>
     private async Task RunOnLoopAsync(Action action)
     {
         var hasRun = await _groupBackup.Context.Loop.InvokeAsync(() =>
@@ -328,7 +333,8 @@ internal sealed partial class Uploader
         {
             var growth = _core.BufferedBytes - _budgetedBytes;
             _budgetedBytes += growth;
-            if (_groupBackup.NodeBackup.AddBufferedBytes(growth) > _groupBackup.NodeBackup.MaxBufferedBytes
+            var nodeBufferedBytes = NodeBackup.AddBufferedBytes(growth);
+            if (nodeBufferedBytes > NodeBackup.MaxBufferedBytes
                 && growth > 0 && _core.BufferedBytes > _groupBackup.NodeBackup.Settings.Limits.ReservedBytesPerGroup)
                 _core.DropBufferedEntries(Now);
         }

@@ -4,7 +4,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
-/// <summary>Persists the cluster ids in the data directory (docs/protocol/definitions.md#cluster-id). Thread-safe.</summary>
+/// <summary>
+/// Persists the cluster ids in the data directory. A cluster can have several ids (UUIDs), because several group leaders may create one
+/// concurrently (docs/protocol/definitions.md#cluster-id). Thread-safe.
+/// </summary>
 internal sealed class ClusterFile(GroupsContext context, NodeDataDirectory dataDirectory)
 {
     /// <summary>The file name. It is also the key under which a backup records the cluster ids in its <c>group</c> metadata file.</summary>

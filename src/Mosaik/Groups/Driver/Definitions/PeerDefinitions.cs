@@ -10,8 +10,8 @@ namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
 /// Caches the group definitions (name and configuration) that peers announce in the catalog, so that each announcement is decoded once for
-/// all local groups. Some peers list only group ids. An id is a hash of the definition, so their groups are <i>inferred</i>: compared with the
-/// candidate ids that a local definition would have with other voter counts. Thread-safe.
+/// all local groups. Some peers list only group ids, so their definitions must be <i>inferred</i>. An id is a hash of the definition, so
+/// this class hashes a local definition with each plausible voter count, and looks for those candidate ids in the peer's list. Thread-safe.
 /// </summary>
 internal sealed class PeerDefinitions
 {
@@ -43,6 +43,8 @@ internal sealed class PeerDefinitions
                 if (_peers.TryGetValue(id, out var announcement) && announcement.TryUpdate(peer.Entry))
                     continue;
                 _peers[id] = new PeerAnnouncement(peer.Entry);
+
+                // A new peer is no change if it has neither groups nor tickets (the attachments that carry definitions).
                 hasChanged |= announcement is not null || !peer.Entry.Groups.IsEmpty || !peer.Entry.Tickets.IsEmpty;
             }
 
@@ -65,7 +67,7 @@ internal sealed class PeerDefinitions
         var key = DefinitionCodec.GetFamilyKey(definition.Family);
         List<DiscoveredGroup> matches = [];
         if (!includeInferred)
-            _candidateCache.Remove(definition);
+            _candidateCache.Remove(definition); // frees the candidates, which only inference needs
         lock (_lock)
         {
             foreach (var (id, peer) in _peers)

@@ -8,8 +8,9 @@ namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>
 /// The result of searching the data directory for stored groups that conflict with the group being opened: they have the same name but
-/// different settings, and therefore a different id (docs/protocol/definitions.md#on-the-disk).
-/// For example, a map that was stored in Available mode (no quorum) gets a new id in Majority mode, and would otherwise silently start empty.
+/// different settings, and therefore a different id (docs/protocol/definitions.md#on-the-disk). For example, a map that was stored in the
+/// safety mode Available (no quorum) gets a new id in the mode Majority, and would otherwise silently start empty. Stored groups are
+/// recognized by the fingerprints (hashes) of their key and name in their metadata file (<see cref="GroupFile"/>).
 /// </summary>
 /// <param name="ConflictingGroups">The conflicting groups, plus the group being opened if it is stored too. Empty if there is no conflict.</param>
 /// <param name="SeedMembers">
@@ -46,6 +47,8 @@ internal sealed record DirectoryScan(
         bool IsStoredInOtherMode(DiscoveredGroup g) => g.Id != seedId && g.HasFlags(GroupStateFlags.Stored) && definition.MatchesIgnoringSafety(g);
         if (definition.Safety is not Safety.MajorityProfile || seedIndex < 0 || groups.Exists(IsStoredInOtherMode))
             return new DirectoryScan(groups, SeedMembers: [], relatedIds);
+
+        // Read where the seed group's log ends, and who its members were.
         var (log, restored) = SeedConversion.Read(dataDirectory.GroupsDirectory.OpenDirectory($"{seedId}"), seedId, context.Random);
         groups[seedIndex] = groups[seedIndex] with { SeedPosition = log.Last };
         return new DirectoryScan(groups, restored.HardState.KnownPeers, relatedIds);

@@ -18,7 +18,9 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="disk">The directory.</param>
 /// <param name="group">The group's id.</param>
 /// <param name="metadata">The content for the directory's metadata file.</param>
-/// <param name="initialVoterCount">The voter count that a group in Majority mode was created with, or 0 in Available mode.</param>
+/// <param name="initialVoterCount">
+/// The voter count that a group in Majority mode (standard Raft quorum) was created with, or 0 in Available mode (no fixed quorum).
+/// </param>
 internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metadata, int initialVoterCount)
 {
     private GroupFile _metadata = metadata;
@@ -78,10 +80,10 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
         var index = last.Next;
         var batch = new JournalBatch();
         batch.Append(index, term, ConfigEntry.CreateRecovery(member, previousConfig).Encode());
-        files.Write(batch, term, member, index);
+        files.Write(batch, term, vote: member, commitIndex: index);
 
         // The empty batch proves to replay that the previous batch was written completely.
-        files.Write(new JournalBatch(), term, member, index);
+        files.Write(new JournalBatch(), term, vote: member, commitIndex: index);
     }
 
     /// <summary>
@@ -101,10 +103,12 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
         var storedMetadata = GroupFile.Read(disk);
         var isResumed = storedMetadata?.Condition == JournalCondition.Damaged; // a crash interrupted an earlier attempt
 
-        // The same history can be discarded twice, so append "+" until no copy of the metadata file has the suffix. An interrupted attempt
-        // has already made its copy, so a resumed attempt stops one "+" earlier, at the last suffix in use.
+        // The old files are kept under a suffix, next to a copy of their metadata file. If the same history is discarded again, the suffix
+        // grows: ".replaced-1a2b3c4d", then ".replaced-1a2b3c4d+". A new attempt takes the first unused suffix. A resumed attempt has
+        // already made its copy, so it takes the last used suffix.
+        bool IsUsed(string candidate) => names.Contains(GroupFile.FileName + candidate, StringComparer.Ordinal);
         suffix = $".replaced-{discard.DiscardedHistoryId.ToString(null, null)[..8]}";
-        while (names.Contains(GroupFile.FileName + suffix + (isResumed ? "+" : ""), StringComparer.Ordinal))
+        while (IsUsed(isResumed ? suffix + "+" : suffix))
             suffix += "+";
         _metadata = _metadata with { ConvertedFrom = storedMetadata?.ConvertedFrom };
         if (!isResumed)
@@ -113,6 +117,8 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
         // Mark the directory as damaged. If the process crashes now, any release will finish renaming the files at the next startup.
         (_metadata with { Condition = JournalCondition.Damaged }).Write(disk);
         JournalFiles.Quarantine(disk, suffix);
+
+        // If the winning history has writes, Replaced makes this member wait for that data instead of bootstrapping an empty group.
         var condition = discard.AwaitsData ? JournalCondition.Replaced : JournalCondition.Intact;
         return OpenJournal(storedMetadata: null, condition, log, random, sizes) with { IsNew = false };
     }
@@ -136,9 +142,10 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
         for (var index = maxIndex; journal.Log.TryGet(index, out var entry); index = index.Previous)
         {
             if (ConfigEntry.IsConfigEntry(entry.Bytes.Span))
-                return ConfigEntry.TryRead(entry.Bytes.Span, 0, out var config) ? config : null;
+                return ConfigEntry.TryRead(entry.Bytes.Span, voterCount: 0, out var config) ? config : null;
         }
 
+        // The log has none, so use the snapshot's.
         return journal.VoterSet?.Entry;
     }
 

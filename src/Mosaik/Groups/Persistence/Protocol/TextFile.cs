@@ -62,9 +62,12 @@ internal static class TextFile
         return values;
     }
 
-    public static void Write(IDisk disk, string name, params IEnumerable<(string Name, string Value)> values) => WriteText(
-        disk, name, $"{FormatKey}: {JournalBlock.FormatVersion}\n" + string.Concat(values.Select(static v => $"{v.Name}: {v.Value.ReplaceLineEndings(" ")}\n")));
+    public static void Write(IDisk disk, string name, params IEnumerable<(string Name, string Value)> values)
+    {
+        var lines = values.Select(static v => $"{v.Name}: {v.Value.ReplaceLineEndings(" ")}\n");
+        WriteText(disk, name, $"{FormatKey}: {JournalBlock.FormatVersion}\n" + string.Concat(lines));
+    }
 
-    public static IOException CreateInvalidLineError(string name, string key) => new($"The file '{name}' is corrupted: the line "
-        + $"'{key}' is missing or invalid.");
+    public static IOException CreateInvalidLineError(string name, string key) =>
+        new($"The file '{name}' is corrupted: the line '{key}' is missing or invalid.");
 }

@@ -2,7 +2,10 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>Samples the wall clock of one connected member. At most one request is in flight (docs/protocol/groups.md#agreed-time).</summary>
+/// <summary>
+/// Samples the wall clock of one connected member, with at most one request in flight (docs/protocol/groups.md#agreed-time). A clock is
+/// expressed as an offset: its Unix time minus this node's monotonic time.
+/// </summary>
 internal sealed class ClockProbe
 {
     private const byte RequestTag = 4, ResponseTag = 5;
@@ -15,7 +18,7 @@ internal sealed class ClockProbe
     /// <summary>The encoded clock request, which is sent as the payload of a Pong message.</summary>
     public static ReadOnlySpan<byte> Request => [RequestTag];
 
-    public ClockSample? Sample { get; private set; } // bounds on the peer's clock offset: it read its clock between request and response
+    public ClockSample? Sample { get; private set; }
 
     public static byte[] EncodeResponse(long unixTimeMs)
     {
@@ -27,25 +30,32 @@ internal sealed class ClockProbe
 
     /// <summary>
     /// Returns true if a request is due, and marks it as in flight. Requests are more frequent while the last sample disagrees with
-    /// <paramref name="localOffsetMs"/>, the local clock's offset (Unix time minus monotonic time).
+    /// <paramref name="localOffsetMs"/>, the offset of this node's wall clock.
     /// </summary>
     public bool TryStartRequest(long localOffsetMs, TimeSpan now)
     {
-        if (_isInFlight || now - _sentAt < (Sample?.AgreesWith(localOffsetMs) == true ? InSyncInterval : SkewedInterval))
+        if (_isInFlight)
             return false;
-        (_sentAt, _isInFlight) = (now, true);
+        var interval = Sample is { } sample && sample.AgreesWith(localOffsetMs) ? InSyncInterval : SkewedInterval;
+        if (_sentAt is { } sentAt && now - sentAt < interval)
+            return false;
+        _sentAt = now;
+        _isInFlight = true;
         return true;
     }
 
-    /// <summary>
-    /// Records the sample from a response. Returns false if the bytes are not a valid response, or if no request is in flight.
-    /// </summary>
+    /// <summary>Records the sample from a response. Returns false if the response is invalid or no request is in flight.</summary>
     public bool TryAcceptResponse(ReadOnlySpan<byte> response, TimeSpan now)
     {
-        if (!_isInFlight || _sentAt is not { } sentAt || response is not [ResponseTag, .. var time] || !BinaryPrimitives.TryReadInt64LittleEndian(time, out var unixTimeMs))
+        if (!_isInFlight || _sentAt is not { } sentAt)
+            return false;
+        if (response is not [ResponseTag, .. var time] || !BinaryPrimitives.TryReadInt64LittleEndian(time, out var unixTimeMs))
             return false;
         unixTimeMs = Math.Clamp(unixTimeMs, 0, AgreedClock.MaxTimestamp);
-        (Sample, _isInFlight) = (new(QuorumClock.ToOffset(unixTimeMs, now), QuorumClock.ToOffset(unixTimeMs, sentAt)), false);
+
+        // The peer read its clock at some moment between sentAt and now, which bounds its offset.
+        Sample = new ClockSample(MinOffset: QuorumClock.ToOffset(unixTimeMs, now), MaxOffset: QuorumClock.ToOffset(unixTimeMs, sentAt));
+        _isInFlight = false;
         return true;
     }
 }

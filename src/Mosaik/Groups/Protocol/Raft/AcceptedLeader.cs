@@ -5,7 +5,8 @@ using Mosaik.Groups.Protocol.Sync;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// A follower's state for its leader in one term: whether their logs match, any running catch-up, and the next response to send.
+/// A follower's state for its leader in one term: whether their logs match, any running catch-up (a fetch of missing entries), and the
+/// next AppendEntries response. In a response, <see cref="Vote.Granted"/> means success, and the bond is the connection to the leader.
 /// </summary>
 internal sealed class AcceptedLeader(GroupMember member, Term term)
 {
@@ -71,7 +72,8 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// </summary>
     public FrameKind ClassifyResponse(Response response, TimeSpan now, TimeSpan maxSilence)
     {
-        if (!LeaderAwaitsResponse && response.Vote == Vote.Granted && response == _lastSentResponse.Response && now < _lastSentResponse.At + maxSilence)
+        var isRepeatedAck = !LeaderAwaitsResponse && response.Vote == Vote.Granted && response == _lastSentResponse.Response;
+        if (isRepeatedAck && now < _lastSentResponse.At + maxSilence)
             return FrameKind.RedundantResponse;
         LeaderAwaitsResponse = false;
         _lastSentResponse = (response, now);

@@ -6,8 +6,10 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 // Connects the Raft core to its storage (docs/protocol/groups.md#members-with-a-disk). The core performs no I/O: it issues a write request
 // after each event loop iteration, the storage calls OnDurable, and only then are the entries acknowledged. This file also starts a member
-// from its disk or from a backup. Besides term and vote, the hard state holds the lineage (the id of the log's bootstrap), whether a legacy
-// (Rust) peer was ever a member, and watermarks (the durable positions that peers have reported).
+// from its disk or from a backup. Only Majority mode (standard Raft) has a voter set. Besides term, vote and commit index, the hard state has:
+// - the lineage (the id of the log's bootstrap), and whether a legacy (Rust) peer was ever a member;
+// - the known peers, for which a restarted member waits before it joins elections (_restartBarrier);
+// - watermarks: the durable positions that peers have reported, which expose a peer that restarts from an old disk (_staleCopyDetector).
 internal sealed partial class RaftCore
 {
     /// <summary>The last durable index, which is the highest index that this node may acknowledge.</summary>
@@ -66,21 +68,22 @@ internal sealed partial class RaftCore
     /// Fills an empty log from a backup, and commits <paramref name="soleVoterEntry"/> in <paramref name="term"/>, which makes this member the
     /// only voter. The entries follow <paramref name="appliedPosition"/>: the last entry that the state machine has loaded, or zero.
     /// </summary>
-    public void StartRestored(LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry soleVoterEntry, Term term, TimeSpan now, RaftEffects effects)
+    public void StartRestored(
+        LogCursor appliedPosition, IEnumerable<LogEntry> entries, ConfigEntry soleVoterEntry, Term term, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
         Invariant.Always(_log.Last.Index.IsZero, "only an empty log is restored");
         BecomeFollower(term > _term ? term : _term);
         if (!appliedPosition.Index.IsZero)
-            _log.InstallSnapshot(_settings.LocalId, appliedPosition, null, (appliedPosition.Index, soleVoterEntry), null);
+            _log.InstallSnapshot(_settings.LocalId, appliedPosition, lineage: null, (appliedPosition.Index, soleVoterEntry), lastCommonEntry: null);
         AppendCommitted(entries.Append(new LogEntry(term, soleVoterEntry.Encode())));
         EndInput();
     }
 
     /// <summary>
-    /// Keeps a restored group offline until a majority has copied the data, by marking its voter set as reduced, that is, below its target
-    /// size (docs/protocol/groups.md#reduced-rosters). Only a removal marks a set as reduced, so a placeholder voter is added and then
-    /// removed. This node then starts an election.
+    /// Keeps a restored group offline until a majority has copied the data, and starts an election. A group rejects writes while a removal
+    /// has left it with less than a majority of its target size (docs/protocol/groups.md#reduced-rosters). A restored group has one voter
+    /// but has seen no removal, so this method adds a placeholder voter and removes it again.
     /// </summary>
     public void RequireMajority(ConfigEntry soleVoterEntry, TimeSpan now, RaftEffects effects)
     {
@@ -123,7 +126,8 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Caps the index in an acknowledgement at the durable index, because the leader counts the acknowledgement toward the quorum.
+    /// Caps the index in a successful AppendEntries response (Vote.Granted) at the durable index, because the leader counts that index
+    /// toward the quorum. The uncapped response is kept, and <see cref="OnDurable"/> queues it again.
     /// </summary>
     private LogIndex LimitToDurable(AcceptedLeader leader, AcceptedLeader.Response response)
     {

@@ -6,7 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Graceful shutdown (docs/protocol/groups.md#leaving). The driver (the event loop that owns this core) runs three steps:
 // 1. BeginLeaving announces the departure, so that the leader can replace this node in the voter set.
 // 2. FinishLeaving makes the departure final, which means that the node may stop at any moment.
-// 3. On a leader, TransferLeadership hands over to a successor. Pending calls wait for the successor instead of failing.
+// 3. On a leader, TransferLeadership hands over to a successor. Pending calls (application requests) wait for the successor instead of
+//    failing. _callsAcrossLeaderTransfer tracks those calls, and its Term is the old leader's term.
 // An idle group suspends its heartbeats (quiescence), so steps 1 and 3 first wake the group.
 internal sealed partial class RaftCore
 {
@@ -18,7 +19,7 @@ internal sealed partial class RaftCore
     /// <summary>Whether the voter set was ever resized, so that members of earlier releases cannot read the log.</summary>
     public bool IsResized => _log.Configs.Current?.TargetSize is not null;
 
-    /// <summary>The voter count, zone, name and feature levels that this node announces in a handshake.</summary>
+    /// <summary>The voter count, zone, name and feature levels (state machine versions) that this node announces in a handshake.</summary>
     public MemberProfile Profile => _settings.IsMajorityMode
         ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Levels = (_settings.MaxLevel, _log.ActiveLevel) }
         : default;
@@ -33,7 +34,7 @@ internal sealed partial class RaftCore
 
     private bool AwaitsSuccessor => _callsAcrossLeaderTransfer.IsHandoverAnnounced && !IsInSync;
 
-    private BondView? LeaderBond => _acceptedLeader is { } leader ? _bonds.Find(leader.Member) : null;
+    private BondView? LeaderBond => _acceptedLeader is { } leader ? _bonds.Find(leader.Member) : null; // the connection to the leader
 
     /// <summary>
     /// Announces that this node is leaving. The driver waits, for a limited time, until <see cref="Departure"/> is final, and then calls
@@ -87,7 +88,8 @@ internal sealed partial class RaftCore
     {
         RecordEntriesSurvivingTransfer();
         _callsAcrossLeaderTransfer.EndStep();
-        _departure.Evaluate(_leadership is not null ? _settings.Member : LeaderBond?.Member, AwaitsSuccessor);
+        var currentLeader = _leadership is not null ? _settings.Member : LeaderBond?.Member;
+        _departure.Evaluate(currentLeader, AwaitsSuccessor);
     }
 
     // Records which entries of the old leader's term are in the successor's log. This must happen before the log is compacted.

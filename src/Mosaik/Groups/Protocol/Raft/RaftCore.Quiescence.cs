@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Quiescence: an idle group sends no Raft messages, and relies on the connection-level heartbeat that all groups share
+// Quiescence: an idle group sends no Raft messages, and relies on the heartbeat that all groups share on their connections (bonds)
 // (docs/protocol/groups.md#idle-groups). The leader proposes quiescence with a flag in AppendEntries. A follower that is busy, or becomes
 // busy later, sends Wake to the leader, which then wakes all followers. A follower also wakes when the shared heartbeats stop.
 // The leader's state is in Leadership.Quiescence. A follower's state is AcceptedLeader.QuiescentAsVoter: null while awake, and otherwise
@@ -36,6 +36,7 @@ internal sealed partial class RaftCore
         }
         else if (_acceptedLeader is { QuiescentAsVoter: not null } leader && leader.Member.PeerId == peer && lastContactAt > leader.LastContactAt)
         {
+            // A quiescent follower treats its leader's shared heartbeat like a Raft heartbeat.
             leader.ContactExtendedUntil = lastContactAt;
             leader.LastContactAt = lastContactAt;
             _electionTimer.RestartFrom(lastContactAt);
@@ -74,9 +75,11 @@ internal sealed partial class RaftCore
     /// </summary>
     private void QuiesceOrWake(BondView bond, in AppendEntries message)
     {
-        var leader = message.Term == _term && _acceptedLeader?.Member == bond.Member ? _acceptedLeader : null;
+        var isFromCurrentLeader = message.Term == _term && _acceptedLeader?.Member == bond.Member;
+        var leader = isFromCurrentLeader ? _acceptedLeader : null;
         var isProposed = message.Tail.BeginsQuiescence && bond.HasSharedHeartbeat;
-        var shouldQuiesce = isProposed && leader is { IsLogVerified: true } && _pendingCalls.Count == 0 && State == RaftState.Running;
+        bool IsIdleFollower() => leader is { IsLogVerified: true } && _pendingCalls.Count == 0 && State == RaftState.Running;
+        var shouldQuiesce = isProposed && IsIdleFollower();
         leader?.QuiescentAsVoter = shouldQuiesce ? _quorum.CountsTowardQuorum : null;
         if (isProposed && !shouldQuiesce)
             _step.Send(bond, RaftFrames.EncodeWake());

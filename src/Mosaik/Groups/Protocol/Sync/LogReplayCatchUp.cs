@@ -14,8 +14,12 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// from the leader, but missing entries may come from any member. To detect a wrong source, each range overlaps the previous by one entry.</item>
 /// <item>Check that the target has the term that the leader announced, and append the buffered messages.</item>
 /// </list>
-/// <para>After a mismatch with the leader, the catch-up restarts with the leader as its only source. A log's <i>lineage</i> is the id of
-/// the bootstrap that started it. If the lineages may differ, the follower skips probing and compares the payloads from index 1.</para>
+/// <para>After a mismatch with the leader, the catch-up restarts with the leader as its only source.</para>
+/// <para>Unless the group requires a majority, two nodes can bootstrap it independently, and write different entries with the same index and
+/// term. A log's <i>lineage</i> is the id of the bootstrap that started it. If the lineages may differ, the follower skips probing and
+/// compares the payloads from index 1.</para>
+/// <para>This file processes fetched ranges; the other parts send the requests and validate the responses. A <i>bond</i> is the connection
+/// to a member, and a <i>legacy</i> member runs the Rust implementation.</para>
 /// </remarks>
 internal sealed partial class LogReplayCatchUp : CatchUp
 {
@@ -144,7 +148,10 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         return IsDone || FinishIfComplete();
     }
 
-    /// <summary>Compares or appends the entries of one range. Returns false if processing must stop.</summary>
+    /// <summary>
+    /// Compares or appends the entries of one range. Returns false if processing must stop. <paramref name="isValid"/> is false only if the
+    /// reason is an invalid entry from the leader.
+    /// </summary>
     private bool TryProcessRange(RequestedRange<EntryBlock> range, out bool isValid)
     {
         isValid = true;
@@ -160,6 +167,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
             if (index > _lastIndexToCompare || !MatchesLocal(index, entry))
             {
+                // The entry is new or conflicts with the local entry, so it replaces the rest of the local log.
                 if (index <= Host.Log.Last.Index.Value && !TruncateFrom(index))
                     return false;
 
@@ -226,6 +234,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
             return true;
         if (Host.Log.TermAt(MessageBuffer.Target.Index) != MessageBuffer.Target.Term)
         {
+            // The fetched entries do not lead up to the leader's messages.
             _usesOnlyLeader = true;
             _leaderBackoffUntil = Host.Now + RetryInterval;
             Restart();

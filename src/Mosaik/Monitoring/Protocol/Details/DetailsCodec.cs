@@ -13,6 +13,8 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// Encodes the optional sections of <see cref="NodeFigures"/>, a node's status report (docs/protocol/figures.md#details). The sections have
 /// a fixed order, and each starts with a tag byte, which lets a reader detect an omitted section. Fields have no tags, so the order of the
 /// arguments and initializers in each Read method is the wire order. A failed read does not throw: it marks the reader as invalid.
+/// If the name, the details or the configuration is missing, all later sections are omitted too.
+/// BeginList and BeginSection write a list's header and return the items to write. A finding is a self-diagnosed health problem.
 /// </summary>
 internal static class DetailsCodec
 {
@@ -80,7 +82,7 @@ internal static class DetailsCodec
         CpuTime = reader.ReadDuration(),
         WorkingSetBytes = reader.ReadNumber(),
         Tags = reader.ReadList(MaxListLength, static (ref r) => ((Tag)r.ReadId(), r.ReadText())),
-        Streams = reader.ReadList(StatusCodec.MaxListLength, static (ref r) => new StreamDetails(r.ReadText(), r.ReadList(MaxListLength, ReadConsumer))),
+        Streams = reader.ReadList(StatusCodec.MaxListLength, ReadStream),
         Groups = reader.ReadList(StatusCodec.MaxListLength, ReadGroup),
         Probes = reader.ReadList(MaxListLength, ReadProbe),
         Events = reader.ReadList(NodeEventLog.Capacity, ReadEvent),
@@ -107,6 +109,8 @@ internal static class DetailsCodec
             WriteDuration(ref writer, consumer.TimeSinceLastMiss);
         }
     }
+
+    private static StreamDetails ReadStream(ref PostcardReader reader) => new(reader.ReadText(), reader.ReadList(MaxListLength, ReadConsumer));
 
     private static ConsumerDetails ReadConsumer(ref PostcardReader reader) =>
         new(reader.ReadPeerUnchecked(), reader.ReadNumber(), reader.ReadNumber(), reader.ReadDuration(), reader.ReadDuration());
@@ -196,8 +200,8 @@ internal static class DetailsCodec
 
     private static VoterRecord ReadVoter(ref PostcardReader reader) => new(
         new GroupMember(reader.ReadPeerUnchecked(), Incarnation.None),
-        reader.ReadText() is { Length: > 0 } name ? name : null,
-        reader.ReadNumber() switch { 0 => false, 1 => true, _ => null });
+        Name: reader.ReadText() is { Length: > 0 } name ? name : null,
+        HasDisk: reader.ReadNumber() switch { 0 => false, 1 => true, _ => null });
 
     // A conflict is a member's report of a split brain. It reuses the encoding of ClusterReply.Member; any other reply type is invalid.
     private static MemberReport[] ReadConflicts(ref PostcardReader reader)

@@ -1,17 +1,21 @@
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
-/// A sender's copy of one listener's topic subscriptions, stored as a bitmap of at most 65,536 64-bit words
-/// (docs/protocol/streams.md#topics). The sender may rely on the copy only while it holds a lease, during which the listener confirms no
-/// new subscription without the sender's acknowledgement. Without a lease, it must send the listener every message.
+/// Lets a broadcast sender skip a listener that has not subscribed to a message's topics (docs/protocol/streams.md#topics).
 /// </summary>
+/// <remarks>
+/// Each topic hashes to one bit. The listener sends its subscriptions as a bitmap, and this class keeps the sender's copy. A stale copy
+/// would lose messages, so the sender filters only while it holds a lease from the listener. During the lease, a new subscription is not
+/// confirmed until the sender has acknowledged the new bitmap. Without a lease, the sender must send every message.
+/// </remarks>
 internal sealed class RouteCore
 {
     /// <summary>The duration of a lease, measured from when it was requested.</summary>
     public static readonly TimeSpan LeaseDuration = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<ushort, ulong> _bitmapWords = [];
-    private ulong _connectionEpoch, _bitmapVersion; // the epoch identifies the listener's connection; the version is 0 until a whole bitmap arrives
+    private ulong _connectionEpoch; // identifies the listener's connection
+    private ulong _bitmapVersion; // 0 until a whole bitmap has arrived
     private TimeSpan _leaseExpiresAt, _renewAt;
     private bool _isAckPending, _isLeaseRequestPending;
 
@@ -48,8 +52,10 @@ internal sealed class RouteCore
         }
 
         // An update's value is the bitmap's version, or 0 if more words follow.
-        if (update.Value > _bitmapVersion)
-            (_bitmapVersion, _isAckPending) = (update.Value, true);
+        if (update.Value <= _bitmapVersion)
+            return;
+        _bitmapVersion = update.Value;
+        _isAckPending = true;
     }
 
     public void OnGrant(ControlMessage grant, TimeSpan now)
@@ -64,8 +70,10 @@ internal sealed class RouteCore
     /// </summary>
     public void RenewLease(TimeSpan now)
     {
-        if (_bitmapVersion > 0 && now >= _renewAt)
-            (_isLeaseRequestPending, _renewAt) = (true, now + (LeaseDuration / 2));
+        if (_bitmapVersion == 0 || now < _renewAt)
+            return;
+        _isLeaseRequestPending = true;
+        _renewAt = now + (LeaseDuration / 2);
     }
 
     /// <summary>Dequeues the next control message for the listener, or returns null.</summary>

@@ -5,12 +5,12 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
 /// Collects the calls that a leader accepts during one event loop iteration, and appends them together at the end of the iteration
-/// (docs/protocol/groups.md#calls).
+/// (docs/protocol/groups.md#calls). A call is a request to append one or more commands.
 /// </summary>
 internal sealed class QueuedCalls(RaftSettings settings, StepContext step, PendingCalls pendingCalls)
 {
     private readonly List<QueuedCall> _calls = [];
-    private readonly List<ReadOnlyMemory<byte>> _commands = [];
+    private readonly List<ReadOnlyMemory<byte>> _commands = []; // the commands of all calls, in the order of _calls
     private readonly List<LogEntry> _batch = [];
 
     public int Count => _calls.Count;
@@ -75,16 +75,16 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
     /// </summary>
     public void RejectWrites(OfflineReason reason = OfflineReason.NoLeader)
     {
-        var end = _commands.Count;
+        var firstCommandIndex = _commands.Count;
         for (var i = _calls.Count - 1; i >= 0; i--)
         {
             var call = _calls[i];
-            end -= call.Count;
+            firstCommandIndex -= call.Count;
             if (call is { Token: null, Sender: null })
-                continue;
+                continue; // an internal call
             if (call.Token is { } token)
                 step.FailCall(token, OfflineOutcome.NotSubmitted, reason);
-            _commands.RemoveRange(end, call.Count);
+            _commands.RemoveRange(firstCommandIndex, call.Count);
             _calls.RemoveAt(i);
         }
     }
@@ -108,10 +108,11 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         foreach (var call in _calls)
         {
             if (call.Token is { } token)
-                step.Effects.CommandCompletions.Add(new CommandCompletion(token, CommandFailure.Redirected, null));
+                step.Effects.CommandCompletions.Add(new CommandCompletion(token, CommandFailure.Redirected, AssignedRange: null));
         }
     }
 
+    /// <summary>Reports the log indices of each call in a batch. <paramref name="previous"/> is the log index before the batch.</summary>
     private void OnAppended(int firstCallIndex, int end, ulong previous, Term term)
     {
         for (var i = firstCallIndex; i < end; i++)
@@ -126,7 +127,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
             }
             else if (call.Mode == SubmitMode.WaitForAppend)
             {
-                step.Effects.CommandCompletions.Add(new CommandCompletion(token, null, assignedRange));
+                step.Effects.CommandCompletions.Add(new CommandCompletion(token, Failure: null, assignedRange));
             }
             else
             {

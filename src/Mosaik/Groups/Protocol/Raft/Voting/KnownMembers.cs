@@ -39,20 +39,23 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     /// Whether a member keeps its log on a disk; null if unknown. <see cref="StaleCopyDetector"/> knows all present members with a disk, so
     /// any other present member has none. For an absent member, the remembered value applies.
     /// </summary>
-    public bool? HasDisk(GroupMember member) => staleCopyDetector.HasDisk(member) ? true
-        : member == settings.Member || bonds.Contains(member) ? false
-        : FindAbsent(member)?.HasDisk;
+    public bool? HasDisk(GroupMember member)
+    {
+        if (staleCopyDetector.HasDisk(member))
+            return true;
+        var isPresent = member == settings.Member || bonds.Contains(member);
+        return isPresent ? false : FindAbsent(member)?.HasDisk;
+    }
 
     /// <summary>
     /// Whether a standby recently disconnected without announcing it, for example because of a long process pause, and may still return.
     /// </summary>
     public bool ExpectsStandby(bool requiresDisk) => _absentMembers.Exists(entry =>
-        step.Now < entry.ExpectedUntil && (!requiresDisk || entry.Record.HasDisk == true)
-        && configs.Current is { } voterSet && !voterSet.Contains(entry.Record.Member));
+        step.Now < entry.ExpectedUntil && (!requiresDisk || entry.Record.HasDisk == true) && IsOutsideVoterSet(entry.Record.Member));
 
     public void OnBondUp(BondView bond)
     {
-        _cachedVoters.Source = null;
+        _cachedVoters.Source = null; // invalidates the cache
         for (var i = 0; i < _absentMembers.Count; i++)
         {
             if (_absentMembers[i].Record.Member.PeerId == bond.Peer)
@@ -74,6 +77,8 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
         if (_absentMembers.Count > MaxAbsentMembers + (configs.Current?.Count ?? 0))
             _absentMembers.RemoveAt(_absentMembers.FindIndex(entry => configs.Current is null || !configs.Current.Contains(entry.Record.Member)));
     }
+
+    private bool IsOutsideVoterSet(GroupMember member) => configs.Current is { } voterSet && !voterSet.Contains(member);
 
     private VoterRecord? FindAbsent(GroupMember member) => _absentMembers.Find(entry => entry.Record.Member == member).Record;
 
