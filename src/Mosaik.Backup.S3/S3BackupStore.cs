@@ -98,11 +98,14 @@ internal sealed class S3BackupStore : BackupStore
     private AmazonS3Client CreateClient()
     {
         // The caller retries with its own backoff. The SDK needs one retry to correct a signature for clock skew.
-        var (config, region) = (new AmazonS3Config { MaxErrorRetry = 1 }, _url.GetOption("region"));
+        var config = new AmazonS3Config { MaxErrorRetry = 1 };
+        var region = _url.GetOption("region");
         if (_url.Endpoint is { } endpoint)
         {
             // Compatible services often lack host names for buckets and the newer checksum headers. Each object has its own checksum.
-            (config.ServiceURL, config.ForcePathStyle, config.AuthenticationRegion) = (endpoint.AbsoluteUri, true, region);
+            config.ServiceURL = endpoint.AbsoluteUri;
+            config.ForcePathStyle = true;
+            config.AuthenticationRegion = region;
             config.RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED;
             config.ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED;
         }

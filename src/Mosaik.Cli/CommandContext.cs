@@ -58,7 +58,9 @@ internal sealed class CommandContext(Network network, ILoggerFactory logging, Pa
         {
             // Ctrl+C or SIGTERM was received, and the node has shut down gracefully. If the command had a task to finish, report a failure
             // so that scripts can detect the interruption.
-            return settings.InterruptedBeforeText is { } completionText ? throw new ToolException($"interrupted before {completionText}") : ExitCode.Success;
+            if (settings.InterruptedBeforeText is { } completionText)
+                throw new ToolException($"interrupted before {completionText}");
+            return ExitCode.Success;
         }
         catch (MosaikConfigurationException error) when (error.Message.Contains(DataDirectoryOptionName, StringComparison.Ordinal))
         {
@@ -77,7 +79,8 @@ internal sealed class CommandContext(Network network, ILoggerFactory logging, Pa
 
     private static async Task PrintAddressAsync(LocalNode node, ParseResult parseResult, NodeSettings settings)
     {
-        var (startedAt, stop) = (TimeProvider.System.GetTimestamp(), node.Termination);
+        var startedAt = TimeProvider.System.GetTimestamp();
+        var stop = node.Termination;
         while (settings.Options.Relay.Urls.Count > 0 && !node.Address.Relays.Any() && TimeProvider.System.GetElapsedTime(startedAt) < RelayTimeout)
         {
             await Task.Delay(PollInterval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

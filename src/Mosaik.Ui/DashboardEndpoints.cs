@@ -42,7 +42,8 @@ internal sealed class DashboardEndpoints(string? nodeKey)
     /// <summary>Sends one event per update until the browser disconnects or the host begins to stop.</summary>
     public async Task StreamEventsAsync(DashboardRequest request)
     {
-        var (context, sharedWatcher) = (request.Context, request.Node.Monitor.SharedWatcher);
+        var context = request.Context;
+        var sharedWatcher = request.Node.Monitor.SharedWatcher; // collects the status of all nodes, once for all dashboards
         var stoppingToken = context.RequestServices.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stoppingToken);
         try

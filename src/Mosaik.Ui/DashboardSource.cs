@@ -19,15 +19,18 @@ internal sealed record DashboardSource(string Kind, string? NodeKey, bool IsDeve
     /// <summary>Lists the paths of each kind. Paths below the requested page come first, because an application can map several dashboards.</summary>
     public static JsonTree ListPaths(HttpContext context, string? nodeKey)
     {
-        var (pagePath, binders) = (new PathString(context.Request.Path.Value?.TrimEnd('/')), context.RequestServices.GetRequiredService<TemplateBinderFactory>());
+        var pagePath = new PathString(context.Request.Path.Value?.TrimEnd('/'));
+        var binders = context.RequestServices.GetRequiredService<TemplateBinderFactory>();
         var paths = new JsonTree().Add("path", pagePath.ToUriComponent());
-        foreach (var routesOfKind in FindRoutes(context).Where(route => route.Source.NodeKey == nodeKey && route.Source.IsAvailable(context)).GroupBy(static route => route.Source.Kind, StringComparer.Ordinal))
-        {
-            paths.AddList(routesOfKind.Key, routesOfKind.Select(route => BindPath(route.Endpoint)).OfType<string>()
-                .OrderBy(path => PathString.FromUriComponent(path).StartsWithSegments(pagePath, StringComparison.OrdinalIgnoreCase) ? path.Length : int.MaxValue));
-        }
+        var routes = FindRoutes(context).Where(route => route.Source.NodeKey == nodeKey && route.Source.IsAvailable(context));
+        foreach (var routesOfKind in routes.GroupBy(static route => route.Source.Kind, StringComparer.Ordinal))
+            paths.AddList(routesOfKind.Key, routesOfKind.Select(route => BindPath(route.Endpoint)).OfType<string>().OrderBy(GetDistanceFromPage));
         return paths;
 
+        int GetDistanceFromPage(string path) =>
+            PathString.FromUriComponent(path).StartsWithSegments(pagePath, StringComparison.OrdinalIgnoreCase) ? path.Length : int.MaxValue;
+
+        // Fills in route parameters, such as {tenant}, from the current request. Returns null if a value is missing.
         string? BindPath(RouteEndpoint endpoint)
         {
             var binder = binders.Create(endpoint.RoutePattern);
@@ -35,8 +38,13 @@ internal sealed record DashboardSource(string Kind, string? NodeKey, bool IsDeve
         }
     }
 
-    public bool IsAvailable(HttpContext context) =>
-        !IsDevelopmentOnly || (DashboardGuard.IsLocalDevelopment(context) && !FindRoutes(context).Any(route => route.Source == this with { IsDevelopmentOnly = false }));
+    public bool IsAvailable(HttpContext context)
+    {
+        if (!IsDevelopmentOnly)
+            return true;
+        var explicitlyMappedSource = this with { IsDevelopmentOnly = false };
+        return DashboardGuard.IsLocalDevelopment(context) && !FindRoutes(context).Any(route => route.Source == explicitlyMappedSource);
+    }
 
     private static IEnumerable<(RouteEndpoint Endpoint, DashboardSource Source)> FindRoutes(HttpContext context) =>
         context.RequestServices.GetRequiredService<EndpointDataSource>().Endpoints.OfType<RouteEndpoint>()

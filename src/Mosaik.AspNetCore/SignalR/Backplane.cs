@@ -11,9 +11,10 @@ namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>Connects a hub to the other servers: sends messages and requests, and applies received messages to the local clients.</summary>
 /// <remarks>
-/// The servers exchange messages (<see cref="HubDatum"/>) over a broadcast with one topic per connection, group and user. A request concerns
-/// one client connection, and carries its request id in <c>Call</c>. The server that hosts the connection responds with <c>Taken</c>, and the
-/// others with <c>Unknown</c>. The receive loop never waits for a client or for a send, so a slow client or server cannot block the others.
+/// The servers exchange messages (<see cref="HubDatum"/>) over a broadcast with one topic per connection, group and user. A request asks for
+/// an action on one client connection: joining or leaving a group, or invoking a method that returns a result. <c>Call</c> is the request id.
+/// The server that hosts the connection (its owner) responds with <c>Taken</c>, and the others with <c>Unknown</c>. <c>Withdraw</c> cancels an
+/// invocation. The receive loop never waits for a client or for a send, so a slow client or server cannot block the others.
 /// </remarks>
 internal sealed partial class Backplane : IAsyncDisposable
 {
@@ -167,7 +168,8 @@ internal sealed partial class Backplane : IAsyncDisposable
                 Clients.Deliver(message);
                 break;
             case { Kind: HubDatumKind.Join or HubDatumKind.Leave, Targets: [var connectionId, var group] }:
-                var isLocal = Clients.TrySetMembership(connectionId, HubNames.Normalize(group), message.Kind == HubDatumKind.Join, out var routingUpdate);
+                var isJoin = message.Kind == HubDatumKind.Join;
+                var isLocal = Clients.TrySetMembership(connectionId, HubNames.Normalize(group), isJoin, out var routingUpdate);
                 _ = RespondAsync(sender, message.Call, isLocal ? HubDatumKind.Taken : HubDatumKind.Unknown, routingUpdate);
                 break;
             case { Kind: HubDatumKind.Invoke, Targets: [var connectionId, var invocationId] }:
@@ -197,11 +199,13 @@ internal sealed partial class Backplane : IAsyncDisposable
         var invocation = new Invocation(client, typeof(RawResult), requester, result =>
             Respond(requester, requestId, HubDatumKind.Result, result is null ? [] : [new(protocol.Name, protocol.GetMessageBytes(result))]));
         if (!_invocations.TryAdd(invocationId, invocation))
-            invocation.Complete(CompletionMessage.WithError(invocationId, $"The connection's server has reached its limit of {PendingInvocations.Capacity} pending client results."));
+            invocation.Complete(CompletionMessage.WithError(
+                invocationId, $"The connection's server has reached its limit of {PendingInvocations.Capacity} pending client results."));
         else if (!client.Post(HubClients.ToHubMessage(message.Payloads), message.Payloads))
             _invocations.Remove(invocationId)?.Complete(null); // null: there will be no result
     }
 
+    // Responds only after the topic subscriptions are updated, so that the requester's next group message reaches this server.
     private async Task RespondAsync(PeerId requester, ulong requestId, HubDatumKind kind, Task routingUpdate)
     {
         await routingUpdate.ConfigureAwait(false);
@@ -209,5 +213,5 @@ internal sealed partial class Backplane : IAsyncDisposable
     }
 
     private void Respond(PeerId requester, ulong requestId, HubDatumKind kind, params HubPayload[] payloads) =>
-        Post([requester], new HubDatum(kind, [], [], payloads, requestId, requester));
+        Post([requester], new HubDatum(kind, Targets: [], Excluded: [], payloads, Call: requestId, To: requester));
 }

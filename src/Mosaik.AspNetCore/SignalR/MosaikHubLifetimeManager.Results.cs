@@ -42,8 +42,8 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
     {
         if (result.InvocationId is not { } invocationId || _invocations.Find(invocationId) is not { } invocation)
             return Task.CompletedTask; // the invocation was cancelled
-        if (invocation.Client.Id != connectionId)
-            throw new InvalidOperationException($"Connection ID '{connectionId}' is not valid for invocation ID '{invocationId}'."); // SignalR's specification tests require this text
+        if (invocation.Client.Id != connectionId) // SignalR's specification tests require this exception text
+            throw new InvalidOperationException($"Connection ID '{connectionId}' is not valid for invocation ID '{invocationId}'.");
         _invocations.Remove(invocationId)?.Complete(result);
         return Task.CompletedTask;
     }
@@ -99,10 +99,10 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         var protocol = Array.Find(_protocols, candidate => candidate.Name == result.Protocol);
         try
         {
-            return protocol is not null && protocol.TryParseMessage(ref bytes, new ResultBinder(type), out var message) && message is CompletionMessage completion
-                ? completion
-                : throw new HubException("This server cannot parse the client's result as a completion message of the "
-                    + $"hub protocol {result.Protocol}.");
+            if (protocol is not null && protocol.TryParseMessage(ref bytes, new ResultBinder(type), out var message)
+                && message is CompletionMessage completion)
+                return completion;
+            throw new HubException($"This server cannot parse the client's result as a completion message of the hub protocol {result.Protocol}.");
         }
         catch (InvalidDataException error)
         {

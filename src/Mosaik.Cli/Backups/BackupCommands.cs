@@ -13,7 +13,8 @@ namespace Mosaik.Cli.Backups;
 /// <summary><c>mosaik backup list</c> and <c>verify</c>, which read a continuous backup without a running cluster.</summary>
 internal static class BackupCommands
 {
-    private static readonly Argument<string> Url = GroupCommands.CreateNonEmptyArgument("URL", "The value of Mosaik:Backup, such as file:///backups/shop or s3://bucket/shop.");
+    private static readonly Argument<string> Url =
+        GroupCommands.CreateNonEmptyArgument("URL", "The value of Mosaik:Backup, such as file:///backups/shop or s3://bucket/shop.");
     public static readonly SecretOption Key = new("--backup-key", "MOSAIK_BACKUP_KEY", SettingText.Read, "The value of Mosaik:BackupKey. Default: none.");
 
     public static readonly SecretOption PreviousKey = new(
@@ -33,7 +34,8 @@ internal static class BackupCommands
         var command = new Command(name, description) { Url, NodeOptions.Json };
         Key.AddTo(command);
         PreviousKey.AddTo(command);
-        command.SetAction((parseResult, cancellation) => GroupCommands.RunAsync("the backup was read", () => RunAsync(parseResult, verifiesData, cancellation)));
+        command.SetAction((parseResult, cancellation) => // Ctrl+C reports "interrupted before the backup was read"
+            GroupCommands.RunAsync("the backup was read", () => RunAsync(parseResult, verifiesData, cancellation)));
         return command;
     }
 
@@ -46,7 +48,8 @@ internal static class BackupCommands
         var stderr = parseResult.InvocationConfiguration.Error;
         foreach (var line in groups.SelectMany(static group => group.Problems.Select(problem => $"{group.Name}: {problem.Message}")))
             await stderr.WriteLineAsync(UntrustedText.SanitizeLine(line));
-        if (groups.Count(static group => group.Problems.Count > 0) is > 0 and var corruptedCount)
+        var corruptedCount = groups.Count(static group => group.Problems.Count > 0);
+        if (corruptedCount > 0)
             throw new ToolException($"the backup of {Phrases.FormatCount(corruptedCount, "group")} cannot be read completely");
         if (verifiesData)
             await stderr.WriteLineAsync($"the backup of {Phrases.FormatCount(groups.Count, "group")} is intact");
@@ -73,7 +76,10 @@ internal static class BackupCommands
         }
     }
 
-    private static IEnumerable<string[]> CreateRows(BackedUpGroup group) =>
-        group.Ranges.Select(static range => (From: FormatTime(range.From), To: FormatTime(range.To))).DefaultIfEmpty((From: "-", To: "-"))
-            .Select(range => (string[])[UntrustedText.SanitizeLine(group.Name), GroupCommands.FormatForDisplay(group.Label), range.From, range.To, $"{group.Bytes}"]);
+    private static IEnumerable<string[]> CreateRows(BackedUpGroup group)
+    {
+        var periods = group.Ranges.Select(static range => (FormatTime(range.From), FormatTime(range.To))).DefaultIfEmpty(("-", "-"));
+        foreach (var (start, end) in periods)
+            yield return [UntrustedText.SanitizeLine(group.Name), GroupCommands.FormatForDisplay(group.Label), start, end, $"{group.Bytes}"];
+    }
 }

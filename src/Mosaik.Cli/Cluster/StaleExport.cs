@@ -19,12 +19,16 @@ internal static class StaleExport
     /// <summary>Returns false without exporting if <c>--from</c> is absent and the collection has a leader.</summary>
     public static async Task<bool> TryRunAsync(CommandContext context, DataType kind, string name, TimeSpan timeout, CancellationToken cancellation)
     {
-        var (parseResult, nodeName) = (context.ParseResult, context.ParseResult.GetValue(From));
+        var parseResult = context.ParseResult;
+        var nodeName = parseResult.GetValue(From);
         await using var session = new ClusterSession(context, timeout, CollectionCommands.GetSecret(parseResult), groupKey: null);
         var members = (await session.QueryMembersAsync(name, cancellation)).SelectMany(static group => group)
             .Where(member => nodeName is null || session.MatchesNameOrId(member.Node, nodeName)).ToList();
         if (nodeName is null && members.Exists(static member => member.HasFlag(MemberReportFlags.HasLeader)))
             return false;
+
+        // Choose the most complete copy. Commit indexes are comparable only within one group and one history (the Raft log since a
+        // bootstrap, restore or recovery).
         var membersWithData = MemberReport.GetMembersWithData(members);
         if (membersWithData.MaxBy(static member => member.CommitIndex) is not { } source)
             throw new ToolException($"no running node{(nodeName is null ? "" : $" named '{nodeName}'")} has a copy of '{name}'");
@@ -36,13 +40,15 @@ internal static class StaleExport
         var (content, items, rejectionReason) = await session.Client.ExportAsync(source, cancellation);
         if (content is null)
             throw new ToolException($"{session.GetNodeName(source.Node)} has refused the export: {rejectionReason}");
-        if (CollectionShape.Parse(content.Description, static type => new RawType(type)) is not { } shape || shape.Kind != kind
-            || items.Exists(item => item.Parts.Length < shape.Types.Length))
+
+        // The shape is the collection's kind and type arguments. Each item needs one encoded part per type, such as a key and a value.
+        var shape = CollectionShape.Parse(content.Description, static type => new RawType(type));
+        if (shape is null || shape.Kind != kind || items.Exists(item => item.Parts.Length < shape.Types.Length))
             throw new ToolException($"'{name}' is a {content.Description}, which this command cannot export");
-        shape.ApplyLayout(LayoutRecord.Parse(content.Layout));
+        shape.ApplyLayout(LayoutRecord.Parse(content.Layout)); // the serialization schema of those types
         await parseResult.InvocationConfiguration.Error.WriteLineAsync(
-            $"warning: the data may be stale. It is the copy on {session.GetNodeName(source.Node)}, which has applied {source.CommitIndex} of its {source.LastLogPosition.Index} log entries, "
-            + "and no leader has confirmed it");
+            $"warning: the data may be stale. It is the copy on {session.GetNodeName(source.Node)}, "
+            + $"which has applied {source.CommitIndex} of its {source.LastLogPosition.Index} log entries, and no leader has confirmed it");
         ItemExport.Write(parseResult, items.Select(shape.ToRow), items.Count, cancellation);
         return true;
     }

@@ -2,7 +2,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>Adapts a single value for <c>mosaik register</c> and <c>mosaik once</c>.</summary>
+/// <summary>Lets the CLI read and write a single replicated value as text. A register can be overwritten; a "once" is write-once.</summary>
 internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> valueType) : TextCollection(reader)
     where T : notnull
 {

@@ -150,10 +150,7 @@ internal static class NodeOptions
         HelpName = "TEXT",
         Description =
             "The display name of this node in top, ui and logs. Default: the command and host name, such as sub@web-1.",
-        CustomParser = static result => ParseValue(result, result.Tokens[0].Value, static text => SettingText.Read(text) is var name && RecentNames.IsValidName(name)
-            ? name
-            : throw new FormatException(
-                $"The name must have at most {RecentNames.MaxLength} characters, all of them visible.")),
+        CustomParser = static result => ParseValue(result, result.Tokens[0].Value, ParseNodeName),
     };
 
     /// <summary>
@@ -185,7 +182,8 @@ internal static class NodeOptions
         command.Options.Add(AnnounceInterval);
         command.Validators.Add(static result =>
         {
-            if (result.GetResult(RelayOnly) is not { Implicit: false } || result.GetResult(BootstrapCommand.NoRelay) is { Implicit: false })
+            var isRelayOnly = result.GetResult(RelayOnly) is { Implicit: false }; // an option is implicit if the user did not pass it
+            if (!isRelayOnly || result.GetResult(BootstrapCommand.NoRelay) is { Implicit: false })
                 return;
             if (result.GetResult(Relays) is not { Tokens.Count: > 0 })
                 result.AddError("--relay-only requires --relay");
@@ -294,6 +292,14 @@ internal static class NodeOptions
     }
 
     private static string GetOptionName(ArgumentResult result) => ((OptionResult)result.Parent!).Option.Name; // these parsers are used only for options
+
+    private static string ParseNodeName(string text)
+    {
+        var name = SettingText.Read(text);
+        if (!RecentNames.IsValidName(name))
+            throw new FormatException($"The name must have at most {RecentNames.MaxLength} characters, all of them visible.");
+        return name;
+    }
 
     private static string[] ParseDhtNodes(ArgumentResult result)
     {

@@ -10,7 +10,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli.Jobs;
 
-/// <summary>Formats the output of <c>mosaik jobs</c>.</summary>
+/// <summary>Formats the output of <c>mosaik jobs</c> as text or as JSON lines. An empty list yields no lines, not even a table header.</summary>
 internal static class JobsText
 {
     public static List<string> FormatQueues(NetworkOverview overview, bool isJson)
@@ -22,17 +22,17 @@ internal static class JobsText
         if (isJson || rows.Count == 0)
         {
             return rows.ConvertAll(static row => JsonLine.Format(
-                ("queue", row.Name), ("group", row.Group.Name), ("workers", row.Group.Workers), ("waiting", row.Group.Waiting), ("delayed", row.Group.Delayed),
-                ("running", row.Group.Running), ("dead", row.Group.DeadLetters), ("completed", row.Group.Completed), ("oldestSeconds", row.Group.OldestAge.TotalSeconds),
+                ("queue", row.Name), ("group", row.Group.Name), ("workers", row.Group.Workers), ("waiting", row.Group.Waiting),
+                ("delayed", row.Group.Delayed), ("running", row.Group.Running), ("dead", row.Group.DeadLetters),
+                ("completed", row.Group.Completed), ("oldestSeconds", row.Group.OldestAge.TotalSeconds),
                 ("enqueuedPerSecond", row.Group.EnqueuedPerSecond), ("completedPerSecond", row.Group.CompletedPerSecond),
                 ("failedPerSecond", row.Group.FailedPerSecond), ("queueBytes", row.Queue?.Bytes), ("maxBytes", row.Queue?.MaxBytes)));
         }
 
-        string[] titles = ["QUEUE", "GROUP", "WORKERS", "WAITING", "DELAYED", "RUNNING", "DEAD", "IN/S", "DONE/S", "FAILED/S", "OLDEST"];
-        var table = new TextTable([.. titles.Select(static title => (title, 0))]);
+        var table = CreateTable("QUEUE", "GROUP", "WORKERS", "WAITING", "DELAYED", "RUNNING", "DEAD", "IN/S", "DONE/S", "FAILED/S", "OLDEST");
         foreach (var (name, _, group) in rows)
             table.Add([name, .. FormatCells(group)]);
-        return [.. table.RenderLines(int.MaxValue, int.MaxValue)];
+        return [.. table.RenderLines(width: int.MaxValue, maxRows: int.MaxValue)];
     }
 
     public static string FormatState(JobState state) => state == JobState.DeadLetter ? "dead" : JsonNamingPolicy.CamelCase.ConvertName(state.ToString());
@@ -48,9 +48,10 @@ internal static class JobsText
         var headers = job.Headers.Count == 0 ? null : new JsonObject(headerNodes).ToJsonString();
         if (isJson)
         {
+            var error = job.State == JobState.DeadLetter ? job.LastError ?? "" : job.LastError;
             var line = JsonLine.Format(
-                ("job", job.Number), ("group", job.ConsumerGroup), ("state", FormatState(job.State)), ("id", job.Id), ("key", job.Key), ("attempt", (long)job.Attempts),
-                ("since", timeText), ("node", job.Node), ("error", job.State == JobState.DeadLetter ? job.LastError ?? "" : job.LastError), ("valueBase64", base64));
+                ("job", job.Number), ("group", job.ConsumerGroup), ("state", FormatState(job.State)), ("id", job.Id), ("key", job.Key),
+                ("attempt", (long)job.Attempts), ("since", timeText), ("node", job.Node), ("error", error), ("valueBase64", base64));
             // The headers and the value are already JSON, so insert them before the closing brace.
             return [line[..^1] + AddPrefix(",\"headers\":", headers) + AddPrefix(",\"value\":", value) + "}"];
         }
@@ -63,11 +64,12 @@ internal static class JobsText
             JobState.Waiting => "waiting since",
             _ => $"{FormatState(job.State)} at",
         };
-        var heading = string.Create(CultureInfo.InvariantCulture, $"job {job.Number}{AddPrefix("  group ", job.ConsumerGroup)}  attempt {job.Attempts}  {stateText} {timeText}");
+        var groupText = AddPrefix("  group ", job.ConsumerGroup);
+        var heading = string.Create(CultureInfo.InvariantCulture, $"job {job.Number}{groupText}  attempt {job.Attempts}  {stateText} {timeText}")
+            + AddPrefix("  id ", job.Id) + AddPrefix("  key ", job.Key);
         var errorLines = job.LastError?.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries) ?? [];
         string?[] details = [value, AddPrefix("base64:", base64), AddPrefix("headers ", headers), .. errorLines];
-        return details.OfType<string>().Select(static line => $"  {line}").Prepend(heading + AddPrefix("  id ", job.Id) + AddPrefix("  key ", job.Key))
-            .Select(static line => UntrustedText.SanitizeLine(line));
+        return details.OfType<string>().Select(static line => $"  {line}").Prepend(heading).Select(static line => UntrustedText.SanitizeLine(line));
     }
 
     public static List<string> FormatSchedules(List<JobSchedule> schedules, bool isJson)
@@ -76,26 +78,30 @@ internal static class JobsText
         {
             return schedules.ConvertAll(static item => JsonLine.Format(
                 ("name", item.Name), ("cron", item.Cron), ("timeZone", item.TimeZone), ("declared", item.IsDeclared), ("paused", item.IsPaused),
-                ("missed", item.Missed.ToString()), ("overlap", item.Overlap.ToString()), ("lastRun", OverviewJson.FormatTime(item.LastRun)), ("nextRun", OverviewJson.FormatTime(item.NextRun))));
+                ("missed", item.Missed.ToString()), ("overlap", item.Overlap.ToString()),
+                ("lastRun", OverviewJson.FormatTime(item.LastRun)), ("nextRun", OverviewJson.FormatTime(item.NextRun))));
         }
 
-        var table = new TextTable([("NAME", 0), ("CRON", 0), ("ZONE", 0), ("KIND", 0), ("LAST RUN", 0), ("NEXT RUN", 0)]);
+        var table = CreateTable("NAME", "CRON", "ZONE", "KIND", "LAST RUN", "NEXT RUN");
         foreach (var item in schedules)
         {
             var nextRun = item.IsPaused ? "paused" : OverviewJson.FormatTime(item.NextRun) ?? "unknown";
-            string[] cells = [item.Name, item.Cron, item.TimeZone, item.IsDeclared ? "declared" : "stored", OverviewJson.FormatTime(item.LastRun) ?? "-", nextRun];
+            var kind = item.IsDeclared ? "declared" : "stored"; // a declared schedule is defined in application code
+            string[] cells = [item.Name, item.Cron, item.TimeZone, kind, OverviewJson.FormatTime(item.LastRun) ?? "-", nextRun];
             table.Add([.. cells.Select(static cell => UntrustedText.SanitizeLine(cell))]);
         }
 
-        return [.. table.RenderLines(int.MaxValue, int.MaxValue)];
+        return [.. table.RenderLines(width: int.MaxValue, maxRows: int.MaxValue)];
     }
+
+    private static TextTable CreateTable(params string[] titles) => new([.. titles.Select(static title => (title, 0))]); // 0: never hide the column
 
     private static string? AddPrefix(string prefix, string? text) => text is null ? null : prefix + text;
 
     private static string[] FormatCells(ConsumerGroupStatistics group)
     {
-        double[] numbers =
-            [group.Workers, group.Waiting, group.Delayed, group.Running, group.DeadLetters, group.EnqueuedPerSecond, group.CompletedPerSecond, group.FailedPerSecond];
+        double[] counts = [group.Workers, group.Waiting, group.Delayed, group.Running, group.DeadLetters];
+        double[] numbers = [.. counts, group.EnqueuedPerSecond, group.CompletedPerSecond, group.FailedPerSecond];
         return
         [
             group.Name.Length > 0 ? group.Name : "-",

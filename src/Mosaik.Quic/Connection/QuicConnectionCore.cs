@@ -17,10 +17,10 @@ namespace Mosaik.Quic.Connection;
 /// few datagrams as possible. <see cref="NextTimeout"/> combines all timers. For the lifecycle, see <see cref="ConnectionState"/>.</para>
 /// <para>In each event loop iteration, the endpoint first calls HandleDatagram, <see cref="HandleTimeout"/> (if due), stream operations and
 /// <see cref="Close"/> in any order. It then calls PollTransmit and <see cref="TryPollEvent"/> until they return false, and finally reads
-/// NextTimeout.</para> <para>Not implemented: 0-RTT, session resumption, ACK frequency. Not thread-safe.</para> <para>This class
-/// coordinates components that hold the state, such as <see cref="ConnectionHandshake"/>, <see cref="EncryptionLevels"/>,
-/// <see cref="StreamSet"/> and one <see cref="ConnectionPath"/> per path id. Components never call back into the connection or close
-/// it.</para>
+/// NextTimeout. Not thread-safe. Not implemented: 0-RTT, session resumption, ACK frequency.</para>
+/// <para>This file creates the components that hold the state. They never call back into the connection or close it. A path has three layers:
+/// <see cref="PathAddress"/> is an address pair, <see cref="PathState"/> adds its RTT and congestion state, and <see cref="ConnectionPath"/>
+/// adds the connection ids and loss detection of one multipath path id.</para>
 /// </remarks>
 internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposable
 {
@@ -123,11 +123,12 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>The endpoint's own state for this connection.</summary>
     internal EndpointBookkeeping Bookkeeping;
 
-    /// <summary>Connects to the peer that owns <paramref name="peerKey"/>, or to an address discovery server if the key is empty.</summary>
+    /// <summary>Connects to the owner of <paramref name="peerKey"/>. An empty key means a server that only reports our public address.</summary>
     public static QuicConnectionCore Connect(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,
         ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn, byte[]? addressToken = null)
     {
+        // The first destination connection id is random, unless a test specifies it.
         Span<byte> destination = stackalloc byte[ConnectionId.MaxLength];
         if (settings.TestOptions.OriginalDestination.IsEmpty)
             settings.Random.Fill(destination);

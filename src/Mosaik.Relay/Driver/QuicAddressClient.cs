@@ -28,7 +28,8 @@ internal static class QuicAddressClient
             var report = await endpoint.DiscoverAddressAsync(server, name, QuicAddressService.Alpn, cancellationToken).ConfigureAwait(false);
             // Validate the certificates only now. Loading the system trust store during the handshake would block all of the endpoint's
             // connections.
-            return ValidateCertificates(report.Certificates, host, timeProvider.GetUtcNow(), trustedRoots) is { } failure ? (null, failure) : (report.ObservedAddress, null);
+            var failure = ValidateCertificates(report.Certificates, host, timeProvider.GetUtcNow(), trustedRoots);
+            return (failure is null ? report.ObservedAddress : null, failure);
         }
         catch (Exception error) when (error is QuicException or CryptographicException)
         {
@@ -47,7 +48,9 @@ internal static class QuicAddressClient
             foreach (var intermediate in certificates.Skip(1))
                 policy.ExtraStore.Add(X509CertificateLoader.LoadCertificate(intermediate));
             policy.ApplicationPolicy.Add(new Oid(ServerAuthenticationOid));
-            (policy.RevocationMode, policy.DisableCertificateDownloads, policy.VerificationTime) = (X509RevocationMode.NoCheck, true, now.LocalDateTime);
+            policy.RevocationMode = X509RevocationMode.NoCheck;
+            policy.DisableCertificateDownloads = true;
+            policy.VerificationTime = now.LocalDateTime;
             if (trustedRoots is not null)
             {
                 policy.TrustMode = X509ChainTrustMode.CustomRootTrust;

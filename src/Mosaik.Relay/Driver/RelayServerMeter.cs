@@ -11,15 +11,16 @@ internal sealed class RelayServerMeter : IDisposable
     public RelayServerMeter(RelayServerDriver server)
     {
         _meter.CreateObservableUpDownCounter(
-            "mosaik.relay.connections", () => server.ReadUnderLock(static (_, admission) => admission.ConnectionCount), "{connection}", "Open connections, including those that are not yet authenticated");
-        _meter.CreateObservableUpDownCounter(
-            "mosaik.relay.nodes", () => server.ReadUnderLock(static (core, _) => core.NodeCount), "{node}",
-                "Nodes that are connected to the relay");
-        _meter.CreateObservableCounter(
-            "mosaik.relay.frames", () => server.ReadUnderLock(static (core, _) => core.Counters.ForwardedFrames), "{frame}", "Frames forwarded, each with one or more datagrams");
-        _meter.CreateObservableCounter(
-            "mosaik.relay.bytes", () => server.ReadUnderLock(static (core, _) => core.Counters.ForwardedBytes), "By", "Bytes in forwarded frames");
-        _meter.CreateObservableCounter("mosaik.relay.dropped", () => server.ReadUnderLock(static (core, _) => MeasureDroppedFrames(core.Counters)), "{frame}", "Frames dropped instead of forwarded");
+            "mosaik.relay.connections", () => server.ReadUnderLock(static (_, admission) => admission.ConnectionCount),
+            "{connection}", "Open connections, including those that are not yet authenticated");
+        _meter.CreateObservableUpDownCounter("mosaik.relay.nodes", () => server.ReadUnderLock(static (core, _) => core.NodeCount),
+            "{node}", "Nodes that are connected to the relay");
+        _meter.CreateObservableCounter("mosaik.relay.frames", () => server.ReadUnderLock(static (core, _) => core.Counters.ForwardedFrames),
+            "{frame}", "Frames forwarded, each with one or more datagrams");
+        _meter.CreateObservableCounter("mosaik.relay.bytes", () => server.ReadUnderLock(static (core, _) => core.Counters.ForwardedBytes),
+            "By", "Bytes in forwarded frames");
+        _meter.CreateObservableCounter("mosaik.relay.dropped", () => server.ReadUnderLock(static (core, _) => MeasureDroppedFrames(core.Counters)),
+            "{frame}", "Frames dropped instead of forwarded");
         _meter.CreateObservableCounter("mosaik.relay.addresses", () => server.AddressResponseCount, "{request}", "Public address requests answered");
     }
 

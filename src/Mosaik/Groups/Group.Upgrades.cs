@@ -103,6 +103,7 @@ public partial class Group<TCommand, TQuery, TResult>
             throw new GroupOfflineException<TCommand>(Id, [], OfflineOutcome.NotSubmitted, reason, assigned: null, detail);
     }
 
+    /// <summary>Returns an error if this node's query layout is incompatible with that of the leader, which answers strong queries.</summary>
     private MosaikDecodeException? GetQueryConflictError() =>
         Leader is { } leader && _driver.Context.Layouts?.Members.FindQueryConflict(leader) is { } conflict
             ? new MosaikDecodeException($"the leader {leader:N} cannot answer strong queries of this node, because {conflict}", 0)

@@ -33,7 +33,9 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         NetworkStreams streams, StreamContext context, string name, StreamId stream, IDatumCodec<T> codec, BroadcastOptions options,
         FormatMismatch? mismatch)
     {
-        (Name, _context, _streams) = (name, context, streams);
+        Name = name;
+        _context = context;
+        _streams = streams;
         streams.CloseDisposedBroadcast(stream);
         _router = new BroadcastRouter(context, options.HasTopics);
         _participants = new BroadcastParticipants(context, stream, new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));

@@ -35,8 +35,12 @@ internal sealed class LegacyPeers : IAsyncDisposable
     }
 
     /// <summary>Sends even if no legacy server is known yet, because the broadcast replays recent messages to joining servers.</summary>
-    public async Task SendAsync(InvalidationKind kind, string name) => await _broadcast
-        .SendAsync(name.Length <= MaxNameLength && CacheText.IsWellFormed(name) ? (char)kind + name : ClearAllMessage, CancellationToken.None).ConfigureAwait(false);
+    public async Task SendAsync(InvalidationKind kind, string name)
+    {
+        // A message is one character for the kind, followed by the key or tag. If the name cannot be sent, invalidate everything.
+        var message = name.Length <= MaxNameLength && CacheText.IsWellFormed(name) ? (char)kind + name : ClearAllMessage;
+        await _broadcast.SendAsync(message, CancellationToken.None).ConfigureAwait(false);
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -50,6 +54,7 @@ internal sealed class LegacyPeers : IAsyncDisposable
         {
             await foreach (var message in _broadcast.WithCancellation(CancellationToken.None).ConfigureAwait(false))
             {
+                // Skip messages from current servers. Datum is the message's text, and a gap marks lost messages.
                 if (_generations.AreSharedWith(message.From) || message.Datum == ClearAllMessage)
                     continue;
                 if (!message.IsGap && message.Datum is [var kind, .. var name] && Enum.IsDefined((InvalidationKind)kind))

@@ -31,7 +31,9 @@ internal sealed class OfflineWarnings : IDisposable
 
     public OfflineWarnings(CollectionInstance instance, ILogger logger, GroupsContext context)
     {
-        (_instance, _logger, _context) = (instance, logger, context);
+        _instance = instance;
+        _logger = logger;
+        _context = context;
         _timer = context.TimeProvider.CreateTimer(
             static state => ((OfflineWarnings)state!).OnTimer(), this, WarningDelay, Timeout.InfiniteTimeSpan); // the state is this instance
     }
@@ -50,14 +52,14 @@ internal sealed class OfflineWarnings : IDisposable
         var group = _instance.Group;
         if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
             return; // the group came online, has stopped, or logs its own warning
-        if (!_isDelayExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var count)
+        if (!_isDelayExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var groupCount)
         {
             _isDelayExtended = true;
             if (_context.LogLimiter.ShouldLog(nameof(CollectionsLog.ManyStarting), out _))
-                CollectionsLog.ManyStarting(_logger, _instance.StoreId, count, _context.DataDirectory?.Workers.QueuedOpenCount ?? 0);
-            _timer.Change(count * DelayPerGroup, Timeout.InfiniteTimeSpan);
+                CollectionsLog.ManyStarting(_logger, _instance.StoreId, groupCount, _context.DataDirectory?.Workers.QueuedOpenCount ?? 0);
+            _timer.Change(groupCount * DelayPerGroup, Timeout.InfiniteTimeSpan);
         }
-        else if (group.Bonds.Count == 0)
+        else if (group.Bonds.Count == 0) // a bond is the connection to another member
         {
             CollectionsLog.OfflineWithoutPeers(_logger, _context.WaitingLogLevel, _instance.StoreId, group.Id);
         }

@@ -8,8 +8,9 @@ namespace Mosaik.Collections.Persistent;
 /// </summary>
 /// <remarks>
 /// <para>Every node is at least half full, except on the left and right edges. This exception lets appends and prepends fill their leaves
-/// completely. An item's rank is its 64-bit sort key, and a <see cref="TreePath"/> holds one slot index per level, starting at the root.</para>
-/// <para>The editor is not thread-safe. Frozen versions are.</para>
+/// completely. A node is an array of slots, which hold items in a leaf and children in an inner node. An inner node caches each child's item
+/// count and first rank. A rank is an item's 64-bit sort key, and a probe is a search key that can compare itself with items.</para>
+/// <para>A <see cref="TreePath"/> holds one slot index per level, starting at the root. Only frozen versions are thread-safe.</para>
 /// </remarks>
 /// <param name="getWeight">Returns the weight of an item, such as its size in bytes. It may be null if <see cref="Weight"/> is not needed.</param>
 internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
@@ -50,7 +51,13 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
         return new Tree<T>(root);
     }
 
-    public void Reset(Tree<T> tree) => (_root, _lastLeaf, _deferredCount, _weight) = (tree.Root, null, 0, null);
+    public void Reset(Tree<T> tree)
+    {
+        _root = tree.Root;
+        _lastLeaf = null;
+        _deferredCount = 0;
+        _weight = null;
+    }
 
     public void Clear() => Reset(default);
 
@@ -73,9 +80,15 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     public TreePath GetPath(int index)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)index, (uint)Count, nameof(index));
-        var (path, level, node) = (default(TreePath), 0, FlushCounts());
-        for (; node is InnerNode inner; node = inner.GetChild(path[level++]))
-            path[level] = inner.FindChildSlot(ref index);
+        TreePath path = default;
+        var level = 0;
+        var node = FlushCounts();
+        while (node is InnerNode inner)
+        {
+            path[level] = inner.FindChildSlot(ref index); // makes the index relative to that child
+            node = inner.GetChild(path[level++]);
+        }
+
         path[level] = index;
         return path;
     }
@@ -115,12 +128,12 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
         var (leaf, slotIndex) = GetLeaf(root, path);
         if (slotIndex > 0 && leaf.Length < TreeNode.Capacity)
         {
-            // Only the counts of the ancestors change.
+            // The leaf neither splits nor gets a new first rank, so only the counts of the ancestors change.
             PrepareLeafForInsert(root, path).Insert(slotIndex, rank, item);
             return;
         }
 
-        if (Insert(root, path, 0, rank, item, isLeftmost: true, isRightmost: true) is { } right)
+        if (Insert(root, path, level: 0, rank, item, isLeftmost: true, isRightmost: true) is { } right)
             _root = CreateParent(root, right);
     }
 
@@ -140,14 +153,14 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
     public void Replace(in TreePath path, ulong rank, T item)
     {
         _weight += getWeight?.Invoke(item) - getWeight?.Invoke(GetItem(path));
-        Replace(GetMutableRoot(), path, 0, rank, item);
+        Replace(GetMutableRoot(), path, level: 0, rank, item);
     }
 
     public void Remove(in TreePath path)
     {
         var root = GetMutableRoot();
         _weight -= getWeight?.Invoke(GetItem(path));
-        Remove(root, path, 0);
+        Remove(root, path, level: 0);
         _root = CollapseRoot(root);
     }
 
@@ -284,7 +297,8 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? getWeight = null)
         }
 
         var leftIndex = slotIndex > 0 ? slotIndex - 1 : slotIndex;
-        var (first, second) = (node.GetMutableChild(leftIndex), node.GetChild(leftIndex + 1));
+        var first = node.GetMutableChild(leftIndex);
+        var second = node.GetChild(leftIndex + 1); // a merge only reads this node
         var total = first.Length + second.Length;
         if (total <= TreeNode.Capacity)
         {

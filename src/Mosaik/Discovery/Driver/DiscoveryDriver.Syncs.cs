@@ -9,10 +9,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-// This part of the driver runs round-trip time probes and catalog syncs, in which two nodes exchange their lists of known peers. Each sync
-// (a SyncRun) runs in its own task, while its bookkeeping stays on the driver's event loop. A caller (a SyncWaiter) starts a sync, shares a
-// running one, or waits for the next one. A background sync is started by the discovery protocol (_core) instead of by a caller. A fault is
-// a connection problem that the node's health status shows.
+// This part of the driver runs round-trip time probes and catalog syncs, in which two nodes exchange their catalogs (lists of known peers).
+// 1. A caller (SyncWaiter) starts a sync, shares a running one, or waits for the next one. The discovery state machine (_core) decides
+//    which, and also starts "background" syncs that have no caller.
+// 2. The sync (SyncRun) runs in its own task. All bookkeeping stays on the driver's event loop.
+// 3. OnSyncFinished completes the callers, and updates the node's "faults": the connection problems that its health status shows.
 internal sealed partial class DiscoveryDriver
 {
     /// <summary>
@@ -92,11 +93,12 @@ internal sealed partial class DiscoveryDriver
             OnPeerReached(peer);
     });
 
+    /// <summary>Clears the faults that concern the peer or its current address, and notifies the components that wait for a first catalog.</summary>
     private void OnPeerReached(PeerId peer)
     {
-        var path = Node.PathTo(peer)?.ToString();
+        var address = Node.PathTo(peer)?.ToString();
         Node.Faults.RemoveResolved(fault =>
-            fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == path));
+            fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == address));
         Seeds.OnCatalogReceived(peer);
         InitialSync.OnCatalogReceived(peer);
     }
@@ -111,7 +113,8 @@ internal sealed partial class DiscoveryDriver
         if (Node.Faults.Current.Any(f => f.Peer == peer && f.Kind != ContactFaultKind.NoAnswer))
             return;
         IEnumerable<TransportAddress> attemptedAddresses = bootstrapPeer.Addresses.IsEmpty ? Node.GetKnownAddresses(peer) : bootstrapPeer.Addresses;
-        Node.Faults.Report(new ContactFault(ContactFaultKind.NoAnswer, $"{peer:S}@{string.Join(',', attemptedAddresses)}".TrimEnd('@')) { Peer = peer });
+        var target = $"{peer:S}@{string.Join(',', attemptedAddresses)}".TrimEnd('@'); // ID@ADDRESSES, or only the id
+        Node.Faults.Report(new ContactFault(ContactFaultKind.NoAnswer, target) { Peer = peer });
     }
 
     /// <summary>Returns false if the per-peer sync limit is reached, in which case the caller is queued for the next sync.</summary>

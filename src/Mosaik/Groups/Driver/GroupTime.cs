@@ -3,9 +3,10 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Provides the timestamps of a group's commands, using three clocks: this node's wall clock, the time of a quorum of the voters' wall clocks
-/// (<see cref="QuorumClock"/>), and the replicated clock that applied commands advance (<see cref="AgreedClock"/>). Clocks are compared as
-/// offsets: the wall time minus this node's monotonic time, in milliseconds. Only the group's event loop writes; any thread may read.
+/// Provides the timestamps that the leader puts on a group's commands, so that all members see the same time. Three clocks are involved:
+/// this node's wall clock; the <see cref="QuorumClock"/>, which combines the voters' wall clocks so that one wrong clock has no effect; and
+/// the replicated <see cref="AgreedClock"/>, which applied commands advance. A test can substitute its own time (<c>ApplicationTime</c>).
+/// An offset is a wall time minus this node's monotonic time, in milliseconds. Only the group's event loop writes; any thread may read.
 /// </summary>
 internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
 {
@@ -28,8 +29,9 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
                 return applicationClock.GetUtcNow().ToUnixTimeMilliseconds();
             var wallTime = LocalTimeMs;
             var localOffset = QuorumClock.ToOffset(wallTime, context.Now);
+            var monotonicTime = wallTime - localOffset;
             lock (_lock)
-                return wallTime - localOffset + _quorumClock.GetOffset(localOffset);
+                return monotonicTime + _quorumClock.GetOffset(localOffset);
         }
     }
 
@@ -40,7 +42,7 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
         {
             var wallTime = QuorumTimeMs;
             if (context.Policy.ApplicationTime is not null)
-                return Math.Max(wallTime, _clock.Time); // ApplicationTime is a test's clock; timestamps must not advance while it is paused
+                return Math.Max(wallTime, _clock.Time); // timestamps must not advance while the test's clock is paused
             lock (_lock)
                 return _clock.GetNextTimestamp(wallTime, context.Now);
         }
@@ -58,7 +60,7 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
         lock (_lock)
         {
             _quorumClock.Update(localOffset, isVoter, peerSamples, voterCount);
-            _clock.MayRewind = featureLevel >= AgreedClock.RewindLevel;
+            _clock.MayRewind = featureLevel >= AgreedClock.RewindLevel; // older state machine versions cannot set the clock back
             _clock.TrackSkew(_quorumClock.UpperBound, context.Now);
             return (_quorumClock.UpperBound is not null, _clock.NeedsRewind(context.Now));
         }

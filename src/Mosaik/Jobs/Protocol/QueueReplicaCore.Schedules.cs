@@ -3,32 +3,50 @@ using Mosaik.Jobs.Protocol.Schedules;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Stores the schedules (docs/protocol/schedules.md). At feature level 1 (the first version of the queue's commands), a schedule is a series
-// of records; level 2 replaces them with one StoredSchedule. The nodes evaluate the cron expressions and propose changes. A declared
-// schedule is defined in application code, and has no stored Job. RunAt is 0 if a change enqueues no job.
+// This part of the work queue's state machine stores cron schedules (docs/protocol/schedules.md). Nodes evaluate the cron expressions, and
+// propose a ScheduleChange: a compare-and-swap of one schedule that also enqueues a job if its RunAt is not 0.
+// The old storage format (level 1) keeps a schedule as several records. The first change replaces them with one StoredSchedule.
 internal sealed partial class QueueReplicaCore
 {
-    private ImmutableSortedDictionary<string, StoredSchedule> _storedSchedules = ImmutableSortedDictionary.Create<string, StoredSchedule>(StringComparer.Ordinal);
+    private ImmutableSortedDictionary<string, StoredSchedule> _storedSchedules =
+        ImmutableSortedDictionary.Create<string, StoredSchedule>(StringComparer.Ordinal);
     private long _scheduleBytes;
 
     public ScheduleSet GetSchedules() => new(_storedSchedules, [.. _levelOneSchedules.Values], FeatureLevel);
 
+    /// <summary>Applies a change, and returns a <see cref="JobReply"/> code.</summary>
     private int ChangeSchedule(ScheduleChange change, AdmissionSettings admission)
     {
-        var (currentSchedule, levelOneRecords) = (_storedSchedules.GetValueOrDefault(change.Name), LevelOneSchedules.FindRecords(_levelOneSchedules.Values, change.Name));
-        if (change.ExpectedVersion != (currentSchedule?.Version ?? LevelOneSchedules.GetVersion(levelOneRecords)) || (change.RunAt > Time && !change.IsTriggered))
+        var currentSchedule = _storedSchedules.GetValueOrDefault(change.Name);
+        var levelOneRecords = LevelOneSchedules.FindRecords(_levelOneSchedules.Values, change.Name);
+        var currentVersion = currentSchedule?.Version ?? LevelOneSchedules.GetVersion(levelOneRecords);
+        var isTooEarly = change.RunAt > Time && !change.IsTriggered; // a manually triggered run is always due
+        if (change.ExpectedVersion != currentVersion || isTooEarly)
             return JobReply.Ignored;
 
-        // A declared schedule moves from level 1 to level 2 even in a full queue, so that an operator can pause the schedule.
-        var (newSchedule, isUpgradedFromLevelOne) = (change.Value, levelOneRecords is not [] && change.Value?.Job is null);
-        if (newSchedule?.CountBytes() - (currentSchedule?.CountBytes() ?? 0) is > 0 and var growth && !isUpgradedFromLevelOne && Bytes + growth > admission.MaxBytes)
+        // A schedule without a stored Job is defined in application code. It may leave the old format even in a full queue, so that an
+        // operator can pause it.
+        var newSchedule = change.Value; // null deletes the schedule
+        var isUpgradedFromLevelOne = levelOneRecords.Length > 0 && newSchedule?.Job is null;
+        var growth = (newSchedule?.CountBytes() ?? 0) - (currentSchedule?.CountBytes() ?? 0);
+        if (growth > 0 && !isUpgradedFromLevelOne && Bytes + growth > admission.MaxBytes)
             return JobReply.Full;
-        if (change.RunAt > 0 && newSchedule is not null && (change.Job ?? newSchedule.Job) is { } job)
+
+        var job = change.Job ?? newSchedule?.Job;
+        if (change.RunAt > 0 && newSchedule is not null && job is not null)
         {
-            if (newSchedule.Rule.Overlap == OverlappingRuns.Skip && !change.IsTriggered && _groups.Exists(group => group.IsKeyInUse(job.Body)))
-                newSchedule = newSchedule with { LastRunAt = currentSchedule?.LastRunAt ?? 0 };
-            else if (EnqueuePreparedJob(job, admission) is < 0 and var errorCode)
-                return errorCode;
+            // The previous run is unfinished while any consumer group still has a job with the same ordering key.
+            var skipsOverlap = newSchedule.Rule.Overlap == OverlappingRuns.Skip && !change.IsTriggered;
+            if (skipsOverlap && _groups.Exists(group => group.IsKeyInUse(job.Body)))
+            {
+                newSchedule = newSchedule with { LastRunAt = currentSchedule?.LastRunAt ?? 0 }; // a skipped run is not recorded
+            }
+            else
+            {
+                var reply = EnqueuePreparedJob(job, admission);
+                if (reply < 0) // an error code
+                    return reply;
+            }
         }
 
         foreach (var record in levelOneRecords)
@@ -46,6 +64,10 @@ internal sealed partial class QueueReplicaCore
     private IEnumerable<SavedExtension> SaveSchedules() =>
         Split([.. _storedSchedules.Values], static schedule => schedule.CountBytes()).Select(static chunk => new SavedExtension { Schedules = chunk });
 
-    private void LoadSchedule(StoredSchedule schedule) =>
-        PutSchedule(schedule.Name, schedule.IsValid() ? schedule : throw new InvalidDataException("A schedule in the snapshot of the work queue is malformed."));
+    private void LoadSchedule(StoredSchedule schedule)
+    {
+        if (!schedule.IsValid())
+            throw new InvalidDataException("A schedule in the snapshot of the work queue is malformed.");
+        PutSchedule(schedule.Name, schedule);
+    }
 }

@@ -11,8 +11,8 @@ namespace Mosaik.Primitives;
 /// <summary>
 /// Detects data loss in serialization by comparing a value with its deserialized copy (docs/guides/serialization.md#what-is-preserved).
 /// It walks both object graphs together, comparing scalars by value or by their JSON, collections item by item, and objects member by
-/// member. Each Compare method returns the first loss that it finds, or null. A "contract" is a type's System.Text.Json metadata, and is
-/// null for other serializers.
+/// member. Each Compare method returns the first <see cref="Loss"/> that it finds, or null. For example, a property without a setter yields
+/// "Order.Total would be read back with another value". A "contract" is a type's System.Text.Json metadata, or null for other serializers.
 /// </summary>
 internal sealed class RoundTripVerifier
 {
@@ -67,7 +67,7 @@ internal sealed class RoundTripVerifier
 
     private static Loss? CompareJson(object value, object copy, JsonTypeInfo contract)
     {
-        var isReadAsUntypedJson = contract.Type == typeof(object) && copy is JsonElement or JsonNode;
+        var isReadAsUntypedJson = contract.Type == typeof(object) && (copy is JsonElement or JsonNode);
         if (value.Equals(copy) || isReadAsUntypedJson || AreEqualLists<byte>(value, copy))
             return null;
 
@@ -117,6 +117,7 @@ internal sealed class RoundTripVerifier
     /// <summary>Whether it is harmless that exactly one of the two objects is null.</summary>
     private bool IsNullExpected(object? value, object? copy, JsonTypeInfo? contract)
     {
+        // Null and an object are equivalent if a converter writes the same JSON for both.
         if (contract is { Kind: JsonTypeInfoKind.None, Type.IsValueType: false })
             return contract.HasSameJson(value, copy);
         if (value is JsonElement { ValueKind: JsonValueKind.Null })
@@ -162,7 +163,8 @@ internal sealed class RoundTripVerifier
     private Loss? CompareObjects(object value, object copy, JsonTypeInfo? contract, int depth)
     {
         var members = GetComparedMembers(copy.GetType(), contract);
-        // An opaque type, such as BigInteger, is compared as a unit. It may lack value equality, so unless it is formattable, compare its text too.
+        // An opaque type, such as BigInteger, is compared as a unit. Equals is trusted for formattable types, such as numbers and dates.
+        // Other types may only have reference equality, so their text must differ too.
         if (members.IsOpaque && !value.Equals(copy) && (value is IFormattable || value.ToString() != copy.ToString()))
         {
             return contract is null
@@ -176,10 +178,14 @@ internal sealed class RoundTripVerifier
         if (CompareMembers(value, copy, members.StoredMembers, depth) is { } loss)
             return loss;
 
-        // A private field may be a cache, so its difference counts only if a computed property differs too, or the type stores nothing else.
-        if (CompareMembers(value, copy, members.ComputedProperties, depth) is { } computedLoss
-            && (members.PrivateFields.Length == 0 || CompareMembers(value, copy, members.PrivateFields, depth) is not null))
-            return computedLoss;
+        // Stored members (public or serialized state) are equal. Private fields remain, but they may be mere caches. Their difference counts
+        // only if a computed property reveals it, as "int Euros => _cents / 100" does, or if the type has no other state.
+        if (CompareMembers(value, copy, members.ComputedProperties, depth) is { } computedLoss)
+        {
+            if (members.PrivateFields.Length == 0 || CompareMembers(value, copy, members.PrivateFields, depth) is not null)
+                return computedLoss;
+        }
+
         return members.StoredMembers.Length == 0 ? CompareMembers(value, copy, members.PrivateFields, depth) : null;
     }
 
@@ -210,6 +216,8 @@ internal sealed class RoundTripVerifier
             || AreEqualLists<double>(value, copy) || AreEqualLists<string>(value, copy))
             return null;
         var elementContract = contract?.GetElementContract();
+
+        // Match the values of dictionaries by key. If that is impossible, fall back to their JSON.
         if (value is IDictionary entries && copy is IDictionary copiedEntries && entries.Count == copiedEntries.Count)
         {
             var keys = entries.Keys.Cast<object>();
@@ -219,9 +227,12 @@ internal sealed class RoundTripVerifier
 
         if (contract?.Kind == JsonTypeInfoKind.Dictionary)
             return CompareJson(value, copy, contract);
-        var (items, copies) = (value.Cast<object?>(), copy.Cast<object?>());
+        var items = value.Cast<object?>();
+        var copies = copy.Cast<object?>();
         if (CompareInOrder(items, copies) is not { } loss)
             return null;
+
+        // The sequences differ, but perhaps only in order. Stacks and sets have no non-generic interface, so recognize them by name.
         if (copy.GetType().Name.Contains("Stack", StringComparison.Ordinal))
             return loss with { Fix = "A stack is read in reverse order. Use a list" };
         var isOrdered = copy is IList && !copy.GetType().Name.Contains("Set", StringComparison.Ordinal);

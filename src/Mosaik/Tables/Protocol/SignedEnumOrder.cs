@@ -30,7 +30,8 @@ internal static class SignedEnumOrder
 
     public static StoredItem GetRowByIndex(this Tree<StoredItem> rows, int index, TableKeyEncoder encoder)
     {
-        // Undo the swaps from the first enum field to the last. Each step lands within the right block for the next field.
+        // Start at the row whose position equals the index. Swaps stay within a block, so that row is in the same block as the wanted row,
+        // and its key yields the block's bounds. Undoing that block's swap leads into the correct inner block for the next enum field.
         var position = index;
         var key = encoder.EncodeBound(rows[position].GetPart(0)); // part 0 of a row is its key
         for (var i = 0; i < key.SignedEnumOffsets.Length; i++)
@@ -39,8 +40,8 @@ internal static class SignedEnumOrder
             var start = rows.FindPosition(block.Start);
             var negativeStart = rows.FindPosition(block.Negative);
             var negativeCount = rows.FindPosition(block.End) - negativeStart;
-            var isNegative = position - start < negativeCount;
-            position += isNegative ? negativeStart - start : -negativeCount;
+            var indexInBlock = position - start; // in key order, where the negative rows come first
+            position = indexInBlock < negativeCount ? negativeStart + indexInBlock : start + indexInBlock - negativeCount;
             key = encoder.EncodeBound(rows[position].GetPart(0));
         }
 
@@ -53,7 +54,8 @@ internal static class SignedEnumOrder
         if (from.SignedEnumOffsets.Length + to.SignedEnumOffsets.Length == 0)
             return [(from.SortKey, to.SortKey)];
 
-        // The rows between two adjacent boundaries are either all inside the range or all outside, so testing the first boundary suffices.
+        // Cut the stored order at both keys and at the bounds of their blocks. Each piece is then entirely inside or entirely outside the
+        // requested range, so keep the pieces whose start satisfies from <= start < to in key order.
         var boundaries = GetBoundaries(from).Union(GetBoundaries(to), EncodedKeyComparer.Instance).ToList();
         boundaries.Sort(static (left, right) => left.AsSpan().SequenceCompareTo(right));
         return [.. boundaries.Zip(boundaries.Skip(1)).Where(range => Precedes(range.First, to) && !Precedes(range.First, from))];
@@ -61,10 +63,13 @@ internal static class SignedEnumOrder
 
     private static bool IsLess(byte[] left, byte[] right) => left.AsSpan().SequenceCompareTo(right) < 0;
 
-    // An encoded number starts with 0x80 plus its length. A negative value has eight bytes and its top bit set, so it sorts at or after
-    // 0x88 0x80.
-    private static (byte[] Start, byte[] Negative, byte[] End) GetBlockBounds(KeyBound key, int offset) =>
-        ([.. key.SortKey.AsSpan(0, offset), 0x80], [.. key.SortKey.AsSpan(0, offset), 0x88, 0x80], [.. key.SortKey.AsSpan(0, offset), 0x89]);
+    // Returns the sort keys at which a block starts, turns negative, and ends. An encoded number starts with 0x80 plus its length (0 to 8).
+    // A negative value has eight bytes and its top bit set, so it sorts at or after 0x88 0x80.
+    private static (byte[] Start, byte[] Negative, byte[] End) GetBlockBounds(KeyBound key, int offset)
+    {
+        var earlierFields = key.SortKey.AsSpan(0, offset);
+        return (Start: [.. earlierFields, 0x80], Negative: [.. earlierFields, 0x88, 0x80], End: [.. earlierFields, 0x89]);
+    }
 
     private static IEnumerable<byte[]> GetBoundaries(KeyBound key) => key.SignedEnumOffsets.Select(offset => GetBlockBounds(key, offset))
         .SelectMany(static block => new[] { block.Start, block.Negative, block.End }).Append(key.SortKey);

@@ -11,6 +11,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// A checkpoint is normally released when compaction removes the entries that follow it. A partition can last longer than that. So when a
 /// member becomes unreachable, a checkpoint from shortly before is <i>pinned</i> for that member: until the pin expires, the checkpoint
 /// survives compaction, with a saved copy of the entries that follow it. Checkpoints are cheap, because they share unchanged items.
+/// A state's <c>Revision</c> is the index of its last log entry. A checkpoint is "older than the log" once the log has lost its entries.
 /// </remarks>
 internal sealed class Checkpoints(SnapshotSyncOptions options)
 {
@@ -37,7 +38,12 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         }
 
         for (var i = 0; i < _checkpoints.Count && _checkpoints[i].Index < compactionIndex.Value; i++)
-            _checkpoints[i].SavedEntries ??= _checkpoints[i].PinnedUntil > now ? ReadEntries(_checkpoints[i].Index, state.Revision, log) : [];
+        {
+            var checkpoint = _checkpoints[i];
+            var isPinned = checkpoint.PinnedUntil > now;
+            checkpoint.SavedEntries ??= isPinned ? ReadEntries(checkpoint.Index, state.Revision, log) : []; // even [] sets IsOlderThanLog
+        }
+
         RemoveExpired(now);
     }
 
@@ -53,6 +59,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
                 _checkpoints.RemoveAt(i--);
         }
 
+        // Checkpoints that are older than the log come first in the list, so there are too many if the one past the limit is among them.
         while (_checkpoints.Count > MaxCheckpointsOlderThanLog && _checkpoints[MaxCheckpointsOlderThanLog].IsOlderThanLog)
             _checkpoints.Remove(_checkpoints.Take(MaxCheckpointsOlderThanLog + 1).MinBy(static c => c.PinnedUntil)!); // the list is not empty
     }
@@ -76,8 +83,8 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     public void OnReconnected(PeerId peer, TimeSpan now) => UpdatePinExpiry(peer, now + MergeGracePeriod);
 
     /// <summary>
-    /// Called when a snapshot replaces the log. Keeps only the pinned checkpoints up to the fork point. <paramref name="remoteSuffix"/>
-    /// holds that point and the winning log's entries after it. If it is null, all checkpoints are dropped.
+    /// Called when a snapshot replaces the local log, as on the losing side of a partition. Keeps only the pinned checkpoints up to the fork
+    /// point. <paramref name="remoteSuffix"/> holds that point and the winning log's later entries. If it is null, all checkpoints are dropped.
     /// </summary>
     public void Rewind(LogSuffix? remoteSuffix, ILogStore log, TimeSpan now)
     {
@@ -89,19 +96,14 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         List<Checkpoint> retainedCheckpoints = [];
         foreach (var checkpoint in _checkpoints.Where(c => c.PinnedUntil > now))
         {
-            // A checkpoint is redundant if it can be rebuilt from the previous checkpoint's saved entries. Move its pins to the previous
-            // checkpoint.
-            if (retainedCheckpoints is [.., { SavedEntries: { } savedEntries } previous] && previous.Index + (ulong)savedEntries.Count >= forkIndex)
+            // This checkpoint is redundant if the previous checkpoint's saved entries reach the fork point.
+            if (retainedCheckpoints is [.., var previous] && previous.HasSavedEntriesUpTo(forkIndex))
             {
-                foreach (var (peer, expiresAt) in checkpoint.Pins)
-                {
-                    if (!previous.Pins.TryGetValue(peer, out var existingExpiry) || existingExpiry <= expiresAt)
-                        previous.Pin(peer, expiresAt);
-                }
-
+                previous.AdoptPins(checkpoint);
                 continue;
             }
 
+            // Save the shared entries. If they reach the fork point without a gap, continue them with the winning log.
             var entries = ReadEntries(checkpoint.Index, forkIndex, log, options.RetainedBytes);
             checkpoint.SavedEntries = checkpoint.Index + (ulong)entries.Count == forkIndex ? [.. entries, .. suffix] : entries;
             retainedCheckpoints.Add(checkpoint);
@@ -207,6 +209,17 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         public IReadOnlyList<LogEntry>? SavedEntries { get; set; }
 
         public bool IsOlderThanLog => SavedEntries is not null;
+
+        public bool HasSavedEntriesUpTo(ulong index) => SavedEntries is { } entries && Index + (ulong)entries.Count >= index;
+
+        public void AdoptPins(Checkpoint other)
+        {
+            foreach (var (peer, expiresAt) in other.Pins)
+            {
+                if (!Pins.TryGetValue(peer, out var existingExpiry) || existingExpiry <= expiresAt)
+                    Pin(peer, expiresAt);
+            }
+        }
 
         public void Pin(PeerId peer, TimeSpan expiresAt)
         {

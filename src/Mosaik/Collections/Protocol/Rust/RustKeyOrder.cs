@@ -22,7 +22,8 @@ internal sealed class RustKeyOrder(HashInputWriter writeHashInput)
     /// <summary>Returns the items in Rust's order, and the trie position of each returned item. The sort is stable.</summary>
     public StoredItem[] Sort(Tree<StoredItem> items, out uint[] positions)
     {
-        var (sortedItems, sortKeys) = (new StoredItem[items.Count], new ulong[items.Count]);
+        var sortedItems = new StoredItem[items.Count];
+        var sortKeys = new ulong[items.Count]; // high half: the trie position; low half: the original index, which makes the sort stable
         var count = 0;
         foreach (var item in items)
         {
@@ -53,7 +54,7 @@ internal sealed class RustKeyOrder(HashInputWriter writeHashInput)
         }
     }
 
-    // Each trie level consumes five of the hash's low 32 bits, least significant first.
+    // Each trie level consumes five of the hash's low 32 bits, least significant first. Reversing these groups yields the traversal order.
     private static uint GetTriePosition(ulong hash)
     {
         var (remainingBits, position) = ((uint)hash, 0u);

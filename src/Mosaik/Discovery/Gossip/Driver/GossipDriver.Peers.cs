@@ -6,9 +6,12 @@ using Use = Mosaik.Discovery.Gossip.Driver.GossipConnection.Use;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// This part of the driver manages each peer's connections and pending messages. At most one connection per peer is used for sending. A
-// superseded connection only receives. When no topic needs a peer anymore, the gossip state machine (the core) releases the peer. Its
-// connections then linger: they close after a short idle timeout, unless a new message reuses one.
+// This part of the driver manages each peer's connections. Messages for a peer without a connection are pending until a dial (an outbound
+// connection attempt) succeeds. Both sides may dial, so a peer can have several connections. Each connection has one Use:
+// - Sending: the newest connection, which carries all outgoing messages.
+// - Superseded: an older connection, which only receives.
+// - Lingering: the gossip state machine (the core) has "released" the peer, because no topic needs it anymore. The connection closes
+//   after a short idle timeout, unless a new message reuses it.
 internal sealed partial class GossipDriver
 {
     internal const int MaxConnectionsPerPeer = 4;
@@ -154,7 +157,8 @@ internal sealed partial class GossipDriver
             Enqueue(connection, pendingMessage);
 
         // A peer that was released during the dial needed the connection only for its pending messages.
-        if (peer.WasReleasedWhileDialing && (isOutbound || peer.Dial is not null))
+        var wasDialing = isOutbound || peer.Dial is not null;
+        if (peer.WasReleasedWhileDialing && wasDialing)
             StartLingering(peer);
         if (peer.Dial is null)
             peer.WasReleasedWhileDialing = false;
@@ -263,7 +267,8 @@ internal sealed partial class GossipDriver
             return;
         var timeout = GetIdleTimeout(connection.CurrentUse);
         var isIdle = Now - connection.LastActivityAt >= timeout;
-        if (!isIdle || (connection.CurrentUse == Use.Superseded && connection.InboundStreamCount > 0))
+        var isPeerStillSending = connection.CurrentUse == Use.Superseded && connection.InboundStreamCount > 0;
+        if (!isIdle || isPeerStillSending)
         {
             ScheduleIdleCheck(connection, isIdle ? Now + timeout : connection.LastActivityAt + timeout);
             return;

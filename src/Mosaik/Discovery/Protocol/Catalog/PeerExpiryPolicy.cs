@@ -1,10 +1,12 @@
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>Computes when a peer's entry expires and when its keep-alive is overdue. An entry's timestamp is <c>Version.Update</c>.</summary>
+/// <summary>
+/// Computes two deadlines for a peer in the catalog (this node's list of peers). Each peer periodically republishes its signed entry with a
+/// new timestamp (<c>Version.Update</c>) as a keep-alive. The peer counts as missing when that is overdue, and is removed when its entry expires.
+/// </summary>
 /// <remarks>
-/// <para>.NET peers are expected to send keep-alives at this node's announce interval, and Rust peers every 22.5 s to 67.5 s. If two
-/// consecutive intervals are longer than expected, the peer's timeout becomes three times the shorter of the two. The factor allows for
-/// jitter.</para>
+/// <para>.NET peers are expected to send keep-alives at this node's announce interval, and Rust peers every 22.5 s to 67.5 s. The peer's
+/// <see cref="CatalogSlot"/> records the observed interval. If that is longer than expected, the timeout is three observed intervals.</para>
 /// <para>An entry normally expires <see cref="DiscoveryOptions.PurgeAfter"/> after its timestamp. A Rust peer's entry never expires before
 /// its keep-alive is overdue. If the timestamp is in the future, the lifetime is counted from the receive time instead. Otherwise a dead
 /// peer whose clock was ahead would stay in the catalog too long.</para>
@@ -15,16 +17,16 @@ internal sealed class PeerExpiryPolicy(DiscoveryOptions options)
     public const long RustKeepAliveTimeoutMs = 74_250;
 
     private const int ObservedIntervalMultiplier = 3;
+    private const double IntervalTolerance = 1.1;
 
-    private readonly long _maxIntervalMs = (long)(1.1 * GetMaxAnnounceIntervalMs(options));
-    private readonly long _timeoutMs = (long)Math.Max(
-        1.1 * GetMaxAnnounceIntervalMs(options), Math.Min(2 * GetMaxAnnounceIntervalMs(options), 0.75 * options.PurgeAfterMs));
+    private readonly long _maxIntervalMs = (long)(IntervalTolerance * GetMaxAnnounceIntervalMs(options));
 
     /// <summary>
     /// The base keep-alive timeout: twice the longest announce interval, capped at 75% of an entry's lifetime, but at least that interval
     /// plus 10%.
     /// </summary>
-    public long MinKeepAliveTimeoutMs => _timeoutMs;
+    public long MinKeepAliveTimeoutMs { get; } = (long)Math.Max(
+        IntervalTolerance * GetMaxAnnounceIntervalMs(options), Math.Min(2 * GetMaxAnnounceIntervalMs(options), 0.75 * options.PurgeAfterMs));
 
     /// <summary>Returns the maximum age at which a received entry is accepted.</summary>
     public static long GetMaxAgeMs(DiscoveryOptions options, bool isRustPeer) =>
@@ -35,7 +37,7 @@ internal sealed class PeerExpiryPolicy(DiscoveryOptions options)
     {
         var isRustPeer = slot.Signed is { Entry.IsRustPeer: true };
         var maxInterval = isRustPeer ? RustKeepAliveTimeoutMs : _maxIntervalMs;
-        var timeout = isRustPeer ? Math.Max(_timeoutMs, RustKeepAliveTimeoutMs) : _timeoutMs;
+        var timeout = isRustPeer ? Math.Max(MinKeepAliveTimeoutMs, RustKeepAliveTimeoutMs) : MinKeepAliveTimeoutMs;
         return slot.RefreshIntervalMs > maxInterval ? Math.Max(timeout, ObservedIntervalMultiplier * slot.RefreshIntervalMs) : timeout;
     }
 

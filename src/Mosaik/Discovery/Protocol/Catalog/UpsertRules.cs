@@ -2,7 +2,10 @@ using Mosaik.Discovery.Protocol.Announcing;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>The rules by which the catalog accepts peer entries and departures (leave notifications), as pure functions.</summary>
+/// <summary>
+/// Decides whether the catalog (this node's list of peers) accepts a peer's signed entry or its departure (leave notification). A departure
+/// leaves a tombstone, which keeps delayed entries from adding the peer again.
+/// </summary>
 internal static class UpsertRules
 {
     /// <summary>
@@ -38,17 +41,15 @@ internal static class UpsertRules
             return DepartureDecision.Dropped;
         if (storedVersion is not { } currentVersion)
             return DepartureDecision.TombstoneOnly;
-        // Ignore a departure from before the peer's last restart. The second condition covers a previous process whose clock was ahead: its
-        // start time looks later, but it departed before the current process started.
-        if (versionAtDeparture.Start < currentVersion.Start || (versionAtDeparture.Start > currentVersion.Start && timestampMs < currentVersion.Start))
+        // Ignore a departure from before the peer's last restart. If the previous process's clock was ahead, its start time looks later than
+        // that of the current process, but it still departed before the current process started.
+        var isFromEarlierSkewedProcess = versionAtDeparture.Start > currentVersion.Start && timestampMs < currentVersion.Start;
+        if (versionAtDeparture.Start < currentVersion.Start || isFromEarlierSkewedProcess)
             return DepartureDecision.Ignored;
         // A departure may be slightly older than the stored entry, because the entry may come from a later ping response. If the difference
         // exceeds the tolerated clock skew, the peer has since rejoined and the departure is a replay.
-        if (versionAtDeparture.Start == currentVersion.Start && versionAtDeparture.Update < currentVersion.Update
-            && timestampMs < Saturating.Subtract(currentVersion.Update, times.MaxTimeDriftMs))
-        {
-            return DepartureDecision.Ignored;
-        }
-        return DepartureDecision.Removed;
+        var hasNewerEntry = versionAtDeparture.Start == currentVersion.Start && versionAtDeparture.Update < currentVersion.Update;
+        var isReplay = hasNewerEntry && timestampMs < Saturating.Subtract(currentVersion.Update, times.MaxTimeDriftMs);
+        return isReplay ? DepartureDecision.Ignored : DepartureDecision.Removed;
     }
 }

@@ -10,13 +10,15 @@ namespace Mosaik.Groups.Backups.Driver;
 /// <para>A backup holds snapshots (chunks plus a manifest) and log objects (batches of Raft entries). A restore first plans a restore point:
 /// the last snapshot up to the requested time, and the gapless chain of log objects after it. It then reads the chunks and the entries.</para>
 /// <para>Each bootstrap, restore or recovery starts an independent Raft log, called a history. Each history writes its own numbered section
-/// of the backup, called an epoch. A <see cref="BackupIndex"/> lists the epochs and their snapshots.</para>
+/// of the backup, called an epoch, which an epoch record describes. A <see cref="BackupIndex"/> (<c>index</c>, not to be confused with a log
+/// index) lists the epochs and their snapshots. A read returns a null body if the object is missing or corrupted. The resulting exception
+/// suggests a "usable time": an earlier time that can be restored without that object.</para>
 /// </remarks>
 internal sealed partial class BackupReader(BackupClient client)
 {
     private const int MaxParallelReads = 4;
 
-    // A restore may lack the writes of the last 2 s, so a group whose first write is that recent may be restored empty.
+    // Uploads lag behind commits, so a restore may lack the last 2 s. A group whose first write is that recent may be restored empty.
     private const long MaxLagMs = 2000;
 
     // A history that commits writes this long after it was replaced belongs to a cluster that is still running.
@@ -54,10 +56,14 @@ internal sealed partial class BackupReader(BackupClient client)
         return logs;
     }
 
-    public async Task<(SnapshotName Snapshot, LogChain Chain)?> FindEpochEndAsync(BackupIndex index, EpochName epoch, CancellationToken cancellationToken) =>
-        index.FindLatestSnapshot(epoch) is { } snapshot
-            ? (snapshot, new LogChain(snapshot, await ListLogsAsync(epoch, snapshot.Index, cancellationToken).ConfigureAwait(false)))
-            : null;
+    /// <summary>Returns an epoch's last snapshot and the gapless log after it, or null if the epoch has no snapshot.</summary>
+    public async Task<(SnapshotName Snapshot, LogChain Chain)?> FindEpochEndAsync(
+        BackupIndex index, EpochName epoch, CancellationToken cancellationToken)
+    {
+        if (index.FindLatestSnapshot(epoch) is not { } snapshot)
+            return null;
+        return (snapshot, new LogChain(snapshot, await ListLogsAsync(epoch, snapshot.Index, cancellationToken).ConfigureAwait(false)));
+    }
 
     /// <summary>Returns the latest restore point at or before a time, or null if the backup does not contain the group.</summary>
     /// <exception cref="BackupException">The time cannot be restored.</exception>
@@ -136,7 +142,8 @@ internal sealed partial class BackupReader(BackupClient client)
                 continue;
             throw new BackupException(
                 BackupProblem.Conflict,
-                $"two clusters have written to the backup since {BackupLocation.FormatTime(epoch.Record.CreatedAt)}; give one of them another Mosaik:Backup, and "
+                $"two clusters have written to the backup since {BackupLocation.FormatTime(epoch.Record.CreatedAt)}; "
+                + "give one of them another Mosaik:Backup, and "
                 + $"delete its objects below {replacedEpoch.Name.IndexPrefix} (the original) or {epoch.Name.IndexPrefix} (the restored copy)");
         }
     }
@@ -184,11 +191,32 @@ internal sealed partial class BackupReader(BackupClient client)
             lastWriteTime = await FindLastWriteTimeAsync(index, latestEpoch, cancellationToken).ConfigureAwait(false);
         if (index.FindBaseSnapshot(maxTime) is not { } snapshot)
             return PlanEmptyStart(index, maxTime) with { LastWriteTime = lastWriteTime };
+        await CheckForLostSnapshotAsync(index, snapshot, maxTime, cancellationToken).ConfigureAwait(false);
 
-        // Do not silently fall back to this snapshot if a later epoch has lost its snapshot. IsLinked proves that one existed: the flag
-        // means that all earlier entries were restorable when the log object was written.
+        // Follow the log as far as it is gapless. Whatever is missing beyond that point matters only if a later time was requested.
+        var storedLogs = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
+        var (point, endIndex, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedLogs, cancellationToken).ConfigureAwait(false);
+        await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
+        var wantsLaterTime = maxTime > point.Time;
+        if (missingLogError is not null && wantsLaterTime)
+            throw missingLogError;
+
+        // If the backup resumes at a later index, the entries in between were never uploaded. Such a gap is reported, but is not an error.
+        var expectedEndIndex = index.FindNextInEpoch(snapshot)?.Index ?? storedLogs.LastOrDefault()?.LastIndex ?? endIndex;
+        var precedesGap = wantsLaterTime && endIndex < expectedEndIndex;
+
+        // Cut the log off at maxTime.
+        LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => log.FirstTime <= maxTime)];
+        var endTime = requiredLogs.Select(static log => log.LastTime).Append(snapshot.Time).Max();
+        return point with { Time = Math.Min(maxTime, endTime), Logs = requiredLogs, PrecedesGap = precedesGap, LastWriteTime = lastWriteTime };
+    }
+
+    /// <summary>Throws if a later epoch has lost its snapshot, so that a restore does not silently use the older snapshot given here.</summary>
+    private async Task CheckForLostSnapshotAsync(BackupIndex index, SnapshotName snapshot, long maxTime, CancellationToken cancellationToken)
+    {
         foreach (var laterEpoch in index.Epochs.Where(epoch => epoch.Name.Number > snapshot.Epoch.Number && epoch.Record.CreatedAt <= maxTime))
         {
+            // A log object is "linked" if all earlier entries were restorable when it was written. A snapshot must therefore precede it.
             var logs = await ListLogsAsync(laterEpoch.Name, afterIndex: 0, cancellationToken).ConfigureAwait(false);
             var linkedLogs = logs.Where(log => log.IsLinked && log.FirstTime <= maxTime);
             if (linkedLogs.All(log => index.Snapshots.Any(s => s.Epoch == laterEpoch.Name && s.Index < log.FirstIndex)))
@@ -196,18 +224,6 @@ internal sealed partial class BackupReader(BackupClient client)
             throw BackupException.Damaged(
                 $"a snapshot below {laterEpoch.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(laterEpoch.Record.CreatedAt));
         }
-
-        // Follow the log as far as it is gapless, and then cut the result off at maxTime.
-        var storedLogs = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
-        var (point, endIndex, missingLogError) = await PlanFromSnapshotAsync(index, snapshot, storedLogs, cancellationToken).ConfigureAwait(false);
-        await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
-        if (missingLogError is not null && maxTime > point.Time)
-            throw missingLogError;
-        LogObjectName[] requiredLogs = [.. point.Logs.TakeWhile(log => log.FirstTime <= maxTime)];
-        var expectedEndIndex = index.FindNextInEpoch(snapshot)?.Index ?? storedLogs.LastOrDefault()?.LastIndex ?? endIndex;
-        var isInGap = maxTime > point.Time && endIndex < expectedEndIndex;
-        var time = Math.Min(maxTime, requiredLogs.Select(static log => log.LastTime).Append(snapshot.Time).Max());
-        return point with { Time = time, Logs = requiredLogs, PrecedesGap = isInGap, LastWriteTime = lastWriteTime };
     }
 
     /// <summary>Handles a time before all snapshots. Throws unless the backup proves that the group was still empty at that time.</summary>

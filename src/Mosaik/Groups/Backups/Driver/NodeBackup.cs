@@ -7,9 +7,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Backups.Driver;
 
-/// <summary>The stores and the memory budget that the backups of a node's groups share, and their status. Thread-safe.</summary>
+/// <summary>
+/// The node-wide part of continuous backup. Each Raft group uploads its own log; this class holds the object stores and the memory budget
+/// that the groups share, and reports their status. Thread-safe.
+/// </summary>
 internal sealed class NodeBackup : IDisposable
 {
+    private const int MiB = 1024 * 1024;
+
     private static readonly TimeSpan MetricInterval = TimeSpan.FromSeconds(1);
 
     private readonly NetworkGroups _groups;
@@ -37,7 +42,7 @@ internal sealed class NodeBackup : IDisposable
     public long UnixTimeMs => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <inheritdoc cref="BackupLimits.MaxBufferedBytes"/>
-    public long MaxBufferedBytes => Settings.Limits.MaxBufferedBytes ?? Math.Clamp(Context.Memory.HeapLimit / 16, 12 << 20, 64 << 20);
+    public long MaxBufferedBytes => Settings.Limits.MaxBufferedBytes ?? Math.Clamp(Context.Memory.HeapLimit / 16, 12 * MiB, 64 * MiB);
 
     private GroupsContext Context => _groups.Context;
 
@@ -63,11 +68,14 @@ internal sealed class NodeBackup : IDisposable
         var interval = Destination is null ? Timeout.InfiniteTimeSpan : MetricInterval;
         while (!await stopSignal.WaitAsync(interval, CancellationToken.None).ConfigureAwait(false))
         {
-            foreach (var driver in lagGauge.Enabled ? _groups.Drivers.Where(static driver => driver.Backup is not null) : [])
+            if (!lagGauge.Enabled)
+                continue;
+            foreach (var driver in _groups.Drivers.Where(static driver => driver.Backup is not null))
                 lagGauge.Record((long)(GetGroupStatus(driver).Lag?.TotalMilliseconds ?? 0), driver.Context.Metrics.Labels);
         }
     }
 
+    /// <summary>Includes groups that cannot start without their backup (blocked), or lack the state that RestoreFrom requests (deviating).</summary>
     public IEnumerable<Finding> GetFindings()
     {
         var drivers = _groups.Drivers;
@@ -94,7 +102,6 @@ internal sealed class NodeBackup : IDisposable
     private static string? FindBlockedReason(GroupDriver driver) =>
         driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : null;
 
-    // Returns why a group does not have the state that the RestoreFrom setting requests, or null.
     private string? FindDeviationReason(GroupDriver driver)
     {
         if (driver.Backup?.Restore.DeviationReason is { } reason)
@@ -109,10 +116,12 @@ internal sealed class NodeBackup : IDisposable
 
     private BackupReader? Open(BackupLocation? location, string option)
     {
+        if (location is null)
+            return null;
         try
         {
-            var store = location is null ? null : Settings.StoreFactory?.Invoke(location.Url) ?? BackupStores.Open(location.Url, Context.Scheduler);
-            return store is null ? null : new BackupReader(new BackupClient(store, Settings.Codec, Context.TimeProvider, Context.Scheduler, Context.Random));
+            var store = Settings.StoreFactory?.Invoke(location.Url) ?? BackupStores.Open(location.Url, Context.Scheduler);
+            return new BackupReader(new BackupClient(store, Settings.Codec, Context.TimeProvider, Context.Scheduler, Context.Random));
         }
         catch (FormatException error)
         {

@@ -32,7 +32,8 @@ internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name,
     /// <summary>Uploads the chunks and then the manifest, and returns the manifest.</summary>
     public async Task<SnapshotManifest> RunAsync(BackupClient client, CancellationToken stopToken)
     {
-        var (chunkCount, totalBytes) = (0, 0L);
+        var chunkCount = 0;
+        var totalBytes = 0L;
         try
         {
             while (!_isFullyRead && await groupBackup.Context.Loop.InvokeAsync(TryFillChunk).ConfigureAwait(false))
@@ -42,12 +43,14 @@ internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name,
                 _uploadChunk.Clear();
             }
 
-            if (!_isFullyRead)
+            if (!_isFullyRead) // reading failed, so remove the partial upload
             {
                 while (chunkCount > 0)
                     await client.DeleteAsync(name.GetChunkName(--chunkCount), stopToken).ConfigureAwait(false);
-                throw new BackupException(
-                    BackupProblem.Mismatch, _isAbandoned ? "the group changes faster than the store accepts its snapshot" : "the state machine could not save a snapshot");
+                var reason = _isAbandoned
+                    ? "the group changes faster than the store accepts its snapshot"
+                    : "the state machine could not save a snapshot";
+                throw new BackupException(BackupProblem.Mismatch, reason);
             }
         }
         finally
@@ -60,6 +63,7 @@ internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name,
         return finalManifest;
     }
 
+    /// <summary>Packs the state machine's own chunks, or log entries, into the next upload chunk. Returns false if reading failed.</summary>
     private bool TryFillChunk()
     {
         var result = _isAbandoned || !hasSameLog() ? SnapshotReadResult.Failed : SnapshotReadResult.Chunk;

@@ -12,8 +12,9 @@ namespace Mosaik.Groups.Driver.Clocks;
 
 /// <summary>
 /// Protects a group's command timestamps from a wrong clock. Asks each voter for its wall time over its bond (connection), and passes the
-/// samples to <see cref="GroupTime"/>. Two problems are handled. <i>Skew</i>: this node's clock differs from the time of a quorum, which is
-/// only reported. <i>Time ahead</i>: the group's replicated clock is in the future, so the leader must rewind it (set it back).
+/// samples to <see cref="GroupTime"/>, which derives the quorum's time from them. Two problems are handled:
+/// <para><i>Skew</i>: this node's clock differs from the quorum's time. The group ignores such a clock, so skew is only reported.</para>
+/// <para><i>Time ahead</i>: the timestamps in the log are in the future, so the leader must rewind (set back) the group's clock.</para>
 /// Clocks are compared as offsets: the wall time minus this node's monotonic time, in milliseconds.
 /// </summary>
 internal sealed partial class ClockSampler(GroupContext context, IWallClockStateMachine? wallClockMachine)
@@ -63,8 +64,11 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         _hasChanged = true;
         context.Loop.Wake();
 
-        // All groups on a connection share the sample. Update returns true if the clocks have stopped agreeing, so that each group must probe.
-        if (bond.SharedHeartbeat is { } heartbeat && heartbeat.PeerClock.Update(bond.ClockProbe.Sample, LocalOffset))
+        // Groups that share a connection also share its heartbeat, and one clock sample while the two clocks agree. Afterward, each group probes.
+        if (bond.SharedHeartbeat is not { } heartbeat)
+            return;
+        var haveClocksStoppedAgreeing = heartbeat.PeerClock.Update(bond.ClockProbe.Sample, LocalOffset);
+        if (haveClocksStoppedAgreeing)
             heartbeat.WakeGroups();
     }
 
@@ -82,6 +86,22 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         if (context.NodeContext.Policy.ApplicationTime is not null)
             return; // a test's clock differs from the voters' wall clocks on purpose
         var (hasQuorum, needsRewind) = SampleVoterClocks(status, bonds);
+        ReportSkew(hasQuorum);
+        if (hasQuorum && !needsRewind)
+            ReportCorrection(ref _isTimeAheadReported, (UniqueId)context.GroupId);
+        if (!needsRewind || !status.IsLeader)
+            return;
+
+        // Older releases cannot rewind, so the group must first have activated the feature level (state machine version) that adds rewinds.
+        if (status.ActiveLevel >= AgreedClock.RewindLevel)
+            wallClockMachine?.OnClockRewindRequired();
+        else
+            RequestRewindSupport(core, effects);
+    }
+
+    /// <summary>Warns of lasting skew, and withdraws the warning when the skew is gone. Both need samples from a quorum.</summary>
+    private void ReportSkew(bool hasQuorum)
+    {
         var skew = Time.LocalTimeMs - Time.QuorumTimeMs;
         _skewedSince = hasQuorum && Math.Abs(skew) > SkewWarningThresholdMs ? _skewedSince ?? context.Now : null;
         var isSkewLasting = _skewedSince is { } since && context.Now - since >= SkewReportDelay;
@@ -94,22 +114,14 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         }
 
         if (hasQuorum && _skewedSince is null)
-            ReportCorrection(ref _isSkewReported, default(UniqueId?));
-        if (hasQuorum && !needsRewind)
-            ReportCorrection(ref _isTimeAheadReported, (UniqueId)context.GroupId);
-        if (!needsRewind || !status.IsLeader)
-            return;
-        if (status.ActiveLevel >= AgreedClock.RewindLevel)
-            wallClockMachine?.OnClockRewindRequired();
-        else
-            RequestRewindSupport(core, effects);
+            ReportCorrection(ref _isSkewReported, subject: default); // skew concerns the whole node, not one group
     }
 
-    /// <summary>Asks the group to activate the feature level (state machine version) that allows rewinds, and warns if it cannot.</summary>
+    /// <summary>Asks the group to activate the feature level that allows rewinds, and warns if something blocks the activation.</summary>
     private void RequestRewindSupport(RaftCore core, RaftEffects effects)
     {
-        if (core.RequestFeatureLevel(AgreedClock.RewindLevel, context.Now, effects) is not { } blocker
-            || !context.NodeContext.ClockWarningLimiter.ShouldLog(nameof(TimeIsAhead), out _))
+        var activationBlocker = core.RequestFeatureLevel(AgreedClock.RewindLevel, context.Now, effects);
+        if (activationBlocker is not { } blocker || !context.NodeContext.ClockWarningLimiter.ShouldLog(nameof(TimeIsAhead), out _))
             return;
         TimeIsAhead(context.Logger, context.GroupId, Time.Current, blocker.Reason);
         context.NodeContext.RecordEvent(
@@ -152,7 +164,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
         List<ClockSample> samples = [];
         foreach (var bond in bonds)
         {
-            var isPeerVoter = voters is null ? bond.Extension?.Role != GroupRole.Learner : voters.Contains(bond.Member);
+            var isPeerVoter = voters is null ? bond.Extension is not { Role: GroupRole.Learner } : voters.Contains(bond.Member);
             if (!isPeerVoter)
                 continue;
             connectedVoterCount++;
@@ -164,8 +176,10 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
 
         // Exclude members on earlier releases, which do not report their time. Otherwise there might never be a quorum of samples, and the
         // group would ignore clock corrections.
-        var clockCount = (voters?.Count ?? Math.Max(connectedVoterCount, context.Safety.VoterCount)) - legacyVoterCount;
-        return Time.Update(localOffset, isVoter || clockCount == 0, [.. samples], clockCount, status.ActiveLevel);
+        var voterCount = voters?.Count ?? Math.Max(connectedVoterCount, context.Safety.VoterCount);
+        var clockCount = voterCount - legacyVoterCount;
+        var countsLocalClock = isVoter || clockCount == 0;
+        return Time.Update(localOffset, countsLocalClock, [.. samples], clockCount, status.ActiveLevel);
     }
 
     /// <summary>Asks a peer for its time if a request is due, and returns the latest sample.</summary>

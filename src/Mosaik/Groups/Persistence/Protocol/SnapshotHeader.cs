@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The first block of a snapshot file.</summary>
+/// <summary>The first block of a snapshot file. The journal (write-ahead log) continues after it, as numbered batches in segment files.</summary>
 /// <param name="Group">The group's id.</param>
 /// <param name="Cursor">The last entry that the snapshot includes.</param>
 /// <param name="FirstBatch">The number of the first batch after the snapshot. That batch starts a segment.</param>
@@ -17,17 +17,19 @@ namespace Mosaik.Groups.Persistence.Protocol;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex ConfigIndex, bool ContainsLogEntries)
 {
+    private const int GroupOffset = 16, TermOffset = 48, IndexOffset = 56, FirstBatchOffset = 64, ConfigIndexOffset = 72, EntriesFlagOffset = 80;
+
     private static ReadOnlySpan<byte> Magic => "MOSKSTA1"u8;
 
     public void Write(Span<byte> block)
     {
         block[..JournalBlock.Size].Clear();
-        Group.CopyTo(block[16..]);
-        BinaryPrimitives.WriteUInt64LittleEndian(block[48..], Cursor.Term.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(block[56..], Cursor.Index.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(block[64..], FirstBatch);
-        BinaryPrimitives.WriteUInt64LittleEndian(block[72..], ConfigIndex.Value);
-        block[80] = ContainsLogEntries ? (byte)1 : (byte)0;
+        Group.CopyTo(block[GroupOffset..]);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[TermOffset..], Cursor.Term.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[IndexOffset..], Cursor.Index.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[FirstBatchOffset..], FirstBatch);
+        BinaryPrimitives.WriteUInt64LittleEndian(block[ConfigIndexOffset..], ConfigIndex.Value);
+        block[EntriesFlagOffset] = ContainsLogEntries ? (byte)1 : (byte)0;
         JournalBlock.CompleteHeader(block, Magic);
     }
 
@@ -39,13 +41,13 @@ internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, 
         if (!JournalBlock.IsValidHeader(block, Magic))
             return false;
         header = new SnapshotHeader(
-            GroupId.FromRaw(block.Slice(16, UniqueId.Length)),
+            GroupId.FromRaw(block.Slice(GroupOffset, UniqueId.Length)),
             new LogCursor(
-                new Term(BinaryPrimitives.ReadUInt64LittleEndian(block[48..])),
-                new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block[56..]))),
-            BinaryPrimitives.ReadUInt64LittleEndian(block[64..]),
-            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block[72..])),
-            block[80] != 0);
+                new Term(BinaryPrimitives.ReadUInt64LittleEndian(block[TermOffset..])),
+                new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block[IndexOffset..]))),
+            BinaryPrimitives.ReadUInt64LittleEndian(block[FirstBatchOffset..]),
+            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(block[ConfigIndexOffset..])),
+            block[EntriesFlagOffset] != 0);
         return true;
     }
 }

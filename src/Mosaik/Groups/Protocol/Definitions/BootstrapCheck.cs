@@ -8,6 +8,11 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// on a peer, in a backup, or in a seed (docs/protocol/definitions.md#bootstrapping). A seed is a log that the group stored while it ran
 /// without a quorum (Available mode, no <c>Replicas</c> setting). The voter with the newest seed converts it into the initial state.
 /// </summary>
+/// <remarks>
+/// A group's id depends on its settings, so peers may announce a "variant": a group of the same name with another id. Each announcement has
+/// flags: Bootstrapped (the group has had a leader), Stored (the peer has its log on disk) and Suspended (the peer is not participating).
+/// The Describe methods return a reason not to proceed, in which "it" is the group, or null if there is no such reason.
+/// </remarks>
 internal sealed record BootstrapCheck
 {
     public required PeerId LocalId { get; init; }
@@ -41,9 +46,9 @@ internal sealed record BootstrapCheck
     private int RequiredVoters => BootstrapQuorum.ComputeSize(Group.Safety.VoterCount, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
     /// <summary>
-    /// Checks, in this order, whether the group already exists, whether enough voters are present, and whether this node must wait for a
-    /// peer. The permit governs only an election that starts the group empty: <c>Wait</c> forbids campaigning, and <c>Refuse</c> also
-    /// forbids voting. Converting a seed or restoring a backup needs no such election, and so comes with <c>Refuse</c>.
+    /// Checks, in this order, whether the group exists, whether it has a backup, and whether enough voters are ready. The resulting permit
+    /// governs only an election that starts the group empty: <c>Wait</c> forbids campaigning, and <c>Refuse</c> also forbids voting.
+    /// A group with a seed or a backup must never start empty, so even the node that converts or restores it gets <c>Refuse</c>.
     /// </summary>
     public BootstrapDecision Evaluate()
     {
@@ -55,15 +60,19 @@ internal sealed record BootstrapCheck
             return DecideRestore(backup, members);
         if (IsOutsideCluster && !isSeeded)
             return BootstrapDecision.OutsideCluster;
+
         var waitPermit = isSeeded ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
-        if (ConnectedVoters.Count + 1 < RequiredVoters)
-            return new(waitPermit, null);
+        if (ConnectedVoters.Count + 1 < RequiredVoters) // plus this node
+            return new(waitPermit, Reason: null);
         var expectedVoters = members.Select(static s => s.Peer).OfType<PeerId>().Union(ConnectedVoters).Union(AwaitedPeers).ToList();
         // With at most 2n - 1 voters, any n = RequiredVoters of them may bootstrap the group (Bounded). With more, two disjoint sets of n
         // could each do so, so all voters must agree (Unanimous).
         var needsAllVoters = isSeeded || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
-        if ((DescribeBusyPeer() ?? (needsAllVoters ? DescribeMissingVoters(expectedVoters, isSeeded) : null)) is { } waitReason)
-            return new(waitPermit, waitReason);
+        if (DescribeBusyPeer() is { } busyPeer)
+            return new(waitPermit, busyPeer);
+        if (needsAllVoters && DescribeMissingVoters(expectedVoters, isSeeded) is { } missingVoters)
+            return new(waitPermit, missingVoters);
+
         if (!isSeeded)
             return new(needsAllVoters ? BootstrapPermit.Unanimous : BootstrapPermit.Bounded, Reason: null);
         const string ConversionReason = "the replica with the latest data from the time without Replicas is converting it";
@@ -81,8 +90,8 @@ internal sealed record BootstrapCheck
     {
         if ((ConnectedVoterWithData ?? members.Find(static s => s.HasFlags(GroupStateFlags.Bootstrapped))?.Peer) is { } dataOwner)
             return new(BootstrapPermit.Refuse, $"it exists on {dataOwner:N}, and this node waits for a leader that has its data");
-        var reason = backup.ShouldRestore ? DescribeRestoreObstacle(members) : backup.Reason;
-        return new(BootstrapPermit.Refuse, reason ?? backup.Reason) { AwaitsBackup = true, ShouldRestore = reason is null };
+        var obstacle = backup.ShouldRestore ? DescribeRestoreObstacle(members) : backup.Reason;
+        return new(BootstrapPermit.Refuse, obstacle ?? backup.Reason) { AwaitsBackup = true, ShouldRestore = obstacle is null };
     }
 
     // Returns null if this node should restore now. The voter with the smallest id restores.
@@ -100,6 +109,7 @@ internal sealed record BootstrapCheck
 
     private string? DescribeExistingGroup()
     {
+        // Among the peers that have the data, prefer a voter, because only a voter can become the leader.
         var dataOwner = PeerGroups.Where(s => s.Id == Group.Id && HasGroupData(s)).MaxBy(static s => s.HasFlags(GroupStateFlags.Voter));
         if (dataOwner is not null && !dataOwner.HasFlags(GroupStateFlags.Voter))
             return $"{dataOwner.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
@@ -109,24 +119,28 @@ internal sealed record BootstrapCheck
             : null;
     }
 
-    // Stored: the peer has log entries on disk. Suspended: it is not participating. Bootstrapped: the group has had a leader.
+    // A peer has data if it keeps the log on disk while suspended, or if it votes in the bootstrapped group. A voter's data must be on disk
+    // too, unless ClusterId is set.
     private bool HasGroupData(DiscoveredGroup s) => s.HasFlags(GroupStateFlags.Stored | GroupStateFlags.Suspended)
         || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (IsClusterConfigured || s.HasFlags(GroupStateFlags.Stored)));
 
-    private string? DescribeBusyPeer() =>
-        PeerGroups.FirstOrDefault(static s => s.HasFlags(GroupStateFlags.Opening)) is { } opening ? $"{opening.Peer:N} is still reading its data directory"
-        : FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.SettingValue}"
-        : null;
+    private string? DescribeBusyPeer()
+    {
+        if (PeerGroups.FirstOrDefault(static group => group.HasFlags(GroupStateFlags.Opening)) is { } opening)
+            return $"{opening.Peer:N} is still reading its data directory";
+        return FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.SettingValue}" : null;
+    }
 
     /// <summary>
     /// Finds peers that can bootstrap the same group with a smaller configured voter count. They take precedence, and this node joins their
     /// group.
     /// </summary>
     private DiscoveredGroup? FindSmallerVariant() => PeerGroups
-        .Where(s => s.HasFlags(GroupStateFlags.Voter) && s.Safety is { VoterCount: > 0 and var size } && size < Group.Safety.VoterCount
-            && Definition.MatchesIgnoringSafety(s) && !s.HasFlags(GroupStateFlags.Bootstrapped))
-        .GroupBy(static s => s.Id)
-        .FirstOrDefault(static g => g.Count() >= g.First().Safety?.VoterCount)?.First();
+        .Where(static group => group.HasFlags(GroupStateFlags.Voter) && !group.HasFlags(GroupStateFlags.Bootstrapped))
+        .Where(group => group.Safety is { VoterCount: > 0 } safety && safety.VoterCount < Group.Safety.VoterCount)
+        .Where(group => Definition.MatchesIgnoringSafety(group))
+        .GroupBy(static group => group.Id)
+        .FirstOrDefault(static voters => voters.Count() >= voters.First().Safety?.VoterCount)?.First(); // the variant has all its voters
 
     private string? DescribeMissingVoters(List<PeerId> expectedVoters, bool isSeeded)
     {
@@ -140,6 +154,7 @@ internal sealed record BootstrapCheck
             + $"the connection, or set Safety to Majority:{Group.Safety.VoterCount}:{replicaCount} so that more than half are enough";
     }
 
+    // Among equally recent seeds, the node with the smallest id wins.
     private bool HasLatestSeed(List<DiscoveredGroup> members) => Group.SeedGroup?.SeedPosition is { } localSeed
         && members.TrueForAll(s => s.SeedPosition is not { } seed || seed < localSeed || (seed == localSeed && s.Peer > LocalId));
 }

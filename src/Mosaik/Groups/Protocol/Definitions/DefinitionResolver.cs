@@ -8,8 +8,10 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// and on peers. The node joins one that differs only in its voter count. Any other difference is a conflict, which prevents an empty start.
 /// </summary>
 /// <remarks>
-/// The safety mode is Majority (with a quorum) or Available (voter count 0, id <c>IdWithoutSafety</c>). A seed is the stored log of an
-/// Available group, which can be converted into the Majority group's initial state. Two groups that one process uses do not conflict.
+/// <para>A group runs in one of two safety modes: Majority needs a quorum, and Available (voter count 0) does not. <c>IdWithoutSafety</c> is
+/// the id that the group has in Available mode. After a switch to Majority, the old log on disk is the "seed" of the new group's state.</para>
+/// <para>If one process opens two groups of the same name, it does so on purpose, and they do not conflict. <c>localGroups</c> detects that
+/// for this process, and <see cref="PeerHasBoth"/> for a peer.</para>
 /// </remarks>
 internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroups localGroups)
 {
@@ -25,9 +27,12 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     /// <param name="progress">The local member's progress in the currently resolved group.</param>
     public ResolvedGroup Resolve(IReadOnlyList<DiscoveredGroup> diskGroups, IReadOnlyList<DiscoveredGroup> peerGroups, LocalProgress progress)
     {
+        // A member that already has log entries never switches to another group.
         var (id, safety) = progress == LocalProgress.HasEntries ? (Current.Id, Current.Safety) : ChooseGroup(diskGroups, peerGroups);
         var existsLocally = (id == Current.Id && progress != LocalProgress.None)
             || diskGroups.Any(group => group.Id == id && group.HasFlags(GroupStateFlags.Bootstrapped));
+
+        // Any other group on disk is either the seed or a possible conflict.
         var storedGroups = diskGroups
             .Where(group => group.Id != id && group.HasFlags(GroupStateFlags.Stored) && !localGroups.IsOpen(group.Id)).ToList();
         var seed = safety is Safety.MajorityProfile ? storedGroups.Find(group => group.Id == definition.IdWithoutSafety) : null;
@@ -53,7 +58,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
             .Where(group => group.HasFlags(GroupStateFlags.Bootstrapped) && IsAdoptable(group))
             .Where(group => group.Id == definition.Id || !PeerHasBoth(peerGroups, group, definition.Id))
             .GroupBy(static candidate => candidate.Id)
-            .OrderByDescending(g => (g.Count(), g.Key == definition.Id, g.Key))
+            .OrderByDescending(peers => (PeerCount: peers.Count(), IsConfigured: peers.Key == definition.Id, TieBreaker: peers.Key))
             .FirstOrDefault()?.First();
         return best is { Safety: { } bestSafety } ? (best.Id, bestSafety) : (definition.Id, definition.Safety);
     }
@@ -67,6 +72,8 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         if (id == definition.IdWithoutSafety
             && storedGroups.Find(group => group.HasFlags(GroupStateFlags.Converted) && definition.MatchesIgnoringSafety(group)) is { } successor)
             return successor;
+
+        // Other stored data conflicts only if this group would start empty.
         return existsLocally || seed is not null ? null : storedGroups.Find(candidate => !localGroups.WasOpen(candidate.Id));
     }
 
@@ -74,20 +81,25 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     {
         bool CanConflict(DiscoveredGroup group) => group.Id != id && !localGroups.WasOpen(group.Id) && !PeerHasBoth(peerGroups, group, id);
 
+        // Collect the rivals: other groups of this name that have had a leader.
         var others = peerGroups.Where(CanConflict).ToList();
-        var conflicts = others.Where(static group => group.HasFlags(GroupStateFlags.Bootstrapped)).GroupBy(static group => group.Id)
-            .Select(static g => new ConflictingGroup(g.First(), g.Count()))
+        var rivals = others.Where(static group => group.HasFlags(GroupStateFlags.Bootstrapped)).GroupBy(static group => group.Id)
+            .Select(static peers => new ConflictingGroup(peers.First(), peers.Count()))
             .ToList();
         if (_lastConflict is not null && CanConflict(_lastConflict.Group))
-            conflicts.Add(_lastConflict);
-        var memberCount = peerGroups.Count(candidate => candidate.Id == id && candidate.HasFlags(GroupStateFlags.Bootstrapped));
-        var exists = existsLocally || memberCount > 0;
-        var conflict = conflicts.Where(rival => !exists || ShouldYield(rival, safety, memberCount + 1)).MaxBy(static rival => rival.MemberCount);
+            rivals.Add(_lastConflict);
+
+        // Any rival blocks a group that does not exist yet. An existing group stops only in the cases that ShouldYield describes.
+        var peerCount = peerGroups.Count(candidate => candidate.Id == id && candidate.HasFlags(GroupStateFlags.Bootstrapped));
+        var exists = existsLocally || peerCount > 0;
+        var conflict = rivals.Where(rival => !exists || ShouldYield(rival, safety, peerCount + 1)).MaxBy(static rival => rival.MemberCount);
 
         // With a seed, do not remember a conflict with the Available group: once its members stop, the seed can be converted.
         _lastConflict = hasSeed && conflict?.Group.Id == definition.IdWithoutSafety ? null : conflict;
-        if (conflict is not null || exists || id != definition.IdWithoutSafety)
-            return conflict?.Group;
+        if (conflict is not null)
+            return conflict.Group;
+        if (exists || id != definition.IdWithoutSafety)
+            return null;
 
         // Peers that are configured for Majority mode conflict with an Available node even before they have bootstrapped. Otherwise, in a
         // first deployment, the Available node would come online long before they do.
@@ -100,7 +112,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     /// </summary>
     private bool ShouldYield(ConflictingGroup conflict, Safety safety, int memberCount)
     {
-        // An Inferred group is known only by its id, because its peer announces no settings.
+        // The conflict is uncertain if the rival was started on purpose (AllowsEmptyStart), or its peer announces no settings (Inferred).
         if (safety.VoterCount > 1 || conflict.Group.HasFlags(GroupStateFlags.AllowsEmptyStart) || conflict.Group.HasFlags(GroupStateFlags.Inferred))
             return false;
         if (conflict.MemberCount != memberCount)

@@ -27,9 +27,11 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     public static LayoutClaim? Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
-        if (!reader.TryReadByte(out var progress) || progress > (byte)LocalProgress.HasEntries
-            || !reader.TryReadUInt32(out var members) || members > int.MaxValue
-            || !reader.TryReadBytes(out var data) || !reader.TryReadBytes(out var query) || !reader.TryReadBytes(out var result))
+        if (!reader.TryReadByte(out var progress) || progress > (byte)LocalProgress.HasEntries)
+            return null;
+        if (!reader.TryReadUInt32(out var members) || members > int.MaxValue)
+            return null;
+        if (!reader.TryReadBytes(out var data) || !reader.TryReadBytes(out var query) || !reader.TryReadBytes(out var result))
             return null;
         return Layout.Decode(data) is { } layout
             ? new LayoutClaim(layout, (LocalProgress)progress, (int)members) { Query = Layout.Decode(query), Result = Layout.Decode(result) }

@@ -3,11 +3,13 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Jobs.Protocol.Outbox;
 
 /// <summary>
-/// The oldest rows that a transactional outbox has for one queue (docs/protocol/outbox.md). Rows are forwarded in batches, each identified
-/// by a random token. The outbox's cursor holds the token of the last batch that was enqueued and then deleted from the outbox.
+/// The oldest rows that a transactional outbox has for one work queue (docs/protocol/outbox.md). Rows are forwarded in batches, each with a
+/// random id (token). The outbox's <i>cursor</i> names the last batch that it deleted. The queue's <i>receipt</i> names the last one it enqueued.
+/// <para>1. <see cref="CreateBatch"/> builds a batch. To prevent duplicates, the queue accepts it only if the cursor matches the receipt.</para>
+/// <para>2. <see cref="CreateAck"/> turns the new receipt into an acknowledgement, which deletes the rows and advances the cursor.</para>
 /// </summary>
 /// <param name="Queue">The address of the queue.</param>
-/// <param name="Cursor">The cursor at the time when the rows were read. A stale page is harmless.</param>
+/// <param name="Cursor">The cursor at the time when the rows were read. If it has advanced since, the queue ignores the batch.</param>
 /// <param name="Rows">The rows, oldest first.</param>
 internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[] Rows)
 {
@@ -15,19 +17,30 @@ internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[]
     public static int CountJobsThatFit(IEnumerable<int> sizes)
     {
         long bytes = 0;
-        return sizes.Take(OutboxBatch.MaxJobs).TakeWhile((size, index) => (bytes += size) <= OutboxBatch.MaxBytes || index == 0).Count();
+        var count = 0;
+        foreach (var size in sizes.Take(OutboxBatch.MaxJobs))
+        {
+            bytes += size;
+            if (count > 0 && bytes > OutboxBatch.MaxBytes)
+                break;
+            count++;
+        }
+
+        return count;
     }
 
-    // The token is made odd, because 0 means that no batch has been accepted yet.
+    // The new token is made odd, because 0 means "no batch yet". Each job carries its age in milliseconds.
     public OutboxBatch CreateBatch(ulong random, long wallTime) => new(Cursor.OutboxId, Cursor.Token, random | 1,
     [
         .. Rows.Take(CountJobsThatFit(Rows.Select(static row => row.Job.Length)))
             .Select(row => new OutboxJob(row.Id, row.Job, Math.Clamp(wallTime - row.CreatedAt, 0, JobLimits.MaxDelayMs))),
     ]);
 
-    /// <summary>Returns the acknowledgement for the queue's receipt (its last accepted batch), or null if the queue had no space.</summary>
+    /// <summary>Returns null if the receipt still matches the cursor, which means that the queue was full. A missing receipt has token 0.</summary>
     public OutboxAck? CreateAck(OutboxReceipt? receipt) =>
-        (receipt?.Token ?? 0) == Cursor.Token ? null : new(Queue, Cursor, receipt?.Ids ?? [], receipt?.Token ?? 0, receipt?.PreviousToken == Cursor.Token);
+        (receipt?.Token ?? 0) == Cursor.Token
+            ? null
+            : new(Queue, Cursor, receipt?.Ids ?? [], receipt?.Token ?? 0, receipt?.PreviousToken == Cursor.Token);
 }
 
 /// <summary>A committed job that waits in an outbox. <c>Id</c> is random, and <c>CreatedAt</c> is in Unix milliseconds.</summary>
@@ -42,7 +55,7 @@ internal readonly record struct OutboxCursor(UInt128 OutboxId, ulong Token);
 /// <param name="ExpectedCursor">The acknowledgement has no effect unless the cursor still has this value.</param>
 /// <param name="Ids">The rows that the queue's receipt lists.</param>
 /// <param name="Token">The token of the receipt, which becomes the token of the cursor.</param>
-/// <param name="FollowsCursor">Whether the receipt's batch was read at the expected cursor.</param>
+/// <param name="FollowsCursor">Whether the receipt's batch directly follows the cursor's batch, as it does in normal operation.</param>
 internal sealed record OutboxAck(string Queue, OutboxCursor ExpectedCursor, UInt128[] Ids, ulong Token, bool FollowsCursor)
 {
     /// <summary>Whether an acknowledgement that has taken effect proves that the outbox or the queue was restored, recreated or copied.</summary>

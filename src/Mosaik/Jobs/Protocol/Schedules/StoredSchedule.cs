@@ -2,7 +2,11 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Jobs.Protocol.Schedules;
 
-/// <summary>The replicated state of a schedule (docs/protocol/schedules.md). Times are Unix milliseconds on the voters' wall clocks.</summary>
+/// <summary>The replicated state of a work queue's cron schedule (docs/protocol/schedules.md). Times are Unix milliseconds.</summary>
+/// <remarks>
+/// An occurrence is a time that matches the cron expression. A schedule either stores the job to enqueue, or is "declared": defined in
+/// application code. The first version of the queue's commands (feature level 1) stores occurrences and declarations as separate records.
+/// </remarks>
 internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
 {
     public ScheduleVersion Version { get; init; }
@@ -32,7 +36,11 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
     /// <summary>When a release stopped declaring the schedule, or zero. The record is kept in case that release is rolled back.</summary>
     public long RetiredAt { get; init; }
 
-    public bool IsValid() => Name.Length is > 0 and <= JobLimits.MaxNameLength && Rule.IsValid() && PendingTriggerCount >= 0 && Job?.IsValid() != false
+    public bool IsValid() =>
+        Name.Length is > 0 and <= JobLimits.MaxNameLength
+        && Rule.IsValid()
+        && PendingTriggerCount >= 0
+        && (Job is null || Job.IsValid())
         && Array.TrueForAll([ProcessedUntil, NextRunAt, LastRunAt, RetiredAt], static time => time is >= 0 and <= CronSchedule.Never);
 
     /// <summary>Returns whether this schedule was registered only by an older library version, which does not record declarations.</summary>
@@ -42,7 +50,8 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
 
     public long CountBytes() => (2 * (JobLimits.OverheadBytes + Name.Length + Rule.Cron.Length + Rule.TimeZoneId.Length)) + (Job?.Body.Length ?? 0);
 
-    public StoredSchedule WithProcessedUntil(long processedUntil, CronSchedule cron) => this with { ProcessedUntil = processedUntil, NextRunAt = cron.FindNextOccurrence(processedUntil) };
+    public StoredSchedule WithProcessedUntil(long processedUntil, CronSchedule cron) =>
+        this with { ProcessedUntil = processedUntil, NextRunAt = cron.FindNextOccurrence(processedUntil) };
 
     /// <summary>Returns this schedule with a rule that applies from the given time.</summary>
     /// <remarks>
@@ -55,16 +64,17 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
         var isUnchanged = LacksDeclaration()
             ? Rule.Cron == LevelOneSchedules.FormatDefinition(rule)
             : (Rule.Cron, Rule.TimeZoneId) == (rule.Cron, rule.TimeZoneId);
-        var start = effectiveAt;
+        var start = effectiveAt; // a retired schedule does not catch up on missed occurrences
         if (RetiredAt == 0)
-            start = isUnchanged ? ProcessedUntil : Math.Min(effectiveAt, NextRunAt - 1);
+            start = isUnchanged ? ProcessedUntil : Math.Min(effectiveAt, NextRunAt - 1); // -1 leaves NextRunAt itself unprocessed
         return WithProcessedUntil(Math.Max(ProcessedUntil, start), cron) with { Rule = rule, RetiredAt = 0 };
     }
 }
 
 internal sealed record ScheduleRule(string Cron, string TimeZoneId, MissedRuns Missed, OverlappingRuns Overlap)
 {
-    public bool IsValid() => JobText.IsValid(Cron, JobLimits.MaxTextLength) && JobText.IsValid(TimeZoneId, JobLimits.MaxTextLength) && Enum.IsDefined(Missed) && Enum.IsDefined(Overlap);
+    public bool IsValid() => JobText.IsValid(Cron, JobLimits.MaxTextLength) && JobText.IsValid(TimeZoneId, JobLimits.MaxTextLength)
+        && Enum.IsDefined(Missed) && Enum.IsDefined(Overlap);
 }
 
 /// <summary>Identifies one state of a schedule for compare-and-swap. The default value means that the schedule does not exist.</summary>
@@ -89,8 +99,9 @@ internal sealed record ScheduleChange(string Name, ScheduleVersion ExpectedVersi
     public PreparedJob? Job { get; init; }
 
     /// <summary>Returns this change with a new version token, which is odd and thus never 0.</summary>
-    public ScheduleChange WithToken(ulong random) => Value is null ? this : this with { Value = Value with { Version = new(random | 1, 0, 0) } };
+    public ScheduleChange WithToken(ulong random) =>
+        Value is null ? this : this with { Value = Value with { Version = new ScheduleVersion { Token = random | 1 } } };
 
-    public bool IsValid() => Name.Length <= JobLimits.MaxNameLength && Job?.IsValid() != false
+    public bool IsValid() => Name.Length <= JobLimits.MaxNameLength && (Job is null || Job.IsValid())
         && (Value is null || (Value.Name == Name && Value.Version.Token != 0 && Value.IsValid()));
 }

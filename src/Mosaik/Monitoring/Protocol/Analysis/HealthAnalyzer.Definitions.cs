@@ -6,9 +6,10 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 
 // Health rules for nodes that disagree on a Raft group's definition (its types and options), and for voters that lack disks or share a zone.
 // Each rule reads _overview (the status reports of all nodes), and adds a Problem: a level, summary, cause, impact and fix.
-// For example, if two nodes open "stock" as Map<string, int> and a third as Map<string, long>, the first definition is the baseline and the
-// second is an outlier. A group has a Store if it is a replicated collection, and an empty OriginalName if its name is unknown or secret.
-// UnexplainedGroups are those that no problem covers yet. AddRootCause adds a problem that also covers the groups in its second argument.
+// - If two nodes open "stock" as Map<string, int> and a third as Map<string, long>, the first definition is the "baseline", and the second
+//   is an "outlier". The third node normally "suspends" its group: it stays offline instead of starting a second, empty copy.
+// - A group has a Store (a collection id) if it is a replicated collection. Its OriginalName is empty if the name is unknown or secret.
+// - A group is "unexplained" until some problem accounts for its state. This keeps one root cause from being reported several times.
 internal sealed partial class HealthAnalyzer
 {
     private const string SafetyOptionHint = "If the code sets a Safety option for the group, correct that instead.";
@@ -27,7 +28,10 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindDefinitionConflicts()
     {
-        var conflicts = GetDefinitions().GroupBy(static definition => definition.ConflictKey).SelectMany(static definitions => FindConflicts([.. definitions])).ToList();
+        var conflicts = GetDefinitions()
+            .GroupBy(static definition => definition.ConflictKey)
+            .SelectMany(static definitions => FindConflicts([.. definitions]))
+            .ToList();
         foreach (var grouping in conflicts.GroupBy(conflict => (FormatNames(conflict.Outlier.Nodes), conflict.Difference)))
             ReportConflicts([.. grouping.OrderBy(static conflict => conflict.Outlier.Name, Phrases.NaturalOrder)]);
     }
@@ -58,8 +62,11 @@ internal sealed partial class HealthAnalyzer
     private static IEnumerable<Conflict> FindConflicts(List<Definition> definitions)
     {
         var runningDefinitions = definitions.FindAll(static definition => definition.Group is not null);
-        var baseline = runningDefinitions.MaxBy(static definition =>
-            (definition.Group?.Voters.Count > 0, definition.Group?.CommitIndex > 0, definition.Nodes.Count, definition.Group?.CommitIndex));
+        var baseline = runningDefinitions.MaxBy(static definition => ( // compared in this order
+            HasVoters: definition.Group is { Voters.Count: > 0 },
+            HasData: definition.Group?.CommitIndex > 0,
+            NodeCount: definition.Nodes.Count,
+            definition.Group?.CommitIndex));
         var definitionsPerNode = runningDefinitions.SelectMany(static definition => definition.Nodes).CountBy(static node => node);
         var hasNodeWithSeveralDefinitions = definitionsPerNode.Any(static count => count.Value > 1);
         foreach (var outlier in definitions.Where(definition => !ReferenceEquals(definition, baseline)))
@@ -97,14 +104,17 @@ internal sealed partial class HealthAnalyzer
             ? ""
             : $"{nodes} {Phrases.Pluralize(outlier.Nodes.Count, "serves", "serve")} a separate copy of {FormatOutlierNames(serving)}: "
                 + "writes there do not reach the other nodes, and are not merged later.";
-        var impact = Phrases.JoinSentences(servingImpact, failing.Count == 0 ? "" : $"Calls to {FormatOutlierNames(failing)} fail on {nodes}.");
+        var failingImpact = failing.Count == 0 ? "" : $"Calls to {FormatOutlierNames(failing)} fail on {nodes}.";
+        var impact = Phrases.JoinSentences(servingImpact, failingImpact);
         var level = serving.Count > 0 || baseline is null ? Level.Unhealthy : Level.Degraded;
         var separateGroups = conflicts.Select(static conflict => conflict.Outlier.Group).OfType<GroupView>().ToList();
+        var problem = new Problem(level, summary, cause, impact, fix) { Nodes = outlier.Nodes, Subjects = ToSubjects(separateGroups, Level.Unhealthy) };
+
+        // The outlier nodes are absent from the baseline groups. The problem therefore also explains why those groups lack voters, unless
+        // one of their voters is down for an unknown reason.
         var groupsMissingVoters = conflicts.Select(static conflict => conflict.Baseline?.Group).OfType<GroupView>()
             .Where(group => !HasReportedProblem(group.Id) && CouldBeOutlierNodes(CountMissingVoters(group)) && !HasUnexplainedOutage(group));
-        AddRootCause(
-            new Problem(level, summary, cause, impact, fix) { Nodes = outlier.Nodes, Subjects = ToSubjects(separateGroups, Level.Unhealthy) },
-            [.. groupsMissingVoters]);
+        AddRootCause(problem, [.. groupsMissingVoters]);
 
         bool CouldBeOutlierNodes(int missingVoterCount) => missingVoterCount > 0 && missingVoterCount <= outlier.Nodes.Count;
     }
@@ -121,7 +131,8 @@ internal sealed partial class HealthAnalyzer
             (Difference.Type, { } other) => (
                 $"{nodes} {hasVerb} opened {names} with a different type.",
                 $"{outlier.Name} is {outlier.Type} on {nodes}, and {other.Type} on {peers}.",
-                $"Deploy a version that opens {outlier.Name} as {other.Type} to {nodes}. To change the type, open a collection with a new name and migrate the data."),
+                $"Deploy a version that opens {outlier.Name} as {other.Type} to {nodes}. "
+                    + "To change the type, open a collection with a new name and migrate the data."),
             (Difference.VoterCount, { } other) => (
                 $"{nodes} {hasVerb} opened {names} with a different Replicas setting.",
                 $"{nodes} {hasVerb} {DescribeSafety(outlier.VoterCount)}; {FormatNamesWithHave(other.Nodes)} {DescribeSafety(other.VoterCount)}.",
@@ -202,19 +213,20 @@ internal sealed partial class HealthAnalyzer
             from zone in @group.Voters.GroupBy(voter => _nodes.GetValueOrDefault(voter)?.Zone, StringComparer.Ordinal)
             where zone.Key is not null && zone.Count() >= @group.Quorum
             select (Zone: zone.Key, Group: @group, Voters: zone.ToList());
-        foreach (var zone in singleZoneQuorums.GroupBy(static entry => entry.Zone, static entry => (entry.Group, entry.Voters), StringComparer.Ordinal).ToList())
+        foreach (var zone in singleZoneQuorums.ToLookup(static entry => entry.Zone, StringComparer.Ordinal))
         {
             var groups = zone.Select(static entry => entry.Group).ToList();
-            var (first, voters) = zone.MinBy(static entry => entry.Group.Name, Phrases.NaturalOrder);
+            var (_, example, voters) = zone.MinBy(static entry => entry.Group.Name, Phrases.NaturalOrder);
             var level = zoneCount >= MinZonesForRedundancy ? Level.Degraded : Level.Healthy;
             _problems.Add(new Problem(
                 level,
                 $"Zone {zone.Key} holds a quorum of the voters of {FormatNames(groups)}.",
-                $"{voters.Count} of the {first.Voters.Count} voters of {first.Name} run in {zone.Key}: {FormatNames(voters)}.",
+                $"{voters.Count} of the {example.Voters.Count} voters of {example.Name} run in {zone.Key}: {FormatNames(voters)}.",
                 $"If zone {zone.Key} fails, {FormatGroupSentence(groups, "cannot accept writes.", "cannot accept writes.")}",
                 zoneCount >= MinZonesForRedundancy
                     ? "Run a member of the group in at least three zones, and check Mosaik:Zone on each. The leader then spreads the voters."
-                    : $"The nodes run in {Phrases.FormatCount(zoneCount, "zone")}. To survive the loss of a zone, run replicas in at least three and set Mosaik:Zone on each.")
+                    : $"The nodes run in {Phrases.FormatCount(zoneCount, "zone")}. "
+                        + "To survive the loss of a zone, run replicas in at least three and set Mosaik:Zone on each.")
             { Subjects = ToSubjects(groups, level) });
         }
     }

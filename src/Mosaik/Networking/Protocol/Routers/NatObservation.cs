@@ -17,14 +17,19 @@ internal sealed record NatObservation(IPEndPoint Address, NatBehavior Behavior)
     public static NatObservation? FromReports(
         IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)> reports, IReadOnlyList<IPEndPoint> localAddresses, IPEndPoint? mappedAddress)
     {
-        var translatedReports = reports.Where(report => !IPAddress.IsLoopback(report.Observed.Address) && !localAddresses.Contains(report.Observed)).ToList();
+        var translatedReports = reports
+            .Where(report => !IPAddress.IsLoopback(report.Observed.Address) && !localAddresses.Contains(report.Observed)).ToList();
         // Ignore peers queried at this node's own public address: they are behind the same NAT and see only its internal translation.
         translatedReports.RemoveAll(report => reports.Any(other => other.Observed.Address.Equals(report.Observer)));
         if (translatedReports.Count == 0)
             return null;
-        IPEndPoint[] observedAddresses = [.. translatedReports.Select(static report => report.Observed).Where((address, i) => i == 0 || !address.Equals(mappedAddress))];
-        return new NatObservation(
-            observedAddresses[0],
-            observedAddresses.Distinct().Count() > 1 ? NatBehavior.Symmetric : observedAddresses.Length > 1 || localAddresses.Any(e => e.Port == observedAddresses[0].Port) ? NatBehavior.EndpointIndependent : NatBehavior.Unknown);
+        var first = translatedReports[0].Observed;
+        var others = translatedReports.Skip(1).Select(static report => report.Observed).Where(address => !address.Equals(mappedAddress)).ToList();
+        if (others.Exists(address => !address.Equals(first)))
+            return new NatObservation(first, NatBehavior.Symmetric);
+
+        // The mapping is independent of the destination if a second observer confirms it, or if the NAT has preserved the local port.
+        var isIndependent = others.Count > 0 || localAddresses.Any(local => local.Port == first.Port);
+        return new NatObservation(first, isIndependent ? NatBehavior.EndpointIndependent : NatBehavior.Unknown);
     }
 }

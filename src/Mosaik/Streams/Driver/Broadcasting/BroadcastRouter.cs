@@ -10,12 +10,12 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 /// Selects the recipients of each message of one broadcast, and registers its connections (links) with the failure detector. Thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>With topics, every node has two roles. As a subscriber (<see cref="SubscriberCore"/>), it sends its versioned subscriptions to each
-/// peer and grants leases. As a sender, it keeps a copy of each peer's subscriptions, called the route. While it holds the peer's lease, it
-/// may skip topics that are not in the route. Without a lease, it sends the peer everything. A new subscription is confirmed when every
-/// sender has acknowledged its version or holds no older lease.</para>
-/// <para>Each peer has a sending and a receiving link. The control messages of both roles travel against the data: they are written to the
-/// receiving link and arrive on the sending link. Lock order: the broadcast sender's lock, then this lock.</para>
+/// <para>A sender may skip a peer that does not subscribe to a topic, but its copy of the peer's subscriptions (the <i>route</i>) may be
+/// outdated. The subscriber therefore grants it a <i>lease</i>: permission to trust the route for a short time. Without a lease, the sender
+/// sends everything. A new subscription is confirmed once every sender has either acknowledged it or holds no lease from before it.</para>
+/// <para>Every node plays both roles. For each peer, it has a sending link with a <see cref="RouteCore"/>, and a receiving link with a session
+/// in <see cref="SubscriberCore"/>. Control messages (subscriptions, leases, acknowledgements) flow opposite to the data: this node writes
+/// them to its receiving link, and reads them from its sending link. Lock order: the broadcast sender's lock, then this lock.</para>
 /// </remarks>
 internal sealed class BroadcastRouter
 {
@@ -115,7 +115,7 @@ internal sealed class BroadcastRouter
         _context.FailureDetector.Remove(sendingLink.Link);
     }
 
-    /// <summary>Registers this node's connection to a sender.</summary>
+    /// <summary>Registers a link from a sender. <paramref name="wake"/> is set when the returned channel has a control message to write.</summary>
     public IBackChannel AddReceivingLink(Link link, Signal wake)
     {
         ReceivingLink receivingLink;
@@ -133,8 +133,10 @@ internal sealed class BroadcastRouter
     /// <summary>Handles a control message. Unknown message kinds are ignored, so that later releases can add more.</summary>
     public void OnMessage(SendingLink sendingLink, ReadOnlySpan<byte> bytes)
     {
-        if (_subscriber is null || !sendingLink.IsAddressable || ControlMessage.Decode(bytes) is not { Kind: not ControlKind.Probe } message)
+        if (_subscriber is null || !sendingLink.IsAddressable)
             return;
+        if (ControlMessage.Decode(bytes) is not { } message || message.Kind == ControlKind.Probe)
+            return; // the transport acknowledges a failure detector's probe
         lock (_lock)
         {
             var now = _context.Now;
@@ -172,6 +174,7 @@ internal sealed class BroadcastRouter
                     results.Add(selector(sendingLink));
             }
 
+            // Leases are renewed only while topics are in use. Resume the renewals immediately after an idle period.
             var wasIdle = now >= _renewLeasesUntil;
             _renewLeasesUntil = now + LeaseRenewalWindow;
             if (wasIdle)
@@ -217,8 +220,10 @@ internal sealed class BroadcastRouter
 
         while (_confirmationsByVersion.TryPeek(out _, out var version) && version <= _subscriber.ConfirmedVersion)
             _confirmationsByVersion.Dequeue().TrySetResult();
-        if (!_isTicking && (_context.Now < _renewLeasesUntil || _subscriber.NeedsTicks))
-            _isTicking = _timer?.Change(TickInterval, Timeout.InfiniteTimeSpan) == true;
+        if (_isTicking || _timer is null)
+            return;
+        if (_context.Now < _renewLeasesUntil || _subscriber.NeedsTicks)
+            _isTicking = _timer.Change(TickInterval, Timeout.InfiniteTimeSpan);
     }
 
     private ReceivingLink? FindReceivingLink(PeerId peer) => _receivingLinks.FindLast(receivingLink => receivingLink.Link.RemoteId == peer);

@@ -35,19 +35,38 @@ internal sealed class PeerHealthCore
         var elapsed = now - _sampledAt;
         _sampledAt = now;
         if (bytes > 0)
-            (_silenceDuration, _nextProbeAt) = (TimeSpan.Zero, now + ProbeInterval);
-        else if (elapsed is { } step)
+        {
+            _silenceDuration = TimeSpan.Zero;
+            _nextProbeAt = now + ProbeInterval;
+        }
+        else if (elapsed is { } step) // null for the first sample
+        {
             _silenceDuration += step < MaxSilencePerSample ? step : MaxSilencePerSample;
+        }
+
         shouldProbe = now >= _nextProbeAt;
         if (shouldProbe)
             _nextProbeAt = now + ProbeInterval;
 
+        DetectBulkTraffic(bytes, elapsed, now);
+        if (_silenceDuration >= SuspicionTimeout + (4 * rtt))
+            return PeerHealth.Suspected;
+        return now < _bulkUntil ? PeerHealth.Transferring : PeerHealth.Responsive;
+    }
+
+    private void DetectBulkTraffic(long bytes, TimeSpan? elapsed, TimeSpan now)
+    {
         if (now >= _windowEndsAt)
-            (_windowBytes, _windowEndsAt) = (0, now + BulkWindow);
-        if (elapsed <= BulkWindow && bytes > 0 && (_windowBytes += bytes) >= BulkThresholdBytes)
+        {
+            _windowBytes = 0;
+            _windowEndsAt = now + BulkWindow;
+        }
+
+        // The bytes of the first sample, or of a sample that spans more than one window, say nothing about the current rate.
+        if (elapsed is null || elapsed > BulkWindow || bytes <= 0)
+            return;
+        _windowBytes += bytes;
+        if (_windowBytes >= BulkThresholdBytes)
             _bulkUntil = now + BulkWindow;
-        return _silenceDuration >= SuspicionTimeout + (4 * rtt) ? PeerHealth.Suspected
-            : now < _bulkUntil ? PeerHealth.Transferring
-            : PeerHealth.Responsive;
     }
 }

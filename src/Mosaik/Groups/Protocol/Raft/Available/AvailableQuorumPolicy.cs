@@ -6,9 +6,9 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// In Available mode, the quorum is a majority of the connected members, so every side of a partition stays available
-/// (docs/protocol/groups.md#elections). Members that abstain are not counted. The restart barrier keeps a restarted member out of elections
-/// until enough of its former peers have reconnected.
+/// The election rules of Available mode. Unlike in standard Raft, the quorum is a majority of the connected members (<c>bonds</c>), so every
+/// side of a partition stays available (docs/protocol/groups.md#elections). A member can abstain, which removes it from the count; an observer
+/// always does. The restart barrier keeps a restarted member out of elections until enough of its former peers have reconnected.
 /// </summary>
 internal sealed class AvailableQuorumPolicy(
     RaftSettings settings, BondTable bonds, IRaftMachine machine, RandomSource random, RestartBarrier restartBarrier)
@@ -25,8 +25,8 @@ internal sealed class AvailableQuorumPolicy(
 
     /// <inheritdoc/>
     /// <remarks>
-    /// Each node fills the low bits of its terms with a fixed random suffix, so two candidates almost never use the same term, except for
-    /// term 1.
+    /// Two sides of a partition can each elect a leader, and their terms should differ. Each node therefore fills the low bits of its terms
+    /// with a fixed random suffix. The result is the next higher term with that suffix, except that the first term is always 1.
     /// </remarks>
     public override Term GetNextTerm(Term current)
     {
@@ -36,7 +36,11 @@ internal sealed class AvailableQuorumPolicy(
         return new Term(next > current.Value ? next : next + (1UL << TermSuffixBits));
     }
 
-    public override bool MayRequestVotes(LogCursor last) => (_permit != BootstrapPermit.Refuse || !last.Index.IsZero) && restartBarrier.AllowsCampaign(last);
+    public override bool MayRequestVotes(LogCursor last)
+    {
+        var isForbiddenEmptyStart = _permit == BootstrapPermit.Refuse && last.Index.IsZero;
+        return !isForbiddenEmptyStart && restartBarrier.AllowsCampaign(last);
+    }
 
     public override void SetBootstrapPermit(BootstrapPermit permit) => _permit = permit;
 
@@ -49,6 +53,7 @@ internal sealed class AvailableQuorumPolicy(
 
     public override ProgressTracker CreateProgressTracker(Election election, LogCursor last)
     {
+        // The members that counted in the election also count for commits. A granted vote proves that the member's log equals the leader's.
         var progress = new AvailableProgressTracker(settings.LocalId, last);
         foreach (var member in election.Participants)
         {
