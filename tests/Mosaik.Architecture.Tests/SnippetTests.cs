@@ -13,6 +13,13 @@ namespace Mosaik.Architecture.Tests;
 [Slow]
 public sealed partial class SnippetTests
 {
+    // The compiler caches the symbols of a reference, so all snippets share the references.
+    private static readonly MetadataReference[] References =
+    [
+        .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!) // set by every .NET host
+            .Split(Path.PathSeparator).Where(File.Exists).Select(path => MetadataReference.CreateFromFile(path)),
+    ];
+
     public static TheoryData<string> Documents
     {
         get
@@ -76,12 +83,10 @@ public sealed partial class SnippetTests
             global using System.Threading.Tasks;
             """;
         var options = new CSharpParseOptions(LanguageVersion.Preview);
-        var references = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!) // set by every .NET host
-            .Split(Path.PathSeparator).Where(File.Exists).Select(path => MetadataReference.CreateFromFile(path));
         return CSharpCompilation.Create(
             "Snippet",
             [CSharpSyntaxTree.ParseText(implicitUsings, options), .. code.Select(text => CSharpSyntaxTree.ParseText(text, options))],
-            references,
+            References,
             new CSharpCompilationOptions(OutputKind.ConsoleApplication, nullableContextOptions: NullableContextOptions.Enable));
     }
 

@@ -8,7 +8,8 @@ internal static class Runner
 {
     private const int ViolationExitCode = 1;
     private const int NondeterminismExitCode = 2;
-    private const int ReplayedSeeds = 5;
+    private const int MaxReplayedSeeds = 5;
+    private const int SeedsPerReplay = 50;
     private const long LargeWorldBytes = 512 * 1024 * 1024;
 
     /// <summary>
@@ -19,12 +20,13 @@ internal static class Runner
         WorldTally[] worlds = [.. Worlds.All.Select(world => new WorldTally(world, from, world.SeedsAmongAll(count)))];
         WorldTally[] all = [.. worlds, .. RegressionSeeds.Tallies()];
         var replays = new int[worlds.Length];
+        var replayedSeeds = Math.Clamp(count / SeedsPerReplay, 1, MaxReplayedSeeds);
 
         // One other process replays all worlds, because a process per world would spend most of its time in the JIT compiler.
-        var otherTraces = new Lazy<string[]>(() => GetTracesFromOtherProcess("all", from, ReplayedSeeds));
+        var otherTraces = new Lazy<string[]>(() => GetTracesFromOtherProcess("all", from, replayedSeeds));
         Workers.Run(threads, all.SelectMany(static world => Seeds(world))
             .Prepend(() => _ = otherTraces.Value)
-            .Concat(worlds.Select((world, i) => (Action)(() => replays[i] = CompareTraces(world.World, from, ReplayedSeeds, [.. otherTraces.Value.Skip(i * ReplayedSeeds)])))));
+            .Concat(worlds.Select((world, i) => (Action)(() => replays[i] = CompareTraces(world.World, from, replayedSeeds, [.. otherTraces.Value.Skip(i * replayedSeeds)])))));
         foreach (var world in worlds)
             Console.WriteLine(world);
         var violations = all.Sum(static world => world.Violations);
