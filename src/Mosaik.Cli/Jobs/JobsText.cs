@@ -53,7 +53,7 @@ internal static class JobsText
                 ("job", job.Number), ("group", job.ConsumerGroup), ("state", FormatState(job.State)), ("id", job.Id), ("key", job.Key),
                 ("attempt", (long)job.Attempts), ("since", timeText), ("node", job.Node), ("error", error), ("valueBase64", base64));
             // The headers and the value are already JSON, so insert them before the closing brace.
-            return [line[..^1] + AddPrefix(",\"headers\":", headers) + AddPrefix(",\"value\":", value) + "}"];
+            return [line[..^1] + PrefixIfPresent(",\"headers\":", headers) + PrefixIfPresent(",\"value\":", value) + "}"];
         }
 
         var stateText = job.State switch
@@ -64,11 +64,11 @@ internal static class JobsText
             JobState.Waiting => "waiting since",
             _ => $"{FormatState(job.State)} at",
         };
-        var groupText = AddPrefix("  group ", job.ConsumerGroup);
+        var groupText = PrefixIfPresent("  group ", job.ConsumerGroup);
         var heading = string.Create(CultureInfo.InvariantCulture, $"job {job.Number}{groupText}  attempt {job.Attempts}  {stateText} {timeText}")
-            + AddPrefix("  id ", job.Id) + AddPrefix("  key ", job.Key);
+            + PrefixIfPresent("  id ", job.Id) + PrefixIfPresent("  key ", job.Key);
         var errorLines = job.LastError?.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries) ?? [];
-        string?[] details = [value, AddPrefix("base64:", base64), AddPrefix("headers ", headers), .. errorLines];
+        string?[] details = [value, PrefixIfPresent("base64:", base64), PrefixIfPresent("headers ", headers), .. errorLines];
         return details.OfType<string>().Select(static line => $"  {line}").Prepend(heading).Select(static line => UntrustedText.SanitizeLine(line));
     }
 
@@ -96,7 +96,7 @@ internal static class JobsText
 
     private static TextTable CreateTable(params string[] titles) => new([.. titles.Select(static title => (title, 0))]); // 0: never hide the column
 
-    private static string? AddPrefix(string prefix, string? text) => text is null ? null : prefix + text;
+    private static string? PrefixIfPresent(string prefix, string? text) => text is null ? null : prefix + text;
 
     private static string[] FormatCells(ConsumerGroupStatistics group)
     {

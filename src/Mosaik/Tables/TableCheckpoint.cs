@@ -27,15 +27,15 @@ public readonly record struct TableCheckpoint
     //   table revision:      1 | low part of scan lag (19) | revision (44)
     //   delivered revision:  0 | high part of scan lag (5) | remaining (14) | revision (44)
     private const int RevisionBits = 44, LowLagBits = 19;
-    private const ulong ExtendedFlag = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, LowLagMask = (1 << LowLagBits) - 1;
+    private const ulong ExtendedFlag = 1UL << 63, MaxExtendedRevision = (1UL << RevisionBits) - 1, LowLagMask = (1 << LowLagBits) - 1;
 
     // The wide format is for a table restored from a backup, whose revisions need 53 bits. "Progress" is the scan lag followed by remaining:
     //   epoch:               high part of progress (20) | timestamp part of the epoch id (44)
     //   table revision:      01 | middle part of progress (9) | revision (53)
     //   delivered revision:  00 | low part of progress (9) | revision (53)
-    private const int WideRevisionBits = 53, SpareBits = 9, EpochTimeBits = 44;
+    private const int WideRevisionBits = 53, ProgressPartBits = 9, EpochTimeBits = 44;
     private const ulong WideFlag = 1UL << 62, MaxWideRevision = (1UL << WideRevisionBits) - 1;
-    private const ulong SpareMask = (1 << SpareBits) - 1, EpochTimeMask = (1UL << EpochTimeBits) - 1;
+    private const ulong ProgressPartMask = (1 << ProgressPartBits) - 1, EpochTimeMask = (1UL << EpochTimeBits) - 1;
 
     private readonly ulong _packedEpoch, _packedTableRevision, _packedDeliveredRevision;
 
@@ -50,7 +50,7 @@ public readonly record struct TableCheckpoint
         var isTooLarge = (isScanning && scanLag >= NoScanLag) || (ulong)remainingCount > MaxRemaining;
         if (!hasProgress || isTooLarge)
             return; // keep the plain format
-        if (tableRevision <= MaxRevision)
+        if (tableRevision <= MaxExtendedRevision)
         {
             var lowLag = scanLag & LowLagMask;
             var highLag = scanLag >> LowLagBits;
@@ -60,9 +60,9 @@ public readonly record struct TableCheckpoint
         else if (tableRevision <= MaxWideRevision)
         {
             var progress = (scanLag << RemainingBits) | (uint)remainingCount;
-            var highPart = progress >> (2 * SpareBits);
-            var middlePart = (progress >> SpareBits) & SpareMask;
-            var lowPart = progress & SpareMask;
+            var highPart = progress >> (2 * ProgressPartBits);
+            var middlePart = (progress >> ProgressPartBits) & ProgressPartMask;
+            var lowPart = progress & ProgressPartMask;
             _packedEpoch = (highPart << EpochTimeBits) | (epoch & EpochTimeMask);
             _packedTableRevision |= WideFlag | (middlePart << WideRevisionBits);
             _packedDeliveredRevision |= lowPart << WideRevisionBits;
@@ -99,11 +99,11 @@ public readonly record struct TableCheckpoint
 
     private bool IsWide => (_packedTableRevision & (ExtendedFlag | WideFlag)) == WideFlag;
 
-    private ulong RevisionMask => IsWide ? MaxWideRevision : MaxRevision;
+    private ulong RevisionMask => IsWide ? MaxWideRevision : MaxExtendedRevision;
 
-    private ulong WideProgress => ((_packedEpoch >> EpochTimeBits) << (2 * SpareBits))
-        | (((_packedTableRevision >> WideRevisionBits) & SpareMask) << SpareBits)
-        | ((_packedDeliveredRevision >> WideRevisionBits) & SpareMask);
+    private ulong WideProgress => ((_packedEpoch >> EpochTimeBits) << (2 * ProgressPartBits))
+        | (((_packedTableRevision >> WideRevisionBits) & ProgressPartMask) << ProgressPartBits)
+        | ((_packedDeliveredRevision >> WideRevisionBits) & ProgressPartMask);
 
     private ulong ScanLag => IsWide
         ? WideProgress >> RemainingBits

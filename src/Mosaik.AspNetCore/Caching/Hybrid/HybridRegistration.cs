@@ -23,7 +23,7 @@ internal static class HybridRegistration
             .Select(static s => s.IsKeyedService ? null : s.ImplementationInstance).OfType<UnkeyedReplacement>().LastOrDefault();
         // Skip caches that are already replaced. The unkeyed cache stays a candidate if it was only replaced as a precaution.
         var isUnkeyedCandidate = earlierReplacement is null || !earlierReplacement.IsUnambiguous;
-        var candidates = services.Where(s => s.ServiceType == typeof(HybridCache) && (s.IsKeyedService ? IsBuiltIn(s) : isUnkeyedCandidate)).ToList();
+        var candidates = services.Where(s => s.ServiceType == typeof(HybridCache) && (s.IsKeyedService ? HasMicrosoftFactory(s) : isUnkeyedCandidate)).ToList();
         if (candidates is not [.., var lastRegistration])
             throw new InvalidOperationException($"{MethodName} was called twice. Call it once, directly after AddHybridCache or AddKeyedHybridCache.");
         if (lastRegistration is { IsKeyedService: true, KeyedImplementationFactory: { } originalFactory })
@@ -62,7 +62,7 @@ internal static class HybridRegistration
         services.AddSingleton<IHostedService>(static provider => new EagerActivator<HybridCache>(provider));
     }
 
-    private static bool IsBuiltIn(ServiceDescriptor descriptor) =>
+    private static bool HasMicrosoftFactory(ServiceDescriptor descriptor) =>
         descriptor.KeyedImplementationFactory?.Target?.GetType().Assembly == typeof(HybridCacheOptions).Assembly;
 
     /// <summary>Records that the unkeyed cache was replaced, and whether the call unambiguously referred to that cache.</summary>

@@ -11,11 +11,11 @@ namespace Mosaik.Groups.Driver;
 internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
 {
     private readonly Lock _lock = new();
-    private readonly AgreedClock _clock = new() { FollowsWallClock = followsWallClock };
+    private readonly AgreedClock _agreedClock = new() { FollowsWallClock = followsWallClock };
     private readonly QuorumClock _quorumClock = new(QuorumClock.ToOffset(context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), context.Now));
 
     /// <summary>The timestamp of the last applied command.</summary>
-    public DateTimeOffset Current => DateTimeOffset.FromUnixTimeMilliseconds(_clock.Time);
+    public DateTimeOffset Current => DateTimeOffset.FromUnixTimeMilliseconds(_agreedClock.Time);
 
     /// <summary>The Unix time in milliseconds according to this node's clock.</summary>
     public long LocalTimeMs => context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
@@ -42,9 +42,9 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
         {
             var wallTime = QuorumTimeMs;
             if (context.Policy.ApplicationTime is not null)
-                return Math.Max(wallTime, _clock.Time); // timestamps must not advance while the test's clock is paused
+                return Math.Max(wallTime, _agreedClock.Time); // timestamps must not advance while the test's clock is paused
             lock (_lock)
-                return _clock.GetNextTimestamp(wallTime, context.Now);
+                return _agreedClock.GetNextTimestamp(wallTime, context.Now);
         }
     }
 
@@ -52,7 +52,7 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
     public ReadOnlyMemory<byte>[] AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => AgreedClock.AddTimestamps(commands, NextTimestamp);
 
     /// <summary>Whether an entry's timestamp changes <see cref="Current"/>.</summary>
-    public bool IsChangedBy(ReadOnlySpan<byte> entry, out long timestamp) => AgreedClock.TryRead(ref entry, out timestamp) && timestamp > _clock.Time;
+    public bool IsChangedBy(ReadOnlySpan<byte> entry, out long timestamp) => AgreedClock.TryRead(ref entry, out timestamp) && timestamp > _agreedClock.Time;
 
     // Takes new clock samples. Returns whether they cover a quorum, and whether the replicated clock is ahead and must be set back.
     public (bool HasQuorum, bool NeedsRewind) Update(long localOffset, bool isVoter, ClockSample[] peerSamples, int voterCount, int featureLevel)
@@ -60,9 +60,9 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
         lock (_lock)
         {
             _quorumClock.Update(localOffset, isVoter, peerSamples, voterCount);
-            _clock.MayRewind = featureLevel >= AgreedClock.RewindLevel; // older state machine versions cannot set the clock back
-            _clock.TrackSkew(_quorumClock.UpperBound, context.Now);
-            return (_quorumClock.UpperBound is not null, _clock.NeedsRewind(context.Now));
+            _agreedClock.MayRewind = featureLevel >= AgreedClock.RewindLevel; // older state machine versions cannot set the clock back
+            _agreedClock.TrackSkew(_quorumClock.UpperBound, context.Now);
+            return (_quorumClock.UpperBound is not null, _agreedClock.NeedsRewind(context.Now));
         }
     }
 
@@ -70,21 +70,21 @@ internal sealed class GroupTime(GroupsContext context, bool followsWallClock)
     public void Advance(long timestamp)
     {
         lock (_lock)
-            _clock.Advance(timestamp, context.Now);
+            _agreedClock.Advance(timestamp, context.Now);
     }
 
     public void Reset()
     {
         lock (_lock)
-            _clock.Reset();
+            _agreedClock.Reset();
     }
 
     /// <summary>Wraps a state machine so that its snapshots include the time.</summary>
-    public ISnapshotable Wrap(ISnapshotable machine) => new PrefixedSnapshot(machine, "the group's time", () => _clock.Save(), Load);
+    public ISnapshotable Wrap(ISnapshotable machine) => new PrefixedSnapshot(machine, "the group's time", () => _agreedClock.Save(), Load);
 
     private void Load(ReadOnlySpan<byte> savedClock)
     {
         lock (_lock)
-            _clock.Load(savedClock, context.Now);
+            _agreedClock.Load(savedClock, context.Now);
     }
 }

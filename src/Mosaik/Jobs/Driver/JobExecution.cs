@@ -39,7 +39,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     /// </summary>
     public Completion<bool>? SettlementCompletion { get; set; }
 
-    private string Group => worker.Offer.Group;
+    private string ConsumerGroup => worker.Offer.Group;
 
     public static JobExecution Start(JobDriver driver, LocalAttempt attempt)
     {
@@ -54,7 +54,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         if (outcome == Outcome.DeadLetter)
         {
             _failure = ("dead_letter", JobText.Truncate(error, JobLimits.MaxErrorLength));
-            JobsLog.DeadLetter(driver.Logger, null, driver.Name, Job.Number, Group, Job.CountFailedAttempts() + 1);
+            JobsLog.DeadLetter(driver.Logger, null, driver.Name, Job.Number, ConsumerGroup, Job.CountFailedAttempts() + 1);
         }
 
         return settleTask;
@@ -130,7 +130,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
         finally
         {
-            driver.Telemetry.EndProcess(span, Group, startedAt, _failure);
+            driver.Telemetry.EndProcess(span, ConsumerGroup, startedAt, _failure);
             driver.OnHandlerReturned(attempt, result.Outcome, result.Delay, result.Error);
         }
     }
@@ -176,7 +176,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private (Outcome, TimeSpan, string) Discard(Exception error)
     {
-        JobsLog.Discarded(driver.Logger, error, driver.Name, Job.Number, Group);
+        JobsLog.Discarded(driver.Logger, error, driver.Name, Job.Number, ConsumerGroup);
         return (Outcome.Discarded, default, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 
@@ -187,7 +187,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         if (attemptNumber >= options.MaxAttempts)
             return options.DiscardsFailedJobs ? Discard(error) : MoveToDeadLetters(error);
         var delay = ComputeBackoff(options.RetryDelay, options.MaxRetryDelay, attemptNumber - 1);
-        JobsLog.Retrying(driver.Logger, error, driver.Name, attemptNumber, Job.Number, Group, delay);
+        JobsLog.Retrying(driver.Logger, error, driver.Name, attemptNumber, Job.Number, ConsumerGroup, delay);
         return (Outcome.Retry, delay, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 
@@ -203,7 +203,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     private (Outcome, TimeSpan, string) MoveToDeadLetters(Exception error)
     {
-        JobsLog.DeadLetter(driver.Logger, error, driver.Name, Job.Number, Group, Job.CountFailedAttempts() + 1);
+        JobsLog.DeadLetter(driver.Logger, error, driver.Name, Job.Number, ConsumerGroup, Job.CountFailedAttempts() + 1);
         return (Outcome.DeadLetter, default, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 

@@ -205,7 +205,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             }
 
             await link.SendRawAsync(PrepareHandshake(), _stop.Token).ConfigureAwait(false);
-            if (await ReadStartAsync(link).ConfigureAwait(false) is { } errorCode)
+            if (await ReadStartAndFindErrorAsync(link).ConfigureAwait(false) is { } errorCode)
             {
                 await link.CloseAsync(errorCode).ConfigureAwait(false);
                 return (SubscriptionEndReason.Refused, errorCode, Healthy: false);
@@ -283,7 +283,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     }
 
     /// <summary>Reads and validates StartStream. Returns the code to close with, or null if it is acceptable.</summary>
-    private async ValueTask<CloseCode?> ReadStartAsync(Link link)
+    private async ValueTask<CloseCode?> ReadStartAndFindErrorAsync(Link link)
     {
         using var deadline = new Deadline(
             _context.TimeProvider, _context.Options.StartTimeout, "The subscription handshake", ProducerId,

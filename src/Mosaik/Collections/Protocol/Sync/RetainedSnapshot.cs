@@ -12,7 +12,7 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
 {
     private readonly ItemRange _chunk = new();
     private StoredItem[]? _itemsInRustOrder;
-    private bool _hasTieAcrossBatches;
+    private bool _hasTieAcrossChunks;
 
     /// <summary>The last log entry that the snapshot includes.</summary>
     public LogCursor LastIncluded => lastIncluded;
@@ -36,10 +36,10 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
         {
             _itemsInRustOrder = order.Sort(items, out var hashTriePositions);
             for (var boundary = batchSize; boundary < hashTriePositions.Length; boundary += batchSize)
-                _hasTieAcrossBatches |= hashTriePositions[boundary - 1] == hashTriePositions[boundary];
+                _hasTieAcrossChunks |= hashTriePositions[boundary - 1] == hashTriePositions[boundary];
         }
 
-        return !_hasTieAcrossBatches;
+        return !_hasTieAcrossChunks;
     }
 
     /// <summary>

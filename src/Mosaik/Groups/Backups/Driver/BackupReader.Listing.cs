@@ -35,14 +35,14 @@ internal sealed partial class BackupReader
     private async Task<BackedUpGroup> DescribeAsync(string directory, bool verifyData, CancellationToken cancellationToken)
     {
         const long BeforeAllSnapshots = -1; // no epoch is needed for this time, so a damaged epoch does not fail the read
-        var backupListing = await ReadIndexAsync(directory, maxTime: BeforeAllSnapshots, cancellationToken).ConfigureAwait(false);
-        var group = backupListing.Epochs is [.., var latestEpoch]
+        var backupIndex = await ReadIndexAsync(directory, maxTime: BeforeAllSnapshots, cancellationToken).ConfigureAwait(false);
+        var group = backupIndex.Epochs is [.., var latestEpoch]
             ? new BackedUpGroup(directory, latestEpoch.Record.Name, latestEpoch.Record.Label)
             : new BackedUpGroup(directory, directory, "");
 
         // Check a restore of the latest state first, and then each snapshot with its log.
-        await RecordProblemAsync(() => PlanAsync(directory, maxTime: long.MaxValue, cancellationToken)).ConfigureAwait(false);
-        foreach (var epoch in backupListing.Snapshots.GroupBy(static snapshot => snapshot.Epoch))
+        await RunCheckAsync(() => PlanAsync(directory, maxTime: long.MaxValue, cancellationToken)).ConfigureAwait(false);
+        foreach (var epoch in backupIndex.Snapshots.GroupBy(static snapshot => snapshot.Epoch))
         {
             var logs = await ListLogsAsync(epoch.Key, afterIndex: 0, cancellationToken).ConfigureAwait(false);
             group.Bytes += logs.Sum(static log => log.Bytes);
@@ -53,10 +53,10 @@ internal sealed partial class BackupReader
                 var startTime = DateTimeOffset.FromUnixTimeMilliseconds(snapshot.Time);
                 DateTimeOffset? endTime = null;
                 previousEndIndex = 0; // stays 0 if the check fails, so that the next snapshot starts a new range
-                var problem = await RecordProblemAsync(async () =>
+                var problem = await RunCheckAsync(async () =>
                 {
                     var (point, endIndex, missingLogError) =
-                        await PlanFromSnapshotAsync(backupListing, snapshot, logs, cancellationToken).ConfigureAwait(false);
+                        await PlanFromSnapshotAsync(backupIndex, snapshot, logs, cancellationToken).ConfigureAwait(false);
                     group.Bytes += point.Snapshot?.Manifest.TotalBytes ?? 0;
                     if (verifyData)
                         await ReadAllAsync(point, cancellationToken).ConfigureAwait(false);
@@ -72,7 +72,7 @@ internal sealed partial class BackupReader
         return group;
 
         // Runs a check. If the check finds damage, adds the error to the group's problems and returns it.
-        async Task<BackupException?> RecordProblemAsync(Func<Task> check)
+        async Task<BackupException?> RunCheckAsync(Func<Task> check)
         {
             try
             {

@@ -253,14 +253,14 @@ internal sealed partial class Uploader
     {
         try
         {
-            var manifest = await upload.RunAsync(_reader.Client with { ShouldRetry = HandleSnapshotFailure }, stopToken).ConfigureAwait(false);
+            var manifest = await upload.RunAsync(_reader.Client with { ShouldRetry = ReportSnapshotFailureAndShouldRetry }, stopToken).ConfigureAwait(false);
             _snapshotFailure = null;
             _lastSnapshot = (upload.Name.Time, manifest.Layout);
             OnUploaded(core => core.CompleteSnapshot(upload.Name.Index, manifest.TotalBytes));
         }
         catch (BackupException error)
         {
-            if (HandleSnapshotFailure(error))
+            if (ReportSnapshotFailureAndShouldRetry(error))
                 await _reader.Client.DelayAsync(RetryDelay, stopToken).ConfigureAwait(false);
             else
                 Cancel();
@@ -291,7 +291,7 @@ internal sealed partial class Uploader
         return !hasSuccessor || (_groupBackup.IsStopping && error.IsTransient); // in a shutdown, the successor may be stopping too
     }
 
-    private bool HandleSnapshotFailure(BackupException error)
+    private bool ReportSnapshotFailureAndShouldRetry(BackupException error)
     {
         _snapshotFailure = new SnapshotFailure(error, _snapshotFailure?.FirstFailedAt ?? Now);
         return ReportAndShouldRetry(error);

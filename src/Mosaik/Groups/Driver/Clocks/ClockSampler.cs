@@ -27,7 +27,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     private static readonly TimeSpan SkewReportDelay = TimeSpan.FromSeconds(3);
 
     private readonly Lock _lock = new();
-    private volatile bool _hasChanged = true;
+    private volatile bool _hasNewSampleOrBond = true;
     private TimeSpan _checkedAt;
     private TimeSpan? _skewedSince;
     private object? _lastVoters;
@@ -47,7 +47,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     public void OnBondUp(BondConnection bond)
     {
         Probe(bond, LocalOffset);
-        _hasChanged = true;
+        _hasNewSampleOrBond = true;
     }
 
     /// <summary>Handles a clock request or response, which is the payload of a Pong message. Runs on the connection's read loop.</summary>
@@ -61,7 +61,7 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
                 return;
         }
 
-        _hasChanged = true;
+        _hasNewSampleOrBond = true;
         context.Loop.Wake();
 
         // Groups that share a connection also share its heartbeat, and one clock sample while the two clocks agree. Afterward, each group probes.
@@ -78,9 +78,9 @@ internal sealed partial class ClockSampler(GroupContext context, IWallClockState
     /// </summary>
     public void Advance(RaftCore core, in RaftStatus status, ReadOnlySpan<BondConnection> bonds, RaftEffects effects)
     {
-        if (!_hasChanged && context.Now < _checkedAt + MinCheckInterval && ReferenceEquals(_lastVoters, status.Voters))
+        if (!_hasNewSampleOrBond && context.Now < _checkedAt + MinCheckInterval && ReferenceEquals(_lastVoters, status.Voters))
             return;
-        _hasChanged = false;
+        _hasNewSampleOrBond = false;
         _checkedAt = context.Now;
         _lastVoters = status.Voters;
         if (context.NodeContext.Policy.ApplicationTime is not null)

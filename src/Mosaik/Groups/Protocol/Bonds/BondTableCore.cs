@@ -91,7 +91,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
                 state.Phase = DialPhase.Idle;
                 break;
             case DialPhase.Dialling when !isTarget:
-                Abort(peer, state, CloseCode.Cancelled);
+                AbortDial(peer, state, CloseCode.Cancelled);
                 state.Phase = DialPhase.Idle;
                 break;
         }
@@ -154,7 +154,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         if (state.Phase == DialPhase.Bonded)
             _effects.Add(new BondEffect.CloseBond(peer, state.BondNumber, CloseCode.Cancelled));
         else if (state.Phase == DialPhase.Dialling)
-            Abort(peer, state, state.IsRequestSent ? CloseCode.AlreadyBonded : CloseCode.Cancelled);
+            AbortDial(peer, state, state.IsRequestSent ? CloseCode.AlreadyBonded : CloseCode.Cancelled);
         SetBonded(state, bondNumber, incarnation, now);
         CheckInvariants();
     }
@@ -224,7 +224,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         {
             state.IsTarget = false;
             if (state.Phase == DialPhase.Dialling)
-                Abort(peer, state, CloseCode.Cancelled);
+                AbortDial(peer, state, CloseCode.Cancelled);
             if (state.Phase != DialPhase.Bonded)
                 state.Phase = DialPhase.Idle;
         }
@@ -275,7 +275,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         _effects.Add(new BondEffect.StartDial(peer, state.Dial));
     }
 
-    private void Abort(PeerId peer, PeerState state, CloseCode code) => _effects.Add(new BondEffect.AbortDial(peer, state.Dial, code));
+    private void AbortDial(PeerId peer, PeerState state, CloseCode code) => _effects.Add(new BondEffect.AbortDial(peer, state.Dial, code));
 
     private void BackOff(PeerId peer, PeerState state, TimeSpan now)
     {

@@ -49,7 +49,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     public TimeSpan TimeoutsStartAt { get; set; }
 
     /// <summary>Whether waiting calls can be submitted again.</summary>
-    public bool HasWork => CanResumeCommands || (_waitingQueries.Count > 0 && CanSendToLeader);
+    public bool HasWork => CanResumeWrites || (_waitingQueries.Count > 0 && CanSendToLeader);
 
     /// <summary>
     /// Whether a call without a timeout is waiting for a leader, for more voters, or for the end of a migration that has sealed the group
@@ -59,7 +59,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     private bool CanSendToLeader => _core.IsOnline && !_core.ShouldPauseCalls;
 
-    private bool CanResumeCommands => _waitingWrites.Count > 0 && _inFlightCount == 0 && IsGroupReadyForRetries && CanDecideInDoubtCalls;
+    private bool CanResumeWrites => _waitingWrites.Count > 0 && _inFlightCount == 0 && IsGroupReadyForRetries && CanDecideInDoubtCalls;
 
     private bool IsGroupReadyForRetries => !_core.IsSealed && CanSendToLeader && HasAppliedEarlierTerms;
 
@@ -145,8 +145,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         if (NextDeadline == TimeSpan.MaxValue)
             return; // no call is waiting
-        if (CanResumeCommands)
-            ResumeCommands(now, effects);
+        if (CanResumeWrites)
+            ResumeWrites(now, effects);
         if (NextDeadline <= now)
             FailExpiredCalls(now, effects);
         if (CanSendToLeader || _core.State == RaftState.Diverged) // a core whose state has diverged from the group's fails the queries
@@ -201,7 +201,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     }
 
     // First decides the in-doubt calls, then resubmits the waiting calls in their original order, up to the resubmit limit.
-    private void ResumeCommands(TimeSpan now, RaftEffects effects)
+    private void ResumeWrites(TimeSpan now, RaftEffects effects)
     {
         _waitingWrites.Sort(static (left, right) => left.SequenceNumber.CompareTo(right.SequenceNumber));
         var survivingEntries = _core.FindSurvivingEntries(_submissionTerm);

@@ -51,11 +51,11 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
     {
         if (definition.Safety is not Safety.MajorityProfile)
             return (definition.Id, definition.Safety);
-        var storedGroups = diskGroups.Where(candidate => candidate.HasFlags(GroupStateFlags.Stored) && IsAdoptable(candidate)).ToList();
+        var storedGroups = diskGroups.Where(candidate => candidate.HasFlags(GroupStateFlags.Stored) && DiffersAtMostInVoterCount(candidate)).ToList();
         if (storedGroups.Count > 0)
             return storedGroups is [{ Safety: { } safety } onlyGroup] ? (onlyGroup.Id, safety) : (definition.Id, definition.Safety);
         var best = peerGroups
-            .Where(group => group.HasFlags(GroupStateFlags.Bootstrapped) && IsAdoptable(group))
+            .Where(group => group.HasFlags(GroupStateFlags.Bootstrapped) && DiffersAtMostInVoterCount(group))
             .Where(group => group.Id == definition.Id || !PeerHasBoth(peerGroups, group, definition.Id))
             .GroupBy(static candidate => candidate.Id)
             .OrderByDescending(peers => (PeerCount: peers.Count(), IsConfigured: peers.Key == definition.Id, TieBreaker: peers.Key))
@@ -63,7 +63,7 @@ internal sealed class DefinitionResolver(GroupDefinition definition, ILocalGroup
         return best is { Safety: { } bestSafety } ? (best.Id, bestSafety) : (definition.Id, definition.Safety);
     }
 
-    private bool IsAdoptable(DiscoveredGroup other) =>
+    private bool DiffersAtMostInVoterCount(DiscoveredGroup other) =>
         other.Safety is Safety.MajorityProfile && definition.MatchesIgnoringSafety(other) && !localGroups.IsOpen(other.Id);
 
     private DiscoveredGroup? FindConflictOnDisk(GroupId id, List<DiscoveredGroup> storedGroups, DiscoveredGroup? seed, bool existsLocally)

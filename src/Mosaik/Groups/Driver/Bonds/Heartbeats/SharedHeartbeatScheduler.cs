@@ -35,7 +35,7 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext context)
                 SetTimer();
             }
 
-            entry.BondCount++;
+            entry.ReferenceCount++;
             return entry.Heartbeat;
         }
     }
@@ -45,7 +45,7 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext context)
         lock (_lock)
         {
             var key = (heartbeat.Connection, heartbeat.Interval);
-            if (--_entries[key].BondCount == 0)
+            if (--_entries[key].ReferenceCount == 0)
             {
                 _entries.Remove(key);
                 heartbeat.Connection.PortClosed -= heartbeat.OnPortClosed;
@@ -103,7 +103,7 @@ internal sealed class SharedHeartbeatScheduler(GroupsContext context)
     {
         public SharedHeartbeat Heartbeat => heartbeat;
 
-        public int BondCount { get; set; }
+        public int ReferenceCount { get; set; }
 
         public TimeSpan DueAt { get; set; }
     }

@@ -17,7 +17,7 @@ internal sealed class VoterReplacement(
     DepartureTracker departure, VoteHandover leavingVoterHandover)
 {
     private readonly VoterSelection _selection = departure.Selection;
-    private readonly VoterCountAgreement _agreement = new(settings, bonds);
+    private readonly VoterCountAgreement _targetSizeAgreement = new(settings, bonds);
 
     private (GroupMember Member, VoterRemoval Reason)? _lastProposedRemoval;
 
@@ -67,7 +67,7 @@ internal sealed class VoterReplacement(
     // remove one voter at a time.
     private ConfigEntry? ProposeResize(VoterSet voterSet, int size, ulong commitIndex)
     {
-        var desiredSize = _agreement.GetTargetCount(size);
+        var desiredSize = _targetSizeAgreement.GetTargetCount(size);
 
         // A reduced voter set uses special quorum rules, which a resize entry turns off. Resize such a set only if its ordinary quorum is
         // a majority of the new size.
