@@ -11,6 +11,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
     private const int ReceiveQueueCapacity = 256; // datagrams; excess datagrams are dropped
 
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan JoinRetryDelay = TimeSpan.FromMinutes(1);
 
     /// <summary>The delay before rejoining the multicast groups after an interface change or socket failure. It coalesces bursts.</summary>
     private static readonly TimeSpan RejoinDelay = TimeSpan.FromMilliseconds(200);
@@ -19,7 +20,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
     private readonly Signal _wakeSignal = new(options.Scheduler, options.TimeProvider);
     private readonly Dictionary<int, MdnsCore> _coresByInterface = [];
     private readonly byte[] _query = MdnsMessage.WriteQuery(options.Service);
-    private readonly string _localInstance = options.GetLocalAnnouncement().Instance;
+    private readonly string _localInstance = options.GetLocalAnnouncement().Instance; // this node's DNS-SD instance name
     private readonly long _startTimestamp = options.TimeProvider.GetTimestamp();
     private Task _loop = Task.CompletedTask;
     private TimeSpan _joinAt = TimeSpan.Zero; // when to join the multicast groups; MaxValue if no join is scheduled
@@ -32,7 +33,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
 
     public void Start()
     {
-        using (CallerContext.Leave())
+        using (CallerContext.Leave()) // the transport must not capture the caller's ExecutionContext
             multicast.Start(OnReceived, OnInterfacesChanged);
         _loop = options.Scheduler.Start(RunAsync);
     }
@@ -123,7 +124,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
         catch (Exception e) when (e is SocketException or NetworkInformationException)
         {
             _coresByInterface.Clear();
-            _joinAt = Now + MaxSleep; // retry later, in case the mDNS port becomes available
+            _joinAt = Now + JoinRetryDelay; // the mDNS port may become available
             ReportAvailability(e);
         }
     }
@@ -153,7 +154,7 @@ internal sealed class MdnsDriver(MdnsOptions options, IMulticastTransport multic
 
     private void SendDueMessages()
     {
-        var isIsolated = options.IsIsolated();
+        var isIsolated = options.IsIsolated(); // a node without gossip neighbors queries more often
         foreach (var (networkInterface, core) in _coresByInterface)
         {
             if (core.TakeDueMessage(Now, isIsolated) is not { } sendRequest)

@@ -10,11 +10,11 @@ namespace Mosaik.Postcard.Building;
 // its input in "state": VisitObject validates the type and selects the serialized members, VisitConstructor assembles the converter, and
 // VisitProperty (with VisitParameter) creates the writer and the reader of one member.
 //
-// A late member is set after the constructor has run. A probe is a check for data loss that runs during serialization. Computed properties
-// are not serialized, so a probe is added for a property that looks computed but may expose a private field.
+// A late member has neither a constructor parameter nor an accessible setter. It is set after construction, through a non-public setter or
+// by refilling a get-only collection.
 internal sealed partial class ConverterBuilder
 {
-    // Visitor states that make VisitProperty return a converter for Optional<T> or a probe, instead of a writer and a reader.
+    // Visitor states that make VisitProperty return a converter for Optional<T> or a probe (see CreateProbes), instead of a writer and a reader.
     private static readonly object OptionalValueState = new(), GetterProbeState = new(), SerializedMemberProbeState = new();
 
     // The visitor state for a union case that is represented by the union type itself, as in F#. Such a case skips the check for lost
@@ -49,6 +49,8 @@ internal sealed partial class ConverterBuilder
                 throw CreateUnsettableMemberError<T>(property.Name);
             if (member is not null && !property.HasGetter)
                 throw CreateUnsupportedError<T>($"the member '{property.Name}' has a setter but no getter");
+
+            // With a parameterized constructor, accessible setters are used only if PolyType lists them as parameters too.
             if (member is { Parameter: null, NeedsLateSetter: false } && parameters.Count > 0)
                 throw CreateUnsupportedError<T>($"the member '{property.Name}' cannot be set while the object is constructed");
         }
@@ -60,10 +62,12 @@ internal sealed partial class ConverterBuilder
         return probes.Length == 0 ? converter : new ProbingConverter<T>(converter, probes);
     }
 
+    // A probe detects data loss during serialization, by comparing a property with its value in a deserialized copy. Two kinds need one:
+    // - A getter that is not serialized because it looks computed, but that may expose a private field.
+    // - A member that the constructor may transform, because deserialization would transform it again. Any custom converter disables this check.
     private GetterProbe<T>[] CreateProbes<T>(IObjectTypeShape<T> objectShape, List<WireMember> members)
     {
         var unserializedGetters = objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p));
-        // Also probe members whose constructor may transform its argument, because deserialization would transform the value again.
         var transformedMembers = members.Where(m => customConverters.Count == 0 && HiddenState.MayBeConvertedTwice(m));
         return // in these states, VisitProperty returns a probe
         [

@@ -15,11 +15,12 @@ internal static class Rfc3339
 
     public static void Write(ref PostcardWriter writer, long utcTicks) => Write(ref writer, utcTicks, "Z"u8);
 
+    /// <summary>Writes a timestamp as a string. <paramref name="offset"/> is appended as text, and does not shift the time.</summary>
     public static void Write(ref PostcardWriter writer, long utcTicks, scoped ReadOnlySpan<byte> offset)
     {
         var (date, time) = new DateTime(utcTicks, DateTimeKind.Utc);
         var length = TimeStart + GetTimeLength(time) + offset.Length;
-        writer.WriteByte((byte)length);
+        writer.WriteByte((byte)length); // the string's varint length prefix, which fits into one byte
         var text = writer.Take(length);
         WriteDate(text, date);
         text[DateLength] = (byte)'T';

@@ -97,6 +97,8 @@ internal sealed partial class QuicConnectionCore
         // Respond on the path that the peer is using.
         if (packet.ArrivalPath != _activePath && packet.ArrivalPath is { IsValidated: true, CanSend: true })
             SetActivePath(packet.ArrivalPath);
+
+        // Bytes from the active path's current address (Path) raise the anti-amplification limit for the response (RFC 9000 §8).
         if (packet.Address == Path)
             _addresses.Current.OnDatagramReceived(packet.DatagramLength);
         closeSender.OnDatagramReceived();

@@ -28,7 +28,7 @@ internal ref struct Frame
     /// <summary>Multipath frames: the path id. 0 for other frames, which refer to the first path.</summary>
     public uint PathId { get; internal set; }
 
-    /// <summary>PADDING: the length. ACK: the number of ranges. CRYPTO, STREAM: the data's offset in the payload.</summary>
+    /// <summary>The shared storage of <see cref="PaddingLength"/>, <see cref="AckRangeCount"/> and <see cref="DataOffset"/>.</summary>
     internal int CountOrOffset { get; set; }
 
     /// <summary>CRYPTO, STREAM, DATAGRAM: the data; NEW_TOKEN: the token; CONNECTION_CLOSE: the reason phrase.</summary>
@@ -96,7 +96,7 @@ internal ref struct Frame
     public readonly int AckRangeCount => CountOrOffset;
 
     /// <summary>ACK: the ranges, newest first.</summary>
-    public readonly AckRangeEnumerator AckRanges => new(Field1, Field3, ExtraData);
+    public readonly AckRangeEnumerator AckRanges => new(largest: Field1, firstLength: Field3, ranges: ExtraData);
 
     /// <summary>ACK of type 0x03: the ECN counts.</summary>
     public readonly EcnCounts EcnCounts

@@ -17,12 +17,14 @@ internal static class StunBinding
 
     public const int RequestLength = HeaderLength;
 
+    // The longest response is an error, with the attributes ERROR-CODE and UNKNOWN-ATTRIBUTES (2 bytes per type).
     public const int MaxResponseLength = HeaderLength + (2 * AttributeHeaderLength) + (2 * MaxUnknownAttributes) + ErrorCodeValueLength;
 
     // Layouts, with sizes in bytes. Header: type (2), body length (2), magic cookie (4), transaction id (12).
     // Attribute: type (2), value length (2), value padded to a multiple of 4. Address value: zero (1), family (1), port (2), IP (4 or 16).
-    private const int HeaderLength = 20, AttributeHeaderLength = 4, TransactionIdOffset = 8;
-    private const int MaxUnknownAttributes = 8, ErrorCodeValueLength = 4 + 20;
+    private const int HeaderLength = 20, AttributeHeaderLength = 4, CookieOffset = 4, TransactionIdOffset = 8, IpOffset = 4;
+    private const int MaxUnknownAttributes = 8;
+    private const int ErrorCodeValueLength = 4 + 20; // the code and the reason phrase
     private const ushort BindingRequest = 0x0001, BindingSuccess = 0x0101, BindingError = 0x0111;
     private const ushort XorMappedAddress = 0x0020, ErrorCode = 0x0009, UnknownAttributes = 0x000a, FirstOptionalAttribute = 0x8000;
     private const byte FamilyV4 = 1, FamilyV6 = 2;
@@ -30,7 +32,7 @@ internal static class StunBinding
 
     /// <summary>Whether a datagram is a STUN message. STUN messages start with two zero bits, which QUIC packets never do.</summary>
     public static bool IsMessage(ReadOnlySpan<byte> datagram) =>
-        datagram.Length >= HeaderLength && datagram[0] < 0x40 && BinaryPrimitives.ReadUInt32BigEndian(datagram[4..]) == MagicCookie
+        datagram.Length >= HeaderLength && datagram[0] < 0x40 && BinaryPrimitives.ReadUInt32BigEndian(datagram[CookieOffset..]) == MagicCookie
         && BinaryPrimitives.ReadUInt16BigEndian(datagram[2..]) == datagram.Length - HeaderLength && datagram.Length % 4 == 0;
 
     /// <summary>Writes a request.</summary>
@@ -105,15 +107,16 @@ internal static class StunBinding
     {
         var address = source.Address.IsIPv4MappedToIPv6 ? source.Address.MapToIPv4() : source.Address;
         var value = buffer[(HeaderLength + AttributeHeaderLength)..];
-        address.TryWriteBytes(value[4..], out var length);
-        WriteHeader(buffer, BindingSuccess, AttributeHeaderLength + 4 + length, transactionId);
+        address.TryWriteBytes(value[IpOffset..], out var ipLength);
+        var valueLength = IpOffset + ipLength;
+        WriteHeader(buffer, BindingSuccess, AttributeHeaderLength + valueLength, transactionId);
         BinaryPrimitives.WriteUInt16BigEndian(buffer[HeaderLength..], XorMappedAddress);
-        BinaryPrimitives.WriteUInt16BigEndian(buffer[(HeaderLength + 2)..], (ushort)(4 + length));
+        BinaryPrimitives.WriteUInt16BigEndian(buffer[(HeaderLength + 2)..], (ushort)valueLength);
         value[0] = 0;
-        value[1] = length == 4 ? FamilyV4 : FamilyV6;
+        value[1] = ipLength == 4 ? FamilyV4 : FamilyV6;
         BinaryPrimitives.WriteUInt16BigEndian(value[2..], (ushort)(source.Port ^ (MagicCookie >> 16)));
-        XorAddress(value.Slice(4, length), buffer);
-        return HeaderLength + AttributeHeaderLength + 4 + length;
+        XorAddress(value.Slice(IpOffset, ipLength), buffer);
+        return HeaderLength + AttributeHeaderLength + valueLength;
     }
 
     /// <summary>Reads this node's address, as the server observed it, from the response to the request with the given id.</summary>
@@ -141,11 +144,11 @@ internal static class StunBinding
     private static bool TryReadAddress(ReadOnlySpan<byte> value, ReadOnlySpan<byte> message, [NotNullWhen(true)] out IPEndPoint? address)
     {
         address = null;
-        if (value.Length < 4 || (value[1], value.Length) is not ((FamilyV4, 8) or (FamilyV6, 20)))
+        if (value.Length < IpOffset || (value[1], value.Length) is not ((FamilyV4, IpOffset + 4) or (FamilyV6, IpOffset + 16)))
             return false;
         Span<byte> bytes = stackalloc byte[16];
-        bytes = bytes[..(value.Length - 4)];
-        value[4..].CopyTo(bytes);
+        bytes = bytes[..(value.Length - IpOffset)];
+        value[IpOffset..].CopyTo(bytes);
         XorAddress(bytes, message);
         address = new IPEndPoint(new IPAddress(bytes), BinaryPrimitives.ReadUInt16BigEndian(value[2..]) ^ (int)(MagicCookie >> 16));
         return true;
@@ -155,7 +158,7 @@ internal static class StunBinding
     {
         BinaryPrimitives.WriteUInt16BigEndian(buffer, type);
         BinaryPrimitives.WriteUInt16BigEndian(buffer[2..], (ushort)length);
-        BinaryPrimitives.WriteUInt32BigEndian(buffer[4..], MagicCookie);
+        BinaryPrimitives.WriteUInt32BigEndian(buffer[CookieOffset..], MagicCookie);
         transactionId[..TransactionIdLength].CopyTo(buffer[TransactionIdOffset..]);
     }
 
@@ -166,6 +169,6 @@ internal static class StunBinding
     private static void XorAddress(Span<byte> address, ReadOnlySpan<byte> message)
     {
         for (var i = 0; i < address.Length; i++)
-            address[i] ^= message[4 + i];
+            address[i] ^= message[CookieOffset + i];
     }
 }

@@ -154,8 +154,11 @@ public sealed partial class NetworkCollections
         where TPriority : notnull
         where TKey : notnull => new(OpenPriorityQueue<TPriority, TKey, TValue>(store, capacity, options, isWriter: false), capacity);
 
-    // Each method below gives Open the specifics of one kind of collection: a factory for its state machine (its "core"), its types, and
-    // a MigrationPlan, which encodes the commands that fill the collection when its items are migrated from another collection.
+    // Each method below gives Open the specifics of one kind of collection:
+    // - A factory for its state machine ("core"), which compares serialized bytes. CanonicalCodec gives equal keys equal bytes in postcard,
+    //   the default binary format. ComparisonNormalizer does the same for the values in a compare-and-swap.
+    // - Its types, from which the collection's id is derived. keyParts describes the types other than the value, for CreateLayouts.
+    // - A MigrationPlan, which encodes the commands that fill the collection when its items are migrated from another collection.
     private Driver.CollectionHandleContext OpenMap<TKey, TValue>(StoreId store, CollectionOptions? options, bool isWriter)
     {
         ValidateKeyType<TKey>(nameof(TKey));
@@ -223,9 +226,10 @@ public sealed partial class NetworkCollections
     private static (string, LayoutUse, PostcardConverter) DescribeKeyType<T>(string role) => (role, LayoutUse.Key, CanonicalCodec<T>.Instance.Converter);
 
     /// <summary>Returns the layouts (schemas) of the key and value types, with which members detect incompatible releases.</summary>
-    private static GroupLayouts? CreateLayouts((string, LayoutUse, PostcardConverter)[] keyRoles, ValueCodec? valueCodec)
+    /// <returns>Null if no schema needs checking, as with primitive types.</returns>
+    private static GroupLayouts? CreateLayouts((string, LayoutUse, PostcardConverter)[] keyParts, ValueCodec? valueCodec)
     {
-        var layout = valueCodec is null ? Layout.CreateForCompositeTypes(keyRoles) : valueCodec.CreateLayout(keyRoles);
+        var layout = valueCodec is null ? Layout.CreateForCompositeTypes(keyParts) : valueCodec.CreateLayout(keyParts);
         return layout is null ? null : new GroupLayouts(layout);
     }
 

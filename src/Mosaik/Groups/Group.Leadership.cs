@@ -6,7 +6,6 @@ namespace Mosaik.Groups;
 
 // Leadership transfer, commands that only a leader may append, and the hooks for migrations and backups.
 // A migration copies one group's data into another group, the target. The source group is sealed (made read-only) for the copy.
-// A seal holder is a migration on this node that needs the source to stay sealed.
 public partial class Group<TCommand, TQuery, TResult>
 {
     /// <summary>The group's replicated clock. Requires <see cref="GroupOptions.AgreesOnTime"/>.</summary>
@@ -45,7 +44,7 @@ public partial class Group<TCommand, TQuery, TResult>
             encodedCommands = Array.ConvertAll(encodedCommands, PrependTimestampPlaceholder);
         var totalBytes = encodedCommands.Sum(static command => (long)command.Length);
         var call = Submit(new CommandCall(encodedCommands, totalBytes, SubmitMode.WaitForCommit, Scheduler) { LeaderTerm = term });
-        return WithTracing(call, AwaitRangeAsync([], call, cancellationToken));
+        return WithTracing(call, AwaitRangeAsync(commands: [], call, cancellationToken)); // the commands are needed only for an exception
     }
 
     /// <summary>
@@ -54,7 +53,7 @@ public partial class Group<TCommand, TQuery, TResult>
     /// </summary>
     internal ValueTask<string?> RequestSealAsync() => EvaluateOnLoopAsync(() => _driver.RequestSeal(isSealed: true)?.Reason);
 
-    /// <inheritdoc cref="Backups.Driver.GroupBackup.IsMigrationPending"/>
+    /// <summary>Tells backups and point-in-time restores (<c>Rollback</c>) that a migration fills this group, and whether it is pending.</summary>
     internal void MarkAsMigrationTargetForBackup(Func<bool> isMigrationPending)
     {
         _driver.Backup?.IsMigrationPending = isMigrationPending;
@@ -64,7 +63,7 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <summary>Keeps the group's current state when an operator restores the running cluster to an earlier time.</summary>
     internal void ExcludeFromPointInTimeRestore() => _driver.Backup?.Rollback.IsExcluded = true;
 
-    /// <inheritdoc cref="Mosaik.Groups.Driver.Calls.SealHolders.AdjustCount"/>
+    /// <summary>Adds or removes seal holders: the migrations on this node that need the group to stay sealed.</summary>
     internal void AdjustSealHolderCount(int delta)
     {
         _driver.SealHolders.AdjustCount(delta);

@@ -22,7 +22,7 @@ public sealed class Condition
     private const long NeverAwaited = -1;
 
     private readonly ConditionSource _source;
-    private readonly bool _targetValue;
+    private readonly bool _targetValue; // the source's value at which this condition is met; false for an inverted condition
     private readonly bool _isLevelTriggered;
 
     // The number of transitions that waits on this instance have reported.

@@ -35,7 +35,7 @@ public sealed partial class Broadcast<T> : ILingeringBroadcast
 
     private bool HasStoppedLingering => Volatile.Read(ref _hasStoppedLingering) != 0;
 
-    // "Expected" peers have recently advertised the broadcast, but have not connected yet.
+    // Until the first catalog (peer list) arrives, the peers are unknown. Expected peers advertise the broadcast, but have not connected yet.
     private bool IsWaitingForPeers => !HasStoppedLingering && (_participants.IsAwaitingFirstCatalog || _participants.GetExpectedPeers().Count > 0);
 
     private bool HasRecentData => _sender.HasRecentMessages && (HasDataToDeliver?.Invoke() ?? true);
@@ -73,12 +73,12 @@ public sealed partial class Broadcast<T> : ILingeringBroadcast
         }
     }
 
-    /// <summary>Logs a warning if a peer never connected, because that peer has missed the recent messages and cannot detect the loss.</summary>
+    /// <summary>Stops waiting for peers. Warns if a peer never connected, because it has missed the recent messages and cannot detect that.</summary>
     private void StopLingering()
     {
         if (Interlocked.Exchange(ref _hasStoppedLingering, 1) != 0)
             return;
-        _router.Close();
+        _router.Close(); // completes pending subscriptions, because no more messages will be received
         if (!HasRecentData)
             return;
         if (_participants.GetNeverConnectedPeers() is [var peer, ..] unreachedPeers)

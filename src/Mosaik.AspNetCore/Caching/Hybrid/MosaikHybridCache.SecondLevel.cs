@@ -8,12 +8,13 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// and tag has a generation, a cluster-wide version number that changes on each set or removal. After writing, a server checks the
 /// generation. If it has changed, the server repairs L2 with the latest value, which <c>SetAsync</c> replicates in <see cref="SharedValues"/>.
 /// <para>
-/// Removing a tag deletes no entries, but writes a mark to L2: the time of the removal. An entry is valid only if each of its tags has an
-/// older mark, so a server that writes an entry also restores missing marks. Every entry implicitly has the wildcard tag.
+/// Removing a tag deletes no entries. It writes the tag's mark to L2: a timestamp that invalidates all older entries with that tag. A missing
+/// mark invalidates them too, because L2 may have evicted it. A server that writes an entry therefore also writes ("restores") the missing
+/// marks, even for tags that were never removed. Every entry implicitly has the wildcard tag.
 /// </para>
 /// <para>
 /// A <see cref="Dependency"/> is the id of a key or tag together with one of its generations. A legacy server runs a release without
-/// generations, and broadcasts invalidation messages instead.
+/// generations, and uses invalidation messages instead. <c>PublishAsync</c> awaits a generation change and also sends such a message.
 /// </para>
 /// </content>
 internal sealed partial class MosaikHybridCache
@@ -38,8 +39,8 @@ internal sealed partial class MosaikHybridCache
             if (entry is null || entry.ExpiresAt <= NowTicks || IsOversized(entry.Value))
                 return null;
 
-            // Acquire the tags' generations before reading their marks. A concurrent tag removal that has not written its mark yet then
-            // still invalidates this copy through the generation.
+            // Record the tags' current generations before reading their marks. A concurrent tag removal that has not written its mark yet
+            // then still invalidates the loaded value, by changing the generation.
             var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.GetTagId);
             load.Dependencies =
                 [.. load.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
@@ -118,7 +119,7 @@ internal sealed partial class MosaikHybridCache
                 break;
             }
 
-            var isCorrectlyAbsent = entry is null && !currentGeneration.MayHaveValue;
+            var isCorrectlyAbsent = entry is null && !currentGeneration.MayHaveValue; // only SetAsync gives a generation a value
             if (currentGeneration == generation || isCorrectlyAbsent)
                 break;
 
@@ -130,8 +131,8 @@ internal sealed partial class MosaikHybridCache
                 await AwaitAndLogFailureAsync(SetEntryToCurrentValueAsync()).ConfigureAwait(false);
         }
 
-        // A replacement overwrites an entry that other servers may have read, so invalidate their copies. This is unnecessary for a value
-        // that a factory computed after a miss.
+        // Other servers may have read the replaced entry. Values read from L2 depend on an additional id, the L2 copy id, so invalidating
+        // that id discards only them. A value that a factory computed after a miss replaces nothing.
         if (isReplacement)
             await PublishAsync(_generations.InvalidateAsync(Generations.GetL2CopyId(generation.Id)), InvalidationKind.Replaced, key).ConfigureAwait(false);
 

@@ -6,16 +6,19 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>The deterministic state machine of one kind of collection: it parses commands and applies them to a copy-on-write tree.</summary>
 /// <remarks>
-/// Results must be identical on all members, so they never depend on the clock, <c>GetHashCode</c> or the culture. Commands modify the tree
-/// in place, and <see cref="Freeze"/> then publishes one immutable state per batch in constant time. An item consists of length-prefixed
-/// parts, such as a key and a value, and has a rank, which is its 64-bit sort key. The tree's weight is the total size of its items in bytes.
-/// A command starts with a varint tag that selects the operation. The highest tag requests a snapshot; subclasses handle the others.
+/// <para>Results must be identical on all members, so they never depend on the clock, <c>GetHashCode</c> or the culture. Commands modify the
+/// tree in place, and <see cref="Freeze"/> then publishes one immutable state per batch in constant time.</para>
+/// <para>A command starts with a varint tag that selects the operation. The highest tag requests a snapshot; subclasses handle the others.</para>
 /// </remarks>
 internal abstract partial class CollectionCore
 {
     /// <summary>The largest <see cref="ItemOverhead"/> among all kinds of collection.</summary>
     public const int MaxItemOverhead = 152;
 
+    /// <summary>
+    /// The items. Each consists of length-prefixed parts, such as a key and a value, and has a 64-bit sort key, its rank. The tree's
+    /// <c>Weight</c> is the total size of the items in bytes.
+    /// </summary>
     protected TreeEditor<StoredItem> Items { get; } = new(static item => item.Bytes.Length);
 
     /// <summary>The estimated size of the state on the heap.</summary>
@@ -26,7 +29,7 @@ internal abstract partial class CollectionCore
 
     public int Count => Items.Count;
 
-    /// <inheritdoc cref="CommandReader.CopiedValues"/>
+    /// <summary>If set, collects the bytes that items copy out of commands, so that the Raft log can share that memory.</summary>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; set; }
 
     public abstract uint SnapshotCommandTag { get; } // the highest valid command tag
@@ -67,8 +70,10 @@ internal abstract partial class CollectionCore
     public long EstimateGrowth(ReadOnlyMemory<byte> command, CollectionState state)
     {
         Restore(state);
+
+        // Only the difference matters, so avoid summing the sizes of the existing items. A single item is cheap to sum.
         if (Count > 1)
-            Items.Weight = 0; // only the difference matters, so skip summing the existing items
+            Items.Weight = 0;
         var bytesBefore = HeapBytes;
         Apply(command);
         return HeapBytes - bytesBefore;
@@ -106,8 +111,8 @@ internal abstract partial class CollectionCore
     public virtual StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {
         var (start, partCount) = (reader.Position, PackedPartCount);
-        rank = reader.ReadParts(KeyCodec, partCount, out var first, out var second);
-        return reader.IsValid ? reader.CreateItem(start, partCount, first, second) : null;
+        rank = reader.ReadParts(KeyCodec, partCount, out var firstPart, out var secondPart);
+        return reader.IsValid ? reader.CreateItem(start, partCount, firstPart, secondPart) : null;
     }
 
     /// <summary>Reads the item of a collection that holds at most one value, and therefore needs no rank.</summary>

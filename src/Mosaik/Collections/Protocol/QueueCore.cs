@@ -5,9 +5,12 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// The deterministic state machine of a priority queue. It indexes entries by key (<c>Items</c>) and by priority, and evicts the lowest
-/// entry when the capacity is exceeded. A stored item has three parts: the priority (0), the key (1) and the value (2). Each index is
-/// sorted by a 64-bit rank (<c>KeyRank</c> for the key, <c>Rank</c> for the priority) and searched with a probe (a search key).
+/// entry when the capacity is exceeded. Each entry is stored as an item with three serialized parts: priority, key and value.
 /// </summary>
+/// <remarks>
+/// Each index is a tree that is sorted by a 64-bit number, the rank, which decides most comparisons. A probe is the value to search a tree
+/// for. Priorities need a canonical encoding just as keys do, so <c>ReadKey</c> reads both.
+/// </remarks>
 internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer, ulong capacity) : CollectionCore
 {
     private const int PriorityPart = 0, KeyPart = 1, ValuePart = 2, PartCount = 3;
@@ -89,7 +92,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         _priorityIndex.Reset(state.ByPriority);
     }
 
-    /// <summary>Stores <paramref name="item"/>. If it is null, removes the entry that has the same key as <paramref name="key"/>.</summary>
+    /// <summary>Stores an item directly, without a command. If the item is null, removes the entry with the key of <paramref name="key"/>.</summary>
     public override void Put(StoredItem key, StoredItem? item)
     {
         if (item is QueueItem entry)
@@ -157,7 +160,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
                     if (command.ShouldApply && Find(key) is { } itemToRemove)
                         Remove(itemToRemove);
                     else
-                        command.FailCondition();
+                        command.FailCondition(); // reports the missing key; the other keys are still removed
                 }
 
                 break;
@@ -172,7 +175,7 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         ref readonly CommandReader command, int start, ReadOnlySpan<byte> priority, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var bytes = command.RetainBytes(start, PartCount, priority, key, value);
-        var tieBreaker = ordering.ComputeSortKey(priority, out var rank);
+        var tieBreaker = ordering.ComputeSortKey(priority, out var rank); // orders different priorities that have the same rank
         return new QueueItem(bytes, KeyProbe.ComputeRank(key), rank, tieBreaker);
     }
 
@@ -231,7 +234,8 @@ internal sealed class QueueCore(PriorityOrdering ordering, CanonicalCodec keyCod
         var hasReplacement = command.ReadOptionTag();
         var replacement = hasReplacement ? command.ReadValue() : default;
 
-        // Part 2 is the value. The command ends with a marker byte if no trailing fields were dropped from the expected value.
+        // Part 2 is the value. A sender with an older value type may have dropped trailing fields from the expected value. A marker byte at
+        // the end of the command tells the comparison that no fields were dropped.
         if (!command.ShouldApply || Find(key) is not { } item
             || !ValueComparison.Matches(item.GetPart(2), expected, valueNormalizer, command.IsAtCompleteValueMarker))
         {

@@ -5,12 +5,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>Saves and loads snapshots of the user's state machine. An exception while saving is logged, and fails only that snapshot.</summary>
+/// <remarks>The state machine is looked up for each call, because the group can replace the instance.</remarks>
 internal sealed class StateMachineSnapshotStore(Func<ISnapshotable> machine, ILogger logger, GroupId group) : IStateStore
 {
     public ISnapshotReader Save() => new SnapshotReader(machine(), logger, group);
 
     public void Load(IReadOnlyList<ReadOnlyMemory<byte>> chunks) => machine().Load(chunks);
 
+    /// <summary>Like <see cref="Load"/>, but lets the state machine free each chunk as soon as it has read it.</summary>
     public void Consume(Queue<ReadOnlyMemory<byte>> chunks) => machine().Consume(chunks);
 
     private sealed class SnapshotReader : ISnapshotReader

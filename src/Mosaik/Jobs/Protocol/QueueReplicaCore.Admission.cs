@@ -2,9 +2,10 @@ namespace Mosaik.Jobs.Protocol;
 
 // Admits new jobs to the replicated state of a work queue. Enqueue ignores duplicates, checks the size limit of the queue and the quota of
 // each consumer group, stores the job, and returns a JobReply code. A job may replace an earlier job with the same id.
+// The limits arrive with each command, in the sender's AdmissionSettings. Time is the leader's timestamp on the command.
+//
 // Each consumer group that subscribes to the job's type stores its own copy. Until the first group exists, a placeholder group with an
-// empty name stores the only copy. The size of the queue includes error texts (two bytes per character), job ids, schedules, and the
-// receipts that deduplicate jobs from transactional outboxes.
+// empty name stores the only copy.
 internal sealed partial class QueueReplicaCore
 {
     private const int ShortErrorLength = 100;
@@ -12,6 +13,7 @@ internal sealed partial class QueueReplicaCore
     private long _jobBytes, _errorBytes;
 
     /// <summary>The size of the queue, as counted against the <c>MaxBytes</c> limit.</summary>
+    /// <remarks>It covers jobs with their error texts, job ids, schedules, and the receipts that deduplicate jobs from outboxes.</remarks>
     public long Bytes => _jobBytes + _ids.Bytes + Receipts.Bytes + _scheduleBytes;
 
     /// <summary>The types of the jobs that had no subscriber. Snapshots omit this diagnostic value, so replicas may disagree on it.</summary>
@@ -38,7 +40,7 @@ internal sealed partial class QueueReplicaCore
         var length = Math.Min(CountCharactersThatFit(maxBytes - Bytes), Math.Max(fullErrorLimit, shortErrorLimit));
         return error.Length <= length ? error : JobText.Truncate(error, (int)length);
 
-        long CountCharactersThatFit(long freeBytes) => Math.Max(0, (freeBytes / senderCount) - pendingBytes) / 2;
+        long CountCharactersThatFit(long freeBytes) => Math.Max(0, (freeBytes / senderCount) - pendingBytes) / sizeof(char);
     }
 
     /// <summary>Returns the maximum body size that a job of this type could have if the queue were empty.</summary>
@@ -78,12 +80,14 @@ internal sealed partial class QueueReplicaCore
     // All jobs of one command share the isFull flag, which is set when the first of them does not fit into the queue.
     private int Enqueue(NewJob job, JobDetails details, JobOrigin origin, AdmissionSettings admission, ref bool isFull)
     {
+        // Deduplicate by the application's job id. An id is reusable if its job was canceled.
         var id = JobBody.ToStringOrNull(new JobBody(job.Body).Id);
         var existingEntry = _ids.Find(id);
         if (existingEntry is { IsReusable: false } && KeepsExistingJob(details.IfExists, existingEntry))
             return JobReply.Ignored;
 
-        // Ignore a run of a recurring job if it is not due yet, was enqueued already, or a stored schedule has taken over the name.
+        // Ignore a run of a recurring job if it is not due yet or was enqueued already. Also ignore it if the schedule is now in
+        // _storedSchedules, whose runs arrive through EnqueuePreparedJob.
         if (job.ScheduleOccurrence is { } scheduledRun
             && (scheduledRun.Time > Time
                 || scheduledRun.Time <= FindScheduleProgress(scheduledRun.Name)?.Time
@@ -146,6 +150,7 @@ internal sealed partial class QueueReplicaCore
         return count;
     }
 
+    // A job that originates in a handler may exceed the quota by a reserve. Otherwise handlers that enqueue could not drain a full group.
     private bool ExceedsQuota(ConsumerGroupState group, long growth, JobOrigin origin, AdmissionSettings admission) =>
         growth > 0 && group.Bytes + growth > JobLimits.GetLimitWithReserve(GetQuota(group, admission.MaxBytes), origin, growth);
 
@@ -179,7 +184,7 @@ internal sealed partial class QueueReplicaCore
     private void AdjustSize(ConsumerGroupState group, StoredJob job, int sign)
     {
         _jobBytes += sign * job.CountBytes();
-        _errorBytes += sign * 2L * (job.History?.Error.Length ?? 0);
+        _errorBytes += sign * (long)sizeof(char) * (job.History?.Error.Length ?? 0);
         group.Bytes += sign * job.CountBytes();
     }
 }

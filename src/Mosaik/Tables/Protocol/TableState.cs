@@ -8,9 +8,10 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>An immutable state of a table, with the history that its change feed needs (docs/protocol/tables.md#change-feed).</summary>
 /// <remarks>
-/// The change feed keeps no log. Every row and tombstone has the revision of its last change, and a reader receives those that are newer than
-/// its position (checkpoint). If tombstones that the reader needs are gone, or the checkpoint is from another history of the table, the reader
-/// is reset: it discards its copy and receives all rows. That delivery is called a scan, and can itself be resumed from a checkpoint.
+/// <para>The change feed keeps no log. Every row and tombstone has the revision of its last change. A reader has a checkpoint, and receives
+/// the rows and tombstones that are newer than the checkpoint's <c>DeliveredRevision</c>.</para>
+/// <para>A reader is reset if tombstones that it needs are gone, or if a restore or recreation of the table has invalidated its checkpoint.
+/// It then discards its copy and receives all rows. The checkpoint's <c>ScanStart</c> is the table's revision at that reset, or 0.</para>
 /// </remarks>
 /// <param name="revision">The revision of the last change.</param>
 /// <param name="rows">The rows, in the order of their keys.</param>
@@ -45,8 +46,8 @@ internal sealed class TableState(
     /// <param name="checkpointState">The state at the checkpoint, which avoids visiting all rows. Null if the reader is just resuming.</param>
     public IEnumerable<(TableItem? Row, TableCheckpoint Checkpoint)> GetChangesAfter(TableCheckpoint checkpoint, TableState? checkpointState)
     {
-        // 1. Reset the reader if it needs tombstones that were discarded. During a scan, it needs none from before the revision at which the
-        // scan began (ScanStart, otherwise 0), because it never received those rows.
+        // 1. Reset the reader if it needs tombstones that were discarded. It needs none up to ScanStart, because it never received the rows
+        // that were removed before its last reset.
         var removalCutoff = Math.Max(checkpoint.DeliveredRevision, checkpoint.ScanStart);
         var isReset = removalCutoff < lastTrimmedRevision || !DescendsFrom(checkpoint);
         var deliveredRevision = isReset ? 0 : checkpoint.DeliveredRevision;
@@ -65,10 +66,10 @@ internal sealed class TableState(
         changes.Sort(static (left, right) =>
             left.Revision != right.Revision ? left.Revision.CompareTo(right.Revision) : StoredItem.CompareKeys(left, right));
 
-        // 3. Skip the delivered part of a transaction. All its rows share one revision, so a reader that resumes in mid-transaction would
-        // start it again, and with small pages might never finish. Checkpoints in the first transaction after resuming therefore record how
-        // many rows remain: with 5 rows and a RemainingCount of 2, delivery starts at index 3. Counting from the end loses no row, because
-        // later writes can only take rows out of that revision.
+        // 3. Skip the delivered part of a transaction. All its rows share one revision, so DeliveredRevision cannot point between them.
+        // A reader that resumes after every few rows would restart a large transaction forever. For the first transaction after resuming,
+        // checkpoints therefore also count the remaining rows. Example: with 5 rows and a RemainingCount of 2, delivery starts at index 3.
+        // If some of the rows have been overwritten since, the list is shorter. Counting from its end may then repeat a row, but skips none.
         var isResuming = !isReset && checkpointState is null;
         var firstTransactionRowCount = isResuming ? changes.TakeWhile(row => row.Revision == changes[0].Revision).Count() : 0;
         var continuesTransaction = firstTransactionRowCount > 0 && checkpoint.RemainingCount > 0 && changes[0].Revision == deliveredRevision + 1;
@@ -106,7 +107,7 @@ internal sealed class TableState(
         {
             if (checkpoint.IsFromEpoch(epochs[i].Id))
                 return checkpoint.TableRevision <= epochEnd;
-            epochEnd = epochs[i].After;
+            epochEnd = epochs[i].After; // an epoch starts after the last revision of the previous epoch
         }
 
         return false;

@@ -8,8 +8,9 @@ namespace Mosaik.Tables.Protocol;
 /// (docs/protocol/tables.md#transaction-chains).
 /// </summary>
 /// <remarks>
-/// The state machine knows only independent proposals ("if these reads are unchanged, apply these writes"). Each transaction becomes one
-/// proposal, called a link. A link signals its success to the next link by removing the hot row H. Three transactions are sent as:
+/// The state machine knows only independent proposals ("if these reads are unchanged, apply these writes"), and assigns one revision per proposal.
+/// Each transaction therefore becomes its own proposal, called a link. A link cannot check for its predecessor's revision, which is not
+/// known yet. Instead, the predecessor signals success by removing the hot row H, which the next link sets again. For three transactions:
 /// <code>
 /// guard:   if H is absent                    set the guard row G
 /// link 1:  if the reads of all three hold    apply its writes, remove H
@@ -17,7 +18,8 @@ namespace Mosaik.Tables.Protocol;
 /// link 3:  if H and G are absent             apply its writes
 /// cleanup: always                            remove G
 /// </code>
-/// G stops links 2 and 3 if another writer has removed H. Readers see none of the intermediate states, because a batch is applied atomically.
+/// If another writer has removed H, link 1 fails, but H's absence would look like success. G stops links 2 and 3 in that case.
+/// Readers see none of the intermediate states, because a batch is applied atomically.
 /// </remarks>
 internal sealed class TransactionChain
 {
@@ -52,7 +54,7 @@ internal sealed class TransactionChain
     /// <summary>Whether a caller has canceled its transaction, so that the chain must not be sent or resent.</summary>
     public Func<bool> IsAnyTransactionCanceled { get; set; } = static () => false;
 
-    /// <summary>Starts a chain. Returns null if the hot row is absent or tied to a process (Owner), or the transaction cannot be chained.</summary>
+    /// <summary>Starts a chain. Returns null if the hot row is absent or owned by a process, or if the transaction cannot be chained.</summary>
     public static TransactionChain? Start(TableState committedState, byte[] hotKey, Proposal first, int maxBytes)
     {
         if (committedState.Items.Find(hotKey) is not { Owner: 0 } hotRow)
@@ -110,7 +112,8 @@ internal sealed class TransactionChain
     /// <summary>Reads the chain's part of a batch reply. Returns the first transaction's revision, or null if the chain was not applied.</summary>
     public ulong? Complete(byte[] reply, int firstProposalIndex)
     {
-        // The first link always changes a row, so the outcome 0 (no change) means that a caller canceled, and no-ops were sent instead.
+        // An outcome is the new revision, null for a rejection, or 0 for no change. The first link always changes a row, so 0 means that
+        // a caller canceled, and no-ops were sent instead.
         var firstLinkIndex = firstProposalIndex + 1; // after the guard
         if (TableCore.ReadOutcome(reply, firstLinkIndex) == 0)
             return null;
@@ -137,15 +140,15 @@ internal sealed class TransactionChain
         var mayExpireImmediately = Array.Exists(link.Writes, static write =>
             write is { Kind: WriteKind.Set } and ({ Lifetime: LifetimeKind.Until } or { Lifetime: LifetimeKind.Duration, Milliseconds: 0 }));
 
-        // A transaction can also enqueue jobs. That needs a newer command format, which only a chain's first transaction can activate.
-        var needsActivation = _links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs();
+        // Enqueuing work queue jobs needs a newer command format. Only a chain's first transaction can switch the table to that format.
+        var needsNewerFormat = _links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs();
 
         // A range read returns a snapshot that the caller may keep, and that snapshot would show wrong revisions and lifetimes for
         // uncommitted rows.
         bool CoversPendingWrite(ReadCondition range) =>
             _links.Exists(earlierLink => Array.Exists(earlierLink.Proposal.Writes, write => range.Covers(write.SortKey)));
         var readsPendingRange = Array.Exists(link.Conditions, read => read.To is not null && CoversPendingWrite(read));
-        var needsLaterRound = mayExpireImmediately || needsActivation || readsPendingRange;
+        var needsLaterRound = mayExpireImmediately || needsNewerFormat || readsPendingRange;
 
         // IsMetadataNeeded means that the transaction has looked at the revision or lifetime of an uncommitted row, which is not known yet.
         return setsHotRow && !needsLaterRound && !_links.Exists(static earlierLink => earlierLink.Pending.IsMetadataNeeded);

@@ -14,7 +14,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     private const int MessagesPerCall = 4;
     private const int MaxErrorsPerCall = 64;
     private const int MaxSendAttempts = 4;
-    private const int RejectedDatagramPrefixLength = 32;
+    private const int RejectedDatagramPrefixLength = 32; // how much of an undeliverable datagram _onPortUnreachable receives
 
     private Action<ReadOnlySpan<byte>>? _onPortUnreachable;
     private Ecn _currentEcn;
@@ -24,7 +24,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
 
     public override void Configure()
     {
-        _hasSegmentation = TrySetOption(LinuxOption.LevelUdp, LinuxOption.UdpSegment, 0);
+        _hasSegmentation = TrySetOption(LinuxOption.LevelUdp, LinuxOption.UdpSegment, 0); // size 0 only tests for kernel support
         SetOptions(LinuxOption.DontFragmentOptions);
         SetOptions(
             (LinuxOption.LevelUdp, LinuxOption.UdpGro, 1),
@@ -46,6 +46,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
 
     public override int Receive(ReadOnlySpan<ReceivedDatagrams> buffers, bool canBlock)
     {
+        // recvmmsg needs three buffers per message: the source address ("name"), the control messages, and the payload (an I/O vector).
         var names = stackalloc byte[MessagesPerCall * SocketAddressLayout.MaxLength];
         var controls = stackalloc byte[MessagesPerCall * ControlLayout.BufferLength];
         var vectors = stackalloc LinuxNativeMethods.IoVector[MessagesPerCall];

@@ -12,6 +12,8 @@ namespace Mosaik.Discovery.Gossip.Driver;
 // - Superseded: an older connection, which only receives.
 // - Lingering: the gossip state machine (the core) has "released" the peer, because no topic needs it anymore. The connection closes
 //   after a short idle timeout, unless a new message reuses it.
+//
+// A peer that turns out to be unreachable is added to _disconnectsToReport. The core is notified after its current output has been processed.
 internal sealed partial class GossipDriver
 {
     internal const int MaxConnectionsPerPeer = 4;
@@ -45,7 +47,7 @@ internal sealed partial class GossipDriver
             _peers[id] = peer = new GossipPeer(id);
         }
 
-        peer.WasReleasedWhileDialing = false;
+        peer.WasReleasedWhileDialing = false; // the core needs the peer again
         PromoteConnection(peer);
         if (peer.SendingConnection is { } connection)
             Enqueue(connection, outgoing);
@@ -284,7 +286,7 @@ internal sealed partial class GossipDriver
         }
         else
         {
-            // The peer is idle and never became a neighbor.
+            // The connection is idle, and no topic has the peer as a neighbor (in its HyParView active view).
             StartLingering(peer);
             RunCoreStep((core, _) => core.OnPeerDisconnected(connection.Peer));
         }

@@ -27,7 +27,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
 
     public Term LastTerm => Log is [.., var last] ? last.Term : AppliedPosition.Term;
 
-    /// <summary>The entry that makes the restoring member the only voter, with the restored feature level.</summary>
+    /// <summary>The Raft configuration entry that makes the restoring member the only voter. It also holds the two settings that are kept.</summary>
     public ConfigEntry RecoveryEntry { get; private set; } = new(ConfigChangeKind.Rebuild, voters.Members[0], voters);
 
     /// <summary>Loads a snapshot, and releases each chunk as soon as the state machine has read it.</summary>
@@ -79,11 +79,14 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
         var last = new LogCursor(term, new LogIndex(AppliedPosition.Index.Value + (ulong)_batch.Count));
         var context = new RaftApplyContext(AppliedPosition, last, term, AwaitedRange: null, RecoveryEntry.Level);
         machine.ApplyBatch(CollectionsMarshal.AsSpan(_batch), context);
-        machine.LargeState?.CopiedValues.Clear(); // collected for sharing with log entries, which are not kept here
+
+        // A state machine may collect the values that it copies, so that the Raft log can share their memory. No log is kept here.
+        machine.LargeState?.CopiedValues.Clear();
         _batch.Clear();
         AppliedPosition = last;
     }
 
+    /// <summary>Returns the replacement for a configuration entry of the backup, and saves its settings in <see cref="RecoveryEntry"/>.</summary>
     private ConfigEntry ReplaceVoters(ReadOnlySpan<byte> bytes)
     {
         // Only Activate (new feature level) and Seal (read-only) entries have settings to keep. Both contain their own voter count.

@@ -35,10 +35,10 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
     /// <summary>Starts the background task, which handles one rollback after another until the group stops.</summary>
     public static void Start(GroupDriver driver, StateMachineAdapter<TCommand, TQuery, TResult> machine)
     {
-        var divergences = driver.Divergences.ReadAsync(static (rollback, missedCount) => (rollback, missedCount), CancellationToken.None);
+        var rollbacks = driver.Divergences.ReadAsync(static (rollback, missedCount) => (rollback, missedCount), CancellationToken.None);
         new TaskSet(driver.Context.Scheduler).Start(async () =>
         {
-            await foreach (var (rollback, missedRollbackCount) in divergences.ConfigureAwait(false))
+            await foreach (var (rollback, missedRollbackCount) in rollbacks.ConfigureAwait(false))
             {
                 if (!rollback.IsRebuilt)
                     continue; // the state machine could not be reset to the winning log, so this node stays offline
@@ -88,7 +88,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
         {
             if (!machine.TryDecode(rolledBackEntries[offset].Bytes.Span, out var originalId, out var command))
                 throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).GetDisplayName()}", 0);
-            var id = originalId ?? GetReexecutionId(offset);
+            var id = originalId ?? GetReexecutionId(offset); // a command that already has a deduplication id keeps it
             if (IsApplied(id))
                 continue;
             if (ReconsiderAndEncode(command, id) is not { } encoded)
@@ -127,6 +127,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(
         return offset;
     }
 
+    // A command is applied if a member has re-executed it, or if the winning log also contains its original entry.
     private bool IsApplied(UniqueId id) => IsInDeduplicationTable(id) || driver.ContainsOriginalEntry(id);
 
     private bool IsInDeduplicationTable(UniqueId id) => machine.Deduplication!.Contains(id); // not null: re-execution requires the table

@@ -33,12 +33,15 @@ internal sealed class BootstrapPacer(GroupContext context)
     /// <summary>Returns <paramref name="decision"/>, or a decision to wait if the election must not start yet.</summary>
     public BootstrapDecision Apply(BootstrapDecision decision, BondManager bonds, TimeSpan electionDeadline)
     {
+        // The permit Refuse means that the group already exists on another node. Wait means that this node must not campaign yet.
         var mayBootstrap = decision.Permit != BootstrapPermit.Refuse && context.Options.AllowBootstrap;
         if (mayBootstrap && context.NodeContext.Definitions.Pacing.Burst is { IsActive: true } burst)
-            context.Loop.Burst = burst;
+            context.Loop.Burst = burst; // the group joins the node's burst, which also extends its election timeout
         var isPermitted = mayBootstrap && decision.Permit != BootstrapPermit.Wait;
         var lacksVoters = decision is { Permit: BootstrapPermit.Wait, Reason: null }; // every other cause of a wait has a Reason
         _wasPermitted |= isPermitted;
+
+        // Pace a group that has been ready to campaign, or that only lacks voters. Once its turn has expired, it continues without pacing.
         var needsPacing = context.Loop.Burst is { IsActive: true } && mayBootstrap && (_wasPermitted || lacksVoters);
         if (!needsPacing || HasTurnExpired())
             Release();

@@ -12,8 +12,8 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// </summary>
 internal sealed class GroupReadiness(GroupsContext context, GroupInstance group) : IReadinessComponent
 {
-    // A data migration makes a group read-only (sealed). If the deployment is then rolled back, this node finds the group sealed but runs no
-    // migration. This result keeps the node ready, because the group is unsealed only after the rollback has reached all other replicas.
+    // A new release that migrates a group's data makes the group read-only (sealed). After a rollback to the old release, the group stays
+    // sealed until no replica runs the new release. This result still passes the readiness probe, so that the rollback can finish.
     private static readonly ComponentReadiness SealedResult = new(
         ComponentState.AwaitingReplicas,
         "is sealed by a migration, and rejects writes until all its voters are connected and none declares that migration");
@@ -39,7 +39,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
     public bool HasMultiVoterQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.QuorumSize: > 1 };
 
-    /// <summary>Whether too few replicas have opened the group to elect a leader, so that a call need not wait for one.</summary>
+    /// <summary>Whether the group has never been online and too few replicas have opened it, so that a call need not wait for a leader.</summary>
     public bool IsAwaitingReplicas => group.Driver.Status.Current is { OnlineTransitionCount: 0, Core.QuorumStatus.QuorumSize: > 0 }
         && CheckReadiness(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
 
@@ -76,6 +76,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
         var absentVoters = status.Voters.Select(static voter => voter.PeerId).Where(IsAbsent).ToList();
 
         // While the group is offline, the peers' gossiped announcements show whether the group already exists on another node.
+        // Entries that are only inferred from a peer's list of group ids are excluded.
         var announcements = status.IsOnline
             ? []
             : context.Definitions.Peers.Find(driver.Context.Definition, includeInferred: false).FindAll(s => s.Id == group.Id);

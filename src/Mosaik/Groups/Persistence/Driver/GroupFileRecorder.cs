@@ -9,8 +9,8 @@ namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>
 /// Keeps two values in a group's metadata file (named <c>group</c>) up to date: the layout, which is the schema of the serialized log
-/// entries, and the history, which identifies the bootstrap, restore or recovery that started the log. Only the group's event loop uses
-/// this class.
+/// entries, and the history, which identifies the bootstrap, restore or disaster recovery that started the log. Only the group's event
+/// loop uses this class.
 /// </summary>
 /// <remarks>
 /// A failed write is retried and does not stop the group, because the file keeps its previous content. Such failures are expected on
@@ -19,7 +19,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker jobs, GroupDirectory directory, LayoutRecord? storedLayout)
 {
     private readonly RejoinTimer _retryTimer = new(context); // used only for its exponential backoff
-    private (LayoutRecord? Layout, GroupHistory? History) _storedContent = (storedLayout, null); // Layout is null without type checking
+    private (LayoutRecord? Layout, GroupHistory? History) _storedContent = (storedLayout, null); // Layout is null if schemas are not checked
     private (DiskJob Job, (LayoutRecord?, GroupHistory?) Content)? _pendingWrite;
     private LogCursor? _lastEntryAtOpen; // null once the log has changed
     private bool _hasWriteFailed;
@@ -31,8 +31,8 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobTracker job
     public bool IsWriting => _pendingWrite is not null;
 
     /// <summary>
-    /// Whether a recovery has assigned a new history id that is not in the file yet. Journal writes then stay delayed even if writing the
-    /// file fails. Otherwise the member could restart with the previous id and discard writes that it has acknowledged.
+    /// Whether a restore or disaster recovery (a nonzero <c>RecoveryTerm</c>) has assigned a history id that is not in the file yet. Journal
+    /// writes then wait even if writing the file fails. Otherwise the member could restart with the previous id and discard acknowledged writes.
     /// </summary>
     public bool HasUnsavedRecoveryId { get; private set; }
 

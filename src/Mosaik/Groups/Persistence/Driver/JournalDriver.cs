@@ -20,10 +20,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <remarks>
 /// <para>Only the group's event loop uses this class. After <see cref="OpenAsync"/>, each loop iteration (a step) calls <see cref="Advance"/>
 /// to collect finished jobs, and <see cref="Persist"/> to start new jobs. Shutdown calls <see cref="TryDrain"/> and <see cref="CloseAsync"/>.</para>
-/// <para>The incarnation is a random id of this member's state; a new incarnation tells peers that the state was lost. The history identifies
-/// the bootstrap, restore or recovery that started the log, and the layout is the serialization schema of its entries. History and layout
-/// are stored in a separate metadata file, the group file.</para>
-/// <para>In Majority mode each write needs a quorum. In Available mode each side of a network partition accepts writes.</para>
+/// <para>A separate metadata file, the group file, stores the log's serialization schema (its layout) and its <see cref="History"/>.</para>
 /// <para>A full disk and a hung fsync are treated as temporary outages. The member is suspended but keeps its in-memory state, which is at
 /// least as recent as the data on disk. A failed write leaves the files in an unknown state, so after a full disk the journal is replayed
 /// as at startup, and the missing entries are written again. Any other error stops the group.</para>
@@ -43,7 +40,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     private readonly (Task Free, Action Release) _reservation = dataDirectory.Reserve(context.GroupId);
     private readonly StorageMetrics _metrics = new(context);
     private readonly RejoinTimer _retryTimer = new(context);
-    private readonly List<(JournalJob Job, DiskJob DiskJob)> _runningJobs = [];
+    private readonly List<(JournalJob Job, DiskJob DiskJob)> _runningJobs = []; // Job describes the I/O, and DiskJob tracks its execution
     private GroupDirectory? _groupDirectory;
     private VoterRecorder? _voterRecorder;
     private (JournalCore Core, JournalWriter Writer)? _journal;
@@ -60,6 +57,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     /// <summary>The combined size of the newest snapshot and the log that follows it.</summary>
     public long StoredBytes => _journal?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
 
+    /// <summary>Extends the election timeout if this disk is slow to persist votes.</summary>
     public SlowVoteBackoff VoteBackoff { get; } = new(context.Options.Consensus.ElectionTimeout, context.Random);
 
     public bool IsSavingSnapshot => _journal?.Core.IsSavingSnapshot == true;
@@ -67,7 +65,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
     /// <summary>Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened.</summary>
     public HistoryDiscard? DiscardedHistory { get; init; }
 
-    /// <summary>The history that new entries belong to.</summary>
+    /// <summary>Identifies the bootstrap, restore or disaster recovery that started the log to which new entries belong.</summary>
     public GroupHistory? History { get; set; }
 
     /// <summary>The current disk outage, or null while the disk works. During an outage the member must disconnect from its peers.</summary>
@@ -104,11 +102,11 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
 
     private string Path => dataDirectory.GetGroupPath(_groupId);
 
-    /// <summary>Opens the directory and replays the journal. In Majority mode, the member then reuses its stored incarnation.</summary>
+    /// <summary>Opens the directory and replays the journal.</summary>
     /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
     /// <param name="snapshotStore">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
-    /// <param name="seedGroup">The stored group in Available mode that this Majority group replaces, if any.</param>
-    /// <param name="shouldConvert">Whether to copy the data of <paramref name="seedGroup"/> into this directory.</param>
+    /// <param name="seedGroup">The earlier group, if the application has switched from Safety.Available (no quorum) to Safety.Majority.</param>
+    /// <param name="shouldConvert">Whether to copy that group's stored data into this directory as the initial state.</param>
     /// <returns>The journal, or null if the stored layout is incompatible with this release's types. No file was changed in that case.</returns>
     /// <exception cref="StorageException">The directory cannot be used.</exception>
     public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? snapshotStore, GroupId? seedGroup, bool shouldConvert)
@@ -138,8 +136,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
             StorageLog.SnapshotSkipped(context.Logger, _groupId, name, Path);
         settings.AllowBootstrap &= !opened.IsReplacement; // a member that has lost its journal must fetch the data instead of starting empty
 
-        // Available mode delays fsyncs, so after a crash the node may not remember that it was the leader of a term. In that mode the node
-        // therefore uses a new incarnation at every start.
+        // The incarnation is a random id of this member's state. A new incarnation tells peers that the state was lost. Safety.Available
+        // needs a new one at every start: it delays fsyncs, so after a crash the node may not remember that it was the leader of a term.
         if (settings.IsDurable)
             settings.Incarnation = opened.Files.Incarnation;
         context.RestoreIncarnation(settings.Incarnation);
@@ -191,8 +189,8 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         if (Journal.TakeSnapshotError() is { } failure)
             StorageLog.SnapshotNotSaved(context.Logger, failure, _groupId, Path);
 
-        // Journal jobs wait until the group file is written. A recovery assigns a new history id, and a member that restarted with the
-        // previous id would discard the writes that it has acknowledged since the recovery.
+        // Journal jobs wait until the group file is written. A disaster recovery assigns a new history id, and a member that restarted
+        // with the previous id would discard the writes that it has acknowledged since then.
         while (!IsWritingGroupFile && !HasUnsavedRecoveryId && Journal.Jobs.TryDequeue(out var job))
             StartJob(job);
     }
@@ -215,7 +213,7 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         if (IsDiskFull)
             return true;
 
-        // If the recovery's history id could not be saved, Persist starts no jobs, so do not wait for the journal to become idle.
+        // If a new history id could not be saved, Persist starts no jobs, so do not wait for the journal to become idle.
         return !IsWritingGroupFile && (Journal.IsIdle || HasUnsavedRecoveryId);
     }
 
@@ -269,10 +267,11 @@ internal sealed class JournalDriver(GroupContext context, NodeDataDirectory data
         }
     }
 
-    /// <summary>Runs on a disk thread: checks the layout, converts the seed group's data, loads the metadata, and replays the journal.</summary>
+    /// <summary>Runs on a disk thread: checks the layout, copies an earlier group's data, loads the metadata, and replays the journal.</summary>
     private OpenedJournal? Open(RaftSettings settings, GroupId? seedGroup, bool shouldConvert)
     {
-        dataDirectory.Flusher.Detach(_groupId); // makes the files independent of the redo log that the node's groups share
+        // The node's groups share fsyncs through one redo log. Make this group's files independent of that log before reading them.
+        dataDirectory.Flusher.Detach(_groupId);
         var disk = dataDirectory.GroupsDirectory.OpenDirectory($"{_groupId}");
         dataDirectory.GroupsDirectory.FlushDirectory(); // a killed process may have created the directory without an fsync
         if (context.Layouts is { } layouts)

@@ -11,7 +11,7 @@ internal sealed class StoredGroupTracker(GroupDefinition definition)
 {
     private const GroupStateFlags StoppedPeerFlags = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended;
 
-    // For each group id, one peer that stores the group. These groups differ only in their voter count.
+    // The voter count is part of a group's id, so peers may store this group under several ids. One peer is remembered for each id.
     private readonly SortedDictionary<GroupId, DiscoveredGroup> _rememberedGroups = [];
 
     /// <summary>Returns the groups that peers announce, plus the remembered groups. A node must check both before bootstrapping.</summary>
@@ -25,6 +25,8 @@ internal sealed class StoredGroupTracker(GroupDefinition definition)
         foreach (var group in _rememberedGroups.Values.Where(IsPeerBack).ToList())
             _rememberedGroups.Remove(group.Id);
         List<DiscoveredGroup> allGroups = [.. peerGroups, .. _rememberedGroups.Values];
+
+        // A peer may stop at any time, so remember its group now, with the flags that will apply once it has stopped.
         foreach (var discoveredGroup in peerGroups.Where(ShouldRemember))
             _rememberedGroups[discoveredGroup.Id] = discoveredGroup with { Flags = StoppedPeerFlags };
         return allGroups;

@@ -14,7 +14,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 // lack entries that this member has committed. The member then either rejects the leader or rolls those entries back. Both sides can even
 // bootstrap the group separately, with different entries at the same index and term. Each bootstrap therefore has an id, the lineage.
 //
-// A bond is the connection to another member. A message's Tail holds optional fields, which only .NET peers (SupportsExtensions) understand.
+// A bond is the connection to another member. An AcceptedLeader ("leader") holds this follower's own progress with the current leader.
+// A message's Tail holds optional fields. Only .NET peers (SupportsExtensions) understand them, and legacy (Rust) peers do not.
 // _step has the current time and collects outgoing messages and events. Message handlers return false on a protocol violation.
 internal sealed partial class RaftCore
 {
@@ -24,7 +25,7 @@ internal sealed partial class RaftCore
             return false;
         bond.HasLog |= !message.EndIndex.IsZero;
         if (message.Entries.Count == 0)
-            bond.Side = message.Tail.Side; // heartbeats describe the sender's side of a healing partition
+            bond.Side = message.Tail.Side; // after a partition, heartbeats report how many members were on the sender's side
 
         // A leader that is transferring leadership names its successor. Calls that were forwarded to the old leader need to know where its
         // log ends, even if the successor's RequestVote has arrived first and made this message's term outdated.
@@ -41,13 +42,16 @@ internal sealed partial class RaftCore
         if (leader is null)
             return true;
 
-        // The leader is alive, so postpone elections. Also extend the timeouts of forwarded commands, whose replies queue behind entries,
-        // and remember the leader's ReadIndex round for the response.
+        // The leader is alive, so postpone elections.
         _preVote = null;
         leader.LastContactAt = _step.Now;
         _electionTimer.Restart();
+
+        // Replies to forwarded commands queue behind these entries, so extend the timeouts of all such commands (sequence 0).
         if (message.Entries.Count > 0)
             _pendingCalls.ExtendCommandDeadlines(bond, sequence: 0, _step.Now + _settings.ForwardTimeout);
+
+        // The response echoes the round, with which the leader confirms its leadership for reads (ReadIndex).
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
         leader.LeaderAwaitsResponse |= !message.Tail.IsResponseOptional;
@@ -82,8 +86,8 @@ internal sealed partial class RaftCore
             // This term already has another leader. Keep that leader, and resolve the conflict with a new election if possible.
             if (_log.Configs.Committed is not null)
             {
-                // A single voter set cannot elect two leaders in one term. The sender must belong to a separate bootstrap, which no
-                // election can resolve.
+                // The group has a committed voter set (Majority mode), which cannot elect two leaders in one term. The sender must belong
+                // to a separate bootstrap, which no election can resolve.
                 _step.Effects.ConflictingLeader = bond.Peer;
                 return null;
             }
@@ -97,12 +101,12 @@ internal sealed partial class RaftCore
         if (_election is not null)
             BecomeFollower(_term);
         if (_log.Configs.Current is { } voterSet && voterSet.Contains(bond.Member))
-            _electionTimer.OnVoterElected();
+            _electionTimer.OnVoterElected(); // resets the backoff for candidates from outside the voter set
         _quorum.OnLeaderAccepted();
-        _earlyElection.Disable();
+        _earlyElection.Disable(); // it only speeds up the first election
         _step.RaiseEvent(new RaftEvent.LeaderElected(bond.Peer, _term));
 
-        // A follower may time out and then accept the same leader again in the same term. Keep the earlier result in that case.
+        // A follower may time out and then accept the same leader again in the same term. In that case, do not compare the logs again.
         var lacksCommittedEntries = _lastAcceptedLeader is { } last && last.Term == _term && last.Member == bond.Member
             ? last.LeaderLacksCommittedEntries
             : !_settings.IsMajorityMode && message.EndIndex < _log.Committed.Index;
@@ -110,8 +114,9 @@ internal sealed partial class RaftCore
             new AcceptedLeader(bond.Member, _term) { LeaderLacksCommittedEntries = lacksCommittedEntries };
     }
 
-    // Whether to reject a leader in order to protect committed entries. That is the case if the leader is on the smaller side of a healed
-    // partition, or if it lacks committed entries and its log is older than the local log. Only a member that can lead instead may reject.
+    // Protects committed entries. A leader is rejected if it was on the smaller side of a healed partition. If the sides do not decide, it is
+    // rejected if it lacks committed entries and its log is older than the local log. Only a member that could replace the leader rejects
+    // it: the member must be eligible now (MayLead), and must not be configured as a pure observer (NeverLeads).
     private bool ShouldRejectLeader(BondView bond, in AppendEntries message)
     {
         var side = _partitionTieBreak.Compare(bond.Side, message.Tail.Lineage);
@@ -166,8 +171,8 @@ internal sealed partial class RaftCore
         if (!leader.IsFollowerLagging)
             _step.RaiseEvent(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
 
-        // Abstain, so that the leader can commit this member's snapshot request without it. The leader may be counting this member by
-        // mistake: if two separately bootstrapped logs end at the same position, the member has granted its vote.
+        // A snapshot request is itself a log entry. Abstain, so that the leader can commit it without this member. The leader may still
+        // count this member toward the quorum, because separately bootstrapped logs that end at the same position look equal in an election.
         if (!_settings.IsMajorityMode && usesSnapshots)
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
         leader.CatchUp = _syncScheme.CreateCatchUp(this, bond, message);
@@ -247,6 +252,7 @@ internal sealed partial class RaftCore
             return;
         }
 
+        // The member has caught up, so lift the delays and limits that apply to a new, lagging or restarted member.
         leader.IsLogVerified = true;
         _electionTimer.OnCaughtUp();
         _electionTimer.SkipBootstrapDelay();
@@ -294,6 +300,9 @@ internal sealed partial class RaftCore
             SnapshotBytes = response.Destination.SupportsExtensions ? leader.CatchUp?.SnapshotBytes : null,
         };
         var index = LimitToDurable(leader, response);
+
+        // A repeated acknowledgement may be dropped. It is still sent well within the election timeout, so that a slow fsync does not look
+        // like a failure.
         var kind = leader.ClassifyResponse(response with { Index = index.Value }, _step.Now, maxSilence: _settings.ElectionTimeout / 10);
         _step.Send(response.Destination, RaftFrames.EncodeAppendEntriesResponse(_term, index, response.Vote, tail), kind);
     }
@@ -304,13 +313,16 @@ internal sealed partial class RaftCore
     private void OnLeaderDisconnected(AcceptedLeader leader, BondView bond)
     {
         leader.LastContactAt = TimeSpan.MinValue;
-        leader.QuiescentAsVoter = null;
+        leader.QuiescentAsVoter = null; // leave the idle (quiescent) state, in which no heartbeats are expected
         leader.IsLogVerified = false;    // go offline, because calls cannot reach the leader until it reconnects or is replaced
         if (leader.CatchUp is null)
             return;
         leader.CatchUp = null;
         if (bond.SupportsExtensions)
             return;
+
+        // A legacy peer's connection also closes if a catch-up response is oversized. Back off, so that this lagging member does not
+        // depose a leader that the other members still follow.
         _electionTimer.OnCatchUpAborted();
         _electionTimer.Restart();
     }

@@ -4,8 +4,10 @@ namespace Mosaik.Jobs.Protocol.Schedules;
 
 /// <summary>The replicated state of a work queue's cron schedule (docs/protocol/schedules.md). Times are Unix milliseconds.</summary>
 /// <remarks>
-/// An occurrence is a time that matches the cron expression. A schedule either stores the job to enqueue, or is "declared": defined in
-/// application code. The first version of the queue's commands (feature level 1) stores occurrences and declarations as separate records.
+/// <para>An occurrence is a time that matches the cron expression. A schedule that is created at run time stores the job to enqueue.
+/// A "declared" schedule is defined in application code, and one of the application's nodes records that declaration here.</para>
+/// <para>The feature level is the version of the queue's commands. Level 2 stores this record as a whole. At level 1, it is assembled from
+/// an occurrence record and a declaration record.</para>
 /// </remarks>
 internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
 {
@@ -17,7 +19,7 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
     /// <summary>A hash of the name of the application that declares the schedule, or zero if that application is unknown.</summary>
     public ulong ApplicationHash { get; init; }
 
-    /// <summary>A hash of the id of the node that has recorded the declaration (the schedule's definition in application code).</summary>
+    /// <summary>A hash of the id of the node that recorded the declaration. Other nodes use it to check whether that node is still running.</summary>
     public ulong DeclarerHash { get; init; }
 
     /// <summary>All occurrences up to this time have been enqueued or skipped.</summary>
@@ -48,12 +50,13 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
 
     public bool IsVisibleToApplication() => RetiredAt == 0 && !LacksDeclaration();
 
+    /// <summary>Estimates the size for the queue's limit: two bytes per character, twice a job's overhead, and the job's body.</summary>
     public long CountBytes() => (2 * (JobLimits.OverheadBytes + Name.Length + Rule.Cron.Length + Rule.TimeZoneId.Length)) + (Job?.Body.Length ?? 0);
 
     public StoredSchedule WithProcessedUntil(long processedUntil, CronSchedule cron) =>
         this with { ProcessedUntil = processedUntil, NextRunAt = cron.FindNextOccurrence(processedUntil) };
 
-    /// <summary>Returns this schedule with a rule that applies from the given time.</summary>
+    /// <summary>Returns this schedule with a rule that applies from the given time. <paramref name="cron"/> is the parsed rule.</summary>
     /// <remarks>
     /// If the old rule has missed an occurrence, the new rule applies from that occurrence. Changing a schedule during downtime therefore
     /// loses no occurrence that both rules share, and never runs a job at a time that the new rule does not match.
@@ -78,9 +81,7 @@ internal sealed record ScheduleRule(string Cron, string TimeZoneId, MissedRuns M
 }
 
 /// <summary>Identifies one state of a schedule for compare-and-swap. The default value means that the schedule does not exist.</summary>
-/// <param name="Token">
-/// A random value that every write replaces at feature level 2 (version 2 of the queue's commands). The other fields are then zero.
-/// </param>
+/// <param name="Token">At feature level 2, a random value that every write replaces. The other fields are then zero.</param>
 /// <param name="LastOccurrenceAt">At level 1, the time of the schedule's last occurrence record.</param>
 /// <param name="DeclarationNumber">At level 1, the number of the schedule's last declaration record.</param>
 [StructLayout(LayoutKind.Auto)]

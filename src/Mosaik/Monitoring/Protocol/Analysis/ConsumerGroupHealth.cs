@@ -22,11 +22,13 @@ internal static class ConsumerGroupHealth
     /// <summary>Returns the findings of one consumer group.</summary>
     /// <param name="queue">The queue name to show in findings, which other nodes can read.</param>
     /// <param name="group">The statistics of the consumer group.</param>
-    /// <param name="hungThreshold">How long a job may run, or null for no limit. A sixth of this time applies while the backlog is stalled.</param>
+    /// <param name="hungThreshold">How long a job may run before it is reported as hung, or null for no limit.</param>
     public static IEnumerable<Finding> Evaluate(string queue, ConsumerGroupStatistics group, TimeSpan? hungThreshold)
     {
         var subject = FormatSubject(queue, group);
         var isStalled = group.OldestAge >= StallThreshold && group.CompletedPerSecond == 0;
+
+        // Report a long-running job six times sooner if other jobs are waiting and none completes, because it may be blocking them.
         if (group.OldestRunningAge >= (isStalled && !group.IsPaused ? hungThreshold / 6 : hungThreshold))
         {
             yield return new Finding(
@@ -45,6 +47,7 @@ internal static class ConsumerGroupHealth
                 "Add workers, remove dead letters, or raise WorkerOptions.MaxBytes.");
         }
 
+        // Past failures are reported only while the group still has jobs or keeps failing.
         var hasJobs = group.Waiting + group.Delayed + group.Running + group.DeadLetters > 0;
         if (group.IsPaused)
         {

@@ -15,7 +15,8 @@ internal sealed class JsonTree
     /// <summary>Encodes a string. The conversion to UTF-8 replaces unpaired surrogates, which the JSON encoder would reject.</summary>
     public static string EncodeString(string text) => $"\"{JsonEncodedText.Encode(Encoding.UTF8.GetBytes(text))}\"";
 
-    public static string EncodeNumber(double? number) => number is { } value && double.IsFinite(value) ? value.ToString("R", CultureInfo.InvariantCulture) : "null";
+    public static string EncodeNumber(double? number) =>
+        number is { } value && double.IsFinite(value) ? value.ToString("R", CultureInfo.InvariantCulture) : "null";
 
     public static string EncodeArray(IEnumerable<string> items) => $"[{string.Join(',', items)}]";
 

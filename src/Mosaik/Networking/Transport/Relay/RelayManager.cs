@@ -10,7 +10,10 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>Manages a node's relays: its home relays, through which peers reach it, and the relays through which it reaches peers.</summary>
-/// <remarks>Thread-safe. A background loop probes the relays and closes idle connections.</remarks>
+/// <remarks>
+/// A relay is a server that forwards datagrams between nodes that cannot connect directly. A background loop probes (pings) the configured
+/// relays, selects a primary and a standby home relay by latency, and closes idle connections. Thread-safe.
+/// </remarks>
 internal sealed class RelayManager : IAsyncDisposable
 {
     /// <summary>
@@ -129,6 +132,8 @@ internal sealed class RelayManager : IAsyncDisposable
 
         if (connection is null)
             return;
+
+        // The payload is a sequence of datagrams of SegmentSize bytes. Split it into frames only between datagrams.
         var batchBytes = Math.Max(1, MaxBatchBytes / datagrams.SegmentSize) * datagrams.SegmentSize;
         for (var offset = 0; offset < datagrams.Payload.Length; offset += batchBytes)
         {
@@ -279,7 +284,7 @@ internal sealed class RelayManager : IAsyncDisposable
             Connected?.Invoke();
     }
 
-    private void OnReceived(string url)
+    private void MarkAsUsed(string url)
     {
         lock (_lock)
             _pool.OnUsed(url, Now);
@@ -313,7 +318,7 @@ internal sealed class RelayManager : IAsyncDisposable
             ref var sender = ref _senders[source[0] % CacheSlots];
             if (sender is null || !sender.Peer.AsSpan().SequenceEqual(source))
                 sender = new RelayEndPoint(url, PeerId.FromRawUnchecked(source)); // only a label; QUIC authenticates the peer
-            owner.OnReceived(url);
+            owner.MarkAsUsed(url);
             owner.Inbox.Deliver(sender, ecn, segmentSize, datagrams);
         }
 

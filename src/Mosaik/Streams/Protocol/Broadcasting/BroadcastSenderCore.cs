@@ -7,7 +7,7 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 /// Assigns sequence numbers to a node's broadcast messages, and keeps a replay buffer for listeners that connect late or reconnect
 /// (docs/protocol/streams.md#broadcasts).
 /// </summary>
-/// <param name="session">A random session id.</param>
+/// <param name="session">A random id that distinguishes this sender's sequence numbers from those of earlier senders on the same node.</param>
 internal sealed class BroadcastSenderCore(ulong session)
 {
     public const int MaxReplayMessages = 4096;
@@ -46,8 +46,8 @@ internal sealed class BroadcastSenderCore(ulong session)
     }
 
     /// <summary>
-    /// Returns the preamble for a new connection: an Opening header with the sequence number and age of the newest message that can no
-    /// longer be replayed, followed by the replayed messages.
+    /// Returns the first frames of a new connection: an Opening header, followed by the replayed messages. The header has the sequence
+    /// number and age of the newest message that has left the replay buffer, so that the listener can tell whether it has missed messages.
     /// </summary>
     /// <param name="now">The time.</param>
     /// <param name="listener">
