@@ -51,14 +51,16 @@ public static class MosaikDataProtectionExtensions
         var services = protection.Services;
         services.Decorate<IKeyManager, ReloadingKeyManager>(
             nameof(PersistKeysToMosaik), static (provider, inner) => new ReloadingKeyManager(inner, provider.GetRequiredService<KeyRepository>()));
-        services.AddSingleton(new CollectionInUse(name));
+        services.AddSingleton(new CollectionInUse(name)); // prevents a warning that the map's configuration section is unused
         services.AddSingleton(provider => new KeyRepository(provider, name, configure));
         services.AddOptions<KeyManagementOptions>().Configure<KeyRepository>(static (options, keys) =>
         {
-            keys.ReplacedRepository = options.XmlRepository;
+            keys.ReplacedRepository = options.XmlRepository; // for ImportExistingKeys
             options.XmlRepository = keys;
         });
-        // Wrap the built-in provider, which keeps returning the old key ring, including revoked keys, while it refreshes.
+
+        // The built-in provider keeps returning the old key ring, including revoked keys, while it refreshes. CurrentKeyRing therefore
+        // creates a new built-in provider after each key change, through a keyed transient registration.
         var builtInDescriptor = services.LastOrDefault(static s => s.ServiceType == typeof(IKeyRingProvider) && !s.IsKeyedService);
         if (builtInDescriptor is { ImplementationType: { } providerType })
         {
@@ -91,6 +93,8 @@ public static class MosaikDataProtectionExtensions
         protection.Services.AddOptions<KeyManagementOptions>().PostConfigure<IServiceProvider>(static (options, provider) =>
         {
             var keys = provider.GetService<KeyRepository>() ?? throw new InvalidOperationException("ImportExistingKeys requires a call to PersistKeysToMosaik.");
+
+            // The previous repository may have been configured before or after PersistKeysToMosaik.
             var previousRepository = (options.XmlRepository == keys ? keys.ReplacedRepository : options.XmlRepository) ?? throw new InvalidOperationException(
                 "ImportExistingKeys found no previous key repository. Keep the call that configures it, such as PersistKeysToFileSystem.");
             options.XmlRepository = previousRepository as MigratingKeyRepository ?? new MigratingKeyRepository(previousRepository, keys, provider.Logger);

@@ -10,7 +10,8 @@ namespace Mosaik.Relay;
 /// <summary>A node's connection to one relay. The client reconnects automatically until it is disposed.</summary>
 /// <remarks>
 /// The main loop owns the connection and runs two pumps: one loop that reads frames and one that writes frames. The pumps and
-/// <see cref="TrySend"/> share a <see cref="RelayClientCore"/>. Its lock is held only briefly, to enqueue or dequeue a message.
+/// <see cref="TrySend"/> share a <see cref="RelayClientCore"/>, the I/O-free state machine that holds the send queue and the timeouts.
+/// Its lock is held only briefly, to enqueue or dequeue a message.
 /// </remarks>
 internal sealed class RelayClient : IAsyncDisposable
 {
@@ -78,6 +79,8 @@ internal sealed class RelayClient : IAsyncDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(destination.Length, RelayFrame.IdLength, nameof(destination));
         var isBatch = segmentSize > 0 && segmentSize < datagrams.Length;
+
+        // A large batch is split into several frames, each with a whole number of datagrams.
         var maxBytesPerFrame = isBatch ? RelayFrame.MaxDatagramBytes / segmentSize * segmentSize : RelayFrame.MaxDatagramBytes;
         if (datagrams.IsEmpty || maxBytesPerFrame == 0 || (!isBatch && datagrams.Length > maxBytesPerFrame))
             return false;
@@ -275,7 +278,7 @@ internal sealed class RelayClient : IAsyncDisposable
             bool isOpen, isClosing;
             lock (_lock)
             {
-                _core.OnWritten();
+                _core.OnWritten(); // clears the write timeout of the previous message, if any
                 _core.TryDequeue(Now, out message);
                 isOpen = _core.IsOpen;
                 isClosing = _core.IsClosing;
@@ -297,7 +300,7 @@ internal sealed class RelayClient : IAsyncDisposable
             {
                 // Wait until the read pump sees the relay's close frame. Aborting earlier could discard the last writes.
                 await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken).ConfigureAwait(false);
-                while (true)
+                while (true) // exits by cancellation
                     await _writerSignal.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
             else

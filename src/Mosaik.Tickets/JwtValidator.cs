@@ -120,6 +120,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
     {
         get
         {
+            // This is a fingerprint of the settings, not a cryptographic signature. Each Derive hashes one more value into the id.
             UniqueId id = Class;
             foreach (var key in _keys)
                 id = id.Derive(key.Algorithm).Derive(key.Fingerprint);
@@ -225,7 +226,7 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarningSource
             return FormattableString.Invariant($"was issued at {issuedAt:u}, which exceeds the maximum age of {MaxAge}");
 
         // Cap the expiration at the time when the token exceeds MaxAge. Connections then close at that time, instead of when the peer next
-        // updates its entry.
+        // updates its entry. Ages are compared in whole seconds, so MaxAge is first exceeded one second after it is reached.
         if (MaxAge is { } maxAge && issuedAt is { } start && maxAge < (expiresAt ?? DateTimeOffset.MaxValue) - start - TimeSpan.FromSeconds(1))
             expiresAt = start + maxAge + TimeSpan.FromSeconds(1);
         expiration = expiresAt is { } time ? Expiration.At(time) : Expiration.Never;

@@ -66,8 +66,8 @@ internal static class JobsEndpoint
 
     private static JsonTree FindJob(DashboardRequest request, JobDriver queue)
     {
-        var id = request.GetQueryText("id");
-        var number = request.GetQueryNumber("job");
+        var id = request.GetQueryText("id"); // chosen by the application
+        var number = request.GetQueryNumber("job"); // assigned by the queue
         var group = request.GetQueryText("group");
         JobStatus? job;
         if (number is { } jobNumber) // each consumer group has its own copy of a job
@@ -95,7 +95,7 @@ internal static class JobsEndpoint
             .AddList("rows", rows.Skip(start).Take(PageSize).Select(static row => ToJson(row.Queue, row.Schedule)));
     }
 
-    // An unloaded replica has dropped jobs from memory, so its lists are incomplete.
+    // A replica is unloaded when a snapshot is about to replace it. It has then dropped jobs from memory, so its lists are incomplete.
     private static bool IsOffline(JobDriver queue) => !queue.Group.IsOnline || queue.Read(static replica => replica.IsUnloaded);
 
     // A job that has left the queue has no consumer group and no payload.

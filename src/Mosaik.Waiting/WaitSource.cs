@@ -13,8 +13,8 @@ namespace Mosaik.Waiting;
 /// current version. Success, cancellation and timeout can race, so the owner uses that lock to ensure that only one of them completes the
 /// wait. The awaiter calls GetResult once, which increments the version and makes the source reusable. A cancellation callback can arrive
 /// after the source has been reused. Such a callback is ignored unless the new wait uses the same token.
-/// <para>The <c>Succeed</c> methods differ only in where the awaiter resumes. To avoid a thread switch, several of them try to add it to the
-/// <see cref="ContinuationChain"/>: the continuations that the current thread runs after its current work.</para>
+/// <para>The <c>Succeed</c> methods differ only in where the awaiter resumes. It is either queued to the scheduler, run inline, or added to
+/// the <see cref="ContinuationChain"/>. The current thread runs that chain after its current work, which avoids a thread switch.</para>
 /// </remarks>
 internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSource<T>, IValueTaskSource, IChainableContinuation
 {
@@ -39,8 +39,8 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
     private short _version;
     private volatile bool _completed;
 
-    // Node work is Mosaik's internal code, as opposed to application code. It is queued through a slot, from which a fallback thread can
-    // take it if the thread pool is starved.
+    // Whether the awaiter is "node work": Mosaik's internal code, as opposed to application code. While node work is queued, _workSlot
+    // holds it, so that a fallback thread can run it if the thread pool is starved.
     private bool _isNodeWork;
     private NodeWorkSlot? _workSlot;
 
@@ -98,7 +98,8 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
     }
 
     /// <summary>
-    /// Completes the wait, and queues the awaiter at the end of the thread pool's global queue instead of in this thread's local queue.
+    /// Completes the wait, and queues the awaiter at the end of the thread pool's global queue. The work that is already queued runs
+    /// first, so the awaiter can process the results of that work in one batch.
     /// </summary>
     internal void SucceedDeferred(T result)
     {
@@ -130,6 +131,7 @@ internal abstract class WaitSource<T>(TaskScheduler scheduler) : IValueTaskSourc
     /// <summary>Called after the result has been consumed, when the source can be reused.</summary>
     protected abstract void OnReleased();
 
+    // In the IValueTaskSource methods, "token" is the _version with which the ValueTask was created.
     ValueTaskSourceStatus IValueTaskSource<T>.GetStatus(short token) => GetStatus(token);
 
     ValueTaskSourceStatus IValueTaskSource.GetStatus(short token) => GetStatus(token);

@@ -32,6 +32,7 @@ internal static class EventsCommand
         WatchOptions.AddTo(command, hasDataOption: false);
         command.SetAction(static (parseResult, cancellation) =>
         {
+            // Ctrl+C is the normal way to stop --follow. Otherwise it is an error: "interrupted before the events were listed".
             var interruptedBefore = parseResult.GetValue(Follow) ? null : "the events were listed";
             var settings = NodeSettings.CreateForObserver(parseResult) with { ShowsAddress = false, InterruptedBeforeText = interruptedBefore };
             return CommandContext.RunAsync(parseResult, settings, RunAsync, cancellation);
@@ -45,7 +46,7 @@ internal static class EventsCommand
         var timeout = context.ParseResult.GetValue(Wait) ?? DefaultWait;
         var isFollowing = context.ParseResult.GetValue(Follow);
         var overview = isFollowing
-            ? await watcher.WaitUntilSettledAsync(timeout, cancellation)
+            ? await watcher.WaitUntilSettledAsync(timeout, cancellation) // until the initial discovery and polling are complete
             : await WatchOptions.WaitForOverviewAsync(context, watcher, timeout, cancellation);
         var lastPrintedNumber = GetLastEventNumber(overview);
         // The initial list omits transient events: the joins and leaves of short-lived nodes, such as CLI commands.

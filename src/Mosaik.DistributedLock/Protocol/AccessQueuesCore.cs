@@ -7,7 +7,8 @@ namespace Mosaik.DistributedLock.Protocol;
 /// </summary>
 /// <remarks>
 /// Admission depends only on the requests ahead in the queue, and that set can only shrink. The decision is therefore safe even if the
-/// local table is stale. The size of the index is bounded by the table's capacity.
+/// local table is stale. The queues only mirror the table, so its capacity bounds their size.
+/// A request is identified by the session of the client that made it, and by its number in that session.
 /// </remarks>
 internal sealed class AccessQueuesCore
 {
@@ -26,23 +27,26 @@ internal sealed class AccessQueuesCore
             queue.NonReaderTokens.Add(fencingToken);
     }
 
-    /// <summary>Whether the indexed request with the given fencing token has acquired its resource.</summary>
+    /// <summary>Whether the queued request with the given fencing token has acquired its resource.</summary>
     public bool IsAdmitted(AccessRequest access, long fencingToken)
     {
         var queue = _queues[access.Resource];
         return access.Kind switch
         {
+            // A semaphore admits its first MaxPermits requests.
             AccessKind.Permit when queue.AllTokens.Count <= access.MaxPermits => true,
             AccessKind.Permit when fencingToken == queue.AllTokens.Max => false, // avoids the linear search for the newest request
             AccessKind.Permit => fencingToken <= queue.AllTokens.ElementAt(access.MaxPermits - 1),
+
+            // A reader must have only readers ahead of it. A writer must be first.
             AccessKind.Read => queue.NonReaderTokens.Count == 0 || queue.NonReaderTokens.Min > fencingToken,
             _ => queue.AllTokens.Min == fencingToken,
         };
     }
 
     /// <summary>
-    /// Returns whether a new request would be admitted immediately, given the indexed requests and the requests already planned for the
-    /// current command batch. If so, increments the per-resource counts in <paramref name="plannedCounts"/>.
+    /// Returns whether a new request would be admitted immediately, so that a try-acquire that cannot succeed is never sent. Requests are
+    /// sent in batches. <paramref name="plannedCounts"/> holds the queue lengths including the batch so far, and is updated on success.
     /// </summary>
     public bool TryReserve(AccessRequest access, Dictionary<string, (int Total, int NonReaders)> plannedCounts)
     {
@@ -81,6 +85,7 @@ internal sealed class AccessQueuesCore
         _positions.Clear();
     }
 
+    /// <summary>Adds all requests that the table has granted, which are those with a fencing token.</summary>
     public void Load(LockTableCore table)
     {
         foreach (var request in table.Sessions.SelectMany(session => table.GetRequests(session.Id)).Where(static request => request.Token > 0))

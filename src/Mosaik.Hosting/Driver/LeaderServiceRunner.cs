@@ -24,8 +24,8 @@ internal sealed class LeaderServiceRunner(IServiceProvider provider, string name
     private readonly TimeSpan _shutdownTimeout = provider.ShutdownTimeout;
 
     /// <summary>Runs until <paramref name="stopToken"/> is canceled or the group stops. Never throws.</summary>
-    /// <param name="leadership">The leadership of the group.</param>
-    /// <param name="readiness">Reports whether the node's data is usable.</param>
+    /// <param name="leadership">Provides awaitable conditions on the group (<c>When</c>), and lets this node step down.</param>
+    /// <param name="readiness">Reports whether the node's data is usable, so that the service does not see collections that are still empty.</param>
     /// <param name="stopToken">Requests a graceful stop of the service.</param>
     /// <param name="abortToken">Signals that the time for a graceful stop has elapsed.</param>
     public async Task RunAsync(GroupLeadership leadership, DataReadiness readiness, CancellationToken stopToken, CancellationToken abortToken)

@@ -3,10 +3,13 @@ using System.Collections.Immutable;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Merges the compatible schemas (layouts) of two application releases, so that the result describes the stored values of both. A member
-/// that exists only in the other layout is added and marked IsRemoved. A record field that is missing from either layout is marked
-/// MayBeAbsent. A layout has one node per type, and a member's Type is the index of a node.
+/// Merges the compatible schemas (layouts) of two application releases, so that the result describes the stored values of both.
 /// </summary>
+/// <remarks>
+/// A layout is a graph with one node per type. A node has members, such as fields or enum values, and a member's Type is the index of a
+/// node. A member that exists only in the other layout is added and marked IsRemoved. A record field that is missing from either layout
+/// is marked MayBeAbsent.
+/// </remarks>
 /// <param name="localLayout">This release's layout, which supplies the names and integer widths.</param>
 /// <param name="otherLayout">
 /// The other release's layout. It must have passed <see cref="LayoutCompatibilityChecker"/>, whose complexity limit also bounds the cost of the merge.

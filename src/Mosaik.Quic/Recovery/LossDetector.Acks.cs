@@ -176,7 +176,7 @@ internal sealed partial class LossDetector
         long lostBytes = 0;
         var isPersistentCongestion = false;
         var isLargePacketLost = false;
-        var wasTestingEcn = Congestion.Ecn.IsTesting;
+        var wasTestingEcn = Congestion.Ecn.IsTesting; // it is not yet known whether the path supports ECN
 
         // Check packets from oldest to newest. Stop at the first packet that is not lost, because newer packets cannot be lost either.
         while (packetSpace.Sent.Count > 0 && packetSpace.Sent.FirstNumber < largestAcknowledged)
@@ -191,7 +191,7 @@ internal sealed partial class LossDetector
             }
             RemoveFromFlight(in packet);
             if (packet.IsEcnMarked)
-                packet.Congestion?.Ecn.OnLost(now, packet.TimeSent);
+                packet.Congestion?.Ecn.OnLost(now, packet.TimeSent); // notifies the path on which the packet was sent
             if (WasSentOnCurrentPath(in packet) && !packet.IsMtuProbe)
             {
                 if (packet.IsInFlight)
@@ -211,7 +211,7 @@ internal sealed partial class LossDetector
             LostPacketCount++;
             _handler.OnFramesLost(packetSpace.Id, packet.Frames.AsSpan());
             packetSpace.Sent.Resolve(packetNumber, SentPacketState.Lost);
-            if (packetSpace.Sent.AdvancedPastAcknowledgedPacket)
+            if (packetSpace.Sent.AdvancedPastAcknowledgedPacket) // an acknowledged packet lies between this loss and the next
                 packetSpace.LossRun.Reset();
         }
 

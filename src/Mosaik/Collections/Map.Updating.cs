@@ -111,6 +111,7 @@ public sealed partial class Map<TKey, TValue>
 
         return removedCount;
 
+        // An empty Optional stands for an absent key, so the new value "default" removes the key. Entries with a null value are skipped.
         async Task<bool> RemoveIfEqualAsync(KeyValuePair<TKey, TValue> entry) =>
             (Optional<TValue>)entry.Value is { HasValue: true } expected
             && await TryCompareExchangeAsync(entry.Key, expected, default, cancellationToken).ConfigureAwait(false);
@@ -122,6 +123,8 @@ public sealed partial class Map<TKey, TValue>
     {
         if ((Optional<TValue>)newValue is not { HasValue: true } value)
             throw new InvalidOperationException("The value factory returned null, which a map cannot store.");
+
+        // The expected value "default" requires an absent key. The loop repeats if a competing value is removed before it can be read.
         while (!await TryCompareExchangeAsync(key, default, value, cancellationToken).ConfigureAwait(false))
         {
             if (TryGetValue(key, out var existingValue))
@@ -148,7 +151,8 @@ public sealed partial class Map<TKey, TValue>
     /// <summary>Returns the stored bytes of the value (part 1 of the item), because re-encoding a value may produce different bytes.</summary>
     private byte[]? FindEncodedValue(TKey key) => StoredItemReader.TryFind(Instance.State.Items, key, out var item) ? item.GetPart(1).ToArray() : null;
 
-    // If shouldCancelResend returns true before a retry, a no-op (the removal of no keys) is sent instead of the command.
+    // The compare-and-swap that _updateBatcher uses. A lost command is normally resent. If one of its updates was canceled in the
+    // meantime, shouldCancelResend returns true, and a no-op (the removal of no keys) is sent instead.
     private ValueTask<bool> CompareExchangeEncodedAsync(TKey key, byte[]? expected, byte[]? replacement, Func<bool>? shouldCancelResend)
     {
         byte[] command = [];

@@ -7,7 +7,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// Receives the messages of a stream from all of its producers in the catalog, including producers that join later.
+/// Receives the messages of a stream from all producers that this node has discovered, including producers that join later.
 /// </summary>
 /// <remarks>
 /// <para>The consumer discovers producers, subscribes to each one separately, and resubscribes after failures. Each

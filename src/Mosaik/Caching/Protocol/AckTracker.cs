@@ -1,11 +1,15 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Tracks acknowledgements of this node's writes, for callers that await them. A writer is the cache instance on another node, and a member
-/// is a connected writer. Writes are numbered from 1, so a write count is also a sequence number.
+/// Tracks which of this node's cache writes the other nodes have acknowledged, for callers that await their write.
 /// </summary>
+/// <remarks>
+/// The cache instance on another node is a <see cref="RemoteWriter"/>. It is a "member" while messages flow in both directions, and callers
+/// wait only for members. Writes have sequence numbers from 1, so an AckedWriteCount of n covers the writes 1 to n.
+/// </remarks>
 internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers)
 {
+    // For each recent timer tick, the sequence number of the newest write that was awaited at that tick.
     private readonly Queue<(long Number, long Tick)> _awaitedSequencesByTick = [];
     private long _lastAwaitedSequence;
 
@@ -17,7 +21,8 @@ internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers
     public void TrackWrite(long sequenceNumber) => _lastAwaitedSequence = sequenceNumber;
 
     /// <summary>
-    /// Returns a current or former member that may still be running and has not acknowledged a write, or null if there is none.
+    /// Returns a current or former member that has not acknowledged a write, or null if there is none. Such a node may still serve the
+    /// old value, unless it is known to have closed its cache (<c>HasLeft</c>).
     /// </summary>
     public RemoteWriter? FindWriterWithoutAck(long sequenceNumber)
     {
@@ -39,7 +44,7 @@ internal sealed class AckTracker(CacheSettings settings, RemoteWriterSet writers
                 minAckedSequence = Math.Min(minAckedSequence, member.AckedWriteCount);
         }
 
-        AckedWriteCount = Math.Max(AckedWriteCount, minAckedSequence);
+        AckedWriteCount = Math.Max(AckedWriteCount, minAckedSequence); // a new member must not lower the count
     }
 
     /// <summary>

@@ -20,6 +20,8 @@ internal static class Immutability
             return true;
         if (type is { Namespace: "System.Collections.Immutable", IsNested: false })
             return type.GenericTypeArguments.All(argument => IsImmutable(argument, visitedTypes));
+
+        // Arrays are mutable. Fields cannot be checked reliably under Native AOT, or if the value may belong to a subclass.
         if (type.IsArray || type.IsAbstract || type == typeof(object) || !RuntimeFeature.IsDynamicCodeSupported || DeclaresSubclasses(type))
             return false;
         for (var currentType = type; currentType is not null; currentType = currentType.BaseType)

@@ -9,7 +9,7 @@ namespace Mosaik.Collections.Driver;
 /// Renders the items of a collection as rows of text, for the data browser. Each part of an item, such as its key or value, is a column.
 /// </summary>
 /// <param name="parts">
-/// For each part: the column name, the wire name of the part's type, and the postcard converter (null for other formats).
+/// For each part: its role, such as "key", which names the column; the name of its type; and its converter, if it uses the postcard format.
 /// </param>
 internal sealed class ItemRenderer(IReadOnlyList<(string Role, string TypeName, PostcardConverter? Converter)> parts)
 {

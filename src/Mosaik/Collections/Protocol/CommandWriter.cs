@@ -5,7 +5,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Serializes a collection command: a tag, then its fields. The application's keys and values are length-prefixed.</summary>
+/// <summary>
+/// Serializes a collection command in postcard, Mosaik's binary format: a tag that identifies the operation, then the command's fields.
+/// The application's keys and values are length-prefixed.
+/// </summary>
 internal ref struct CommandWriter : IDisposable
 {
     private const int StackBufferSize = 256;
@@ -18,7 +21,10 @@ internal ref struct CommandWriter : IDisposable
 
     public static byte[] Encode<T>(uint tag, T arguments, FieldWriter<T> writeFields) => Encode([], tag, arguments, writeFields);
 
-    /// <summary>Encodes a command after the kind byte of a log entry, so that a leader can append the array without copying it.</summary>
+    /// <summary>
+    /// Returns the encoded command as a slice of an array that starts with the <see cref="EntryKind"/> byte. The Raft leader detects that
+    /// byte before the slice, and uses the array as a log entry without copying it.
+    /// </summary>
     public static ReadOnlyMemory<byte> EncodeAsLogEntry<T>(uint tag, T arguments, FieldWriter<T> writeFields) =>
         Encode([(byte)EntryKind.Command], tag, arguments, writeFields).AsMemory(1);
 
@@ -32,7 +38,7 @@ internal ref struct CommandWriter : IDisposable
                 state.writeItem(ref writer, item);
         });
 
-    /// <summary>Encodes a command with a list whose items contain values.</summary>
+    /// <summary>Encodes a count-prefixed list like the other overload, and passes the codec for values along with each item.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static byte[] EncodeMany<T, TValue>(
         uint tag, IReadOnlyList<T> items, ValueCodec<TValue>? codec, FieldWriter<(T, ValueCodec<TValue>?)> writeItem) =>
@@ -77,8 +83,8 @@ internal ref struct CommandWriter : IDisposable
     public void WriteBytes(byte[] value) => _writer.WriteBytes(value);
 
     /// <summary>
-    /// Appends <see cref="ValueComparison.CompleteValueMarker"/> to a compare-exchange, to indicate that no trailing fields were dropped from the
-    /// expected value. The byte is omitted for value types that replicas compare only as raw bytes.
+    /// Marks the expected value of a compare-exchange as complete: this writer has not dropped unknown trailing fields, which another
+    /// application version may have stored. Without a normalizer, replicas compare only raw bytes, so the marker is omitted.
     /// </summary>
     public void WriteCompleteValueMarker(ValueCodec? codec)
     {

@@ -24,7 +24,10 @@ internal static class KeyRules
         return FindProblem(PostcardSerializer.ShapeOf<T>(), visitedTypes: []);
     }
 
-    /// <summary>Returns the name of a key's publicly settable property or field, or null if there is none.</summary>
+    /// <summary>
+    /// Returns the name of a key's publicly settable property or field, or null if there is none. Such a member deserves a warning, because
+    /// all readers on a node share the same key objects.
+    /// </summary>
     /// <typeparam name="T">A valid key type.</typeparam>
     public static string? FindMutableMember<T>() =>
         typeof(T).IsValueType || PostcardSerializer.CanEncodeWithoutShape<T>() || PostcardSerializer.ShapeOf<T>() is not IObjectTypeShape shape
@@ -33,12 +36,13 @@ internal static class KeyRules
 
     public static bool IsComparable<T>() => typeof(T).IsAssignableTo(typeof(IComparable<T>)) || typeof(T).IsAssignableTo(typeof(IComparable));
 
+    /// <summary>Whether the type's default order depends on the current culture, and can therefore differ between nodes.</summary>
     public static bool HasCultureSensitiveComparer(Type type) =>
         type == typeof(string) || (type.IsAssignableTo(typeof(ITuple)) && type.GenericTypeArguments.Any(HasCultureSensitiveComparer));
 
     /// <summary>
     /// Searches a type and the types of its serialized fields for an application-defined type that implements <c>IComparable</c>. Returns
-    /// null if there is none.
+    /// null if there is none. A priority queue uses the result to warn that its default order ignores that comparison.
     /// </summary>
     public static Type? FindComparableType<T>() =>
         IsSimpleBuiltIn(typeof(T)) ? null : FindComparableType(PostcardSerializer.ShapeOf<T>(), visitedTypes: []);
@@ -88,6 +92,7 @@ internal static class KeyRules
             return null;
         return shape switch
         {
+            // Only sorted collections take an IComparer.
             IDictionaryTypeShape { SupportedComparer: not CollectionComparerOptions.Comparer } =>
                 $"{shape.Type.GetDisplayName()} has no defined element order; use a sorted dictionary",
             IEnumerableTypeShape { IsSetType: true, SupportedComparer: not CollectionComparerOptions.Comparer } =>
@@ -107,6 +112,7 @@ internal static class KeyRules
         _ => [],
     };
 
+    // Calls the generic IsComparable<T> for a type that is known only by its shape.
     private sealed class ComparableCheck : ITypeShapeFunc
     {
         public static ComparableCheck Instance { get; } = new();

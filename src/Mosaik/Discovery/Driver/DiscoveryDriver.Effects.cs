@@ -13,6 +13,7 @@ internal sealed partial class DiscoveryDriver
 {
     private void ApplyEffects(DiscoveryTime now)
     {
+        // Publish what has changed in the catalog.
         var effects = _core.Effects;
         if (effects.HasNewSnapshot)
             PublishCatalog(effects.Changes, now);
@@ -21,6 +22,9 @@ internal sealed partial class DiscoveryDriver
         foreach (var result in effects.UpsertResults)
             _metrics.RecordUpsertResult(result);
         _metrics.OnDeparted(effects.RemovedSignedCount);
+
+        // Before missing peers are dialed, put their last known addresses back into the address book. RetainSigned keeps addresses from
+        // a signed entry for a few minutes.
         if (effects.RestoredAddresses.Count > 0)
         {
             EndpointAddress[] restoredAddresses = [.. effects.RestoredAddresses];
@@ -31,13 +35,15 @@ internal sealed partial class DiscoveryDriver
             });
         }
 
-        // Contact peers, directly and by gossip.
+        // Contact peers directly.
         foreach (var catalogSync in effects.CatalogSyncs)
             Run(catalogSync, isBackground: true);
         foreach (var peer in effects.RttProbes)
             StartRttProbe(peer);
         foreach (var peer in effects.Pings)
             _tasks.Start(() => Ping.TryRunAsync(this, peer, Node.Termination)); // a failed ping is retried in the next round
+
+        // Queue gossip. A join asks a peer to become a gossip neighbor, and Announce broadcasts this node's entry.
         if (effects.CanceledJoins.Count > 0)
             _announcer?.Outbox.CancelJoins(effects.CanceledJoins);
         if (effects.Joins.Count > 0)
@@ -57,7 +63,7 @@ internal sealed partial class DiscoveryDriver
             ProbeForDuplicate(probeAddresses);
         if (effects.DuplicateNode is { } probeResult)
             OnDuplicateProbeResult(probeResult);
-        if (effects.RenewVersion)
+        if (effects.RenewVersion) // a keep-alive: the same content with a new version
             SignInBackground(() => Local.RenewVersion(WallMs));
         effects.Clear();
     }
@@ -66,9 +72,9 @@ internal sealed partial class DiscoveryDriver
     {
         var state = _core.State;
         if (!state.SignedEntries.IsEmpty || !state.UnsignedEntries.IsEmpty)
-            InitialSync.OnPeerListed();
+            InitialSync.OnPeerListed(); // records that the catalog has had at least one peer
         RetainFormerAddresses(changes);
-        Hub.Post(changes, state, newState => Volatile.Write(ref _state, newState));
+        Hub.Post(changes, state, newState => Volatile.Write(ref _state, newState)); // sets _state and notifies subscribers atomically
         _metrics.SetCatalogSize(state.CountPeers(now.WallMs));
         foreach (var change in changes)
         {
@@ -147,6 +153,6 @@ internal sealed partial class DiscoveryDriver
         var contentChanged = !signedEntry.Entry.ContentEquals(_publishedEntry.Entry);
         Volatile.Write(ref _publishedEntry, signedEntry);
         Hub.PostLocalEntryChanged(signedEntry.Entry, contentChanged);
-        ReportPublishedEntry(contentChanged, now);
+        ReportPublishedEntry(contentChanged, now); // notifies the core, and warns if the entry is too large for gossip
     }
 }

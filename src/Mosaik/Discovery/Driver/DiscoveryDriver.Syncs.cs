@@ -25,7 +25,6 @@ internal sealed partial class DiscoveryDriver
     private readonly Dictionary<PeerId, List<SyncWaiter>> _nextSyncWaiters = [];
 
     // The user-specified peers whose first sync has not finished. If that sync fails, a warning is logged to reveal a wrong address or id.
-    // A node with groups may log at a lower level, because its health check already reports missing peers.
     private readonly HashSet<PeerId> _peersAwaitingFirstSync = [];
 
     /// <summary>Exchanges catalogs with a peer. <see cref="SyncTable"/> decides whether the call can share a running sync.</summary>
@@ -64,7 +63,7 @@ internal sealed partial class DiscoveryDriver
             {
                 _peersAwaitingFirstSync.UnionWith(peers.Select(static p => p.Id));
                 _core.Dial(peers.Select(static p => p.Id), now);
-                return true;
+                return true; // unused, but InvokeAsync needs a result
             },
             cancellationToken).ConfigureAwait(false);
     }
@@ -73,8 +72,8 @@ internal sealed partial class DiscoveryDriver
     public ValueTask RedialAsync(PeerId peer) => PostAsync(now => _core.Dial([peer], now));
 
     /// <summary>
-    /// Called just before a sync sends the local catalog snapshot. From then on, new callers cannot share the sync. Returns false if the
-    /// sync should be postponed, which keeps all nodes from syncing with a bootstrap peer at the same time.
+    /// Called just before a sync sends its snapshot of the local catalog. From then on, new callers cannot share the sync. Returns false
+    /// if the sync is deferred, which keeps all nodes from syncing with a bootstrap peer at the same time.
     /// </summary>
     public ValueTask<bool> TryBeginSendingSnapshotAsync(long syncId, CancellationToken cancellationToken) => InvokeAsync(
         _ =>
@@ -97,6 +96,8 @@ internal sealed partial class DiscoveryDriver
     private void OnPeerReached(PeerId peer)
     {
         var address = Node.PathTo(peer)?.ToString();
+
+        // Reaching the peer does not prove that its DNS name resolves, so that kind of fault stays.
         Node.Faults.RemoveResolved(fault =>
             fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == address));
         Seeds.OnCatalogReceived(peer);
@@ -120,14 +121,14 @@ internal sealed partial class DiscoveryDriver
     /// <summary>Returns false if the per-peer sync limit is reached, in which case the caller is queued for the next sync.</summary>
     private bool JoinOrStartSync(PeerId peer, SyncWaiter waiter)
     {
-        if (_core.RequestSync(peer) is not { } start)
+        if (_core.RequestSync(peer) is not { } sync)
         {
             WaitForNextSync(peer, waiter);
             return false;
         }
-        if (start.IsNew)
-            Run(start, isBackground: false);
-        var run = _runningSyncs[start.SyncId];
+        if (sync.IsNew)
+            Run(sync, isBackground: false);
+        var run = _runningSyncs[sync.SyncId];
         var isFirstAttempt = waiter.Run is null;
         waiter.RetriesOnFailure = isFirstAttempt && (run.IsBackground || TimeProvider.GetElapsedTime(run.StartedAt) >= SharedFailureWindow);
         waiter.Run = run;
@@ -158,6 +159,7 @@ internal sealed partial class DiscoveryDriver
             waiter.Result.TrySetException(exception);
     }
 
+    /// <summary>Starts the task for a sync, whose id and peer are in <paramref name="start"/>. Does not wait for the task.</summary>
     private void Run(SyncStart start, bool isBackground)
     {
         var run = new SyncRun(CancellationTokenSource.CreateLinkedTokenSource(Node.Termination), isBackground, TimeProvider.GetTimestamp());
@@ -223,6 +225,7 @@ internal sealed partial class DiscoveryDriver
         if (error is not (OperationCanceledException or NetworkClosedException))
             _metrics.OnSync(outcome is SyncOutcome.Succeeded or SyncOutcome.Deferred);
 
+        // A node with Raft groups may log below Warning (WaitingLogLevel), because its health check already reports missing peers.
         var isFirstSync = _peersAwaitingFirstSync.Remove(peer);
         if (outcome == SyncOutcome.DifferentNetwork)
             DiscoveryLog.DifferentNetwork(Logger, peer);

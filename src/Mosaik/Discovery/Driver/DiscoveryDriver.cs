@@ -42,7 +42,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     private readonly LogLimiter _logLimiter;
     private readonly TaskSet _tasks;
     private readonly IGossip? _gossip;
-    private readonly Announcer? _announcer;
+    private readonly Announcer? _announcer; // sends and receives peer entries by gossip
     private readonly Alarm _alarm;
     private readonly long _startTimestamp;
     private CatalogState _state;
@@ -101,8 +101,10 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>The maximum round-trip time of usable peers, or null for no limit.</summary>
     public TimeSpan? MaxRtt => _options.MaxRtt;
 
+    /// <summary>This node's own peer entry, including changes that have not been signed yet.</summary>
     public LocalEntry Local { get; }
 
+    /// <summary>Notifies the subscribers on this node of catalog changes.</summary>
     public DiscoveryHub Hub { get; }
 
     public PeerEntryVerifier EntryVerifier { get; }
@@ -110,7 +112,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>Tracks whether the initial catalog syncs with the expected peers have completed.</summary>
     public InitialSyncTracker InitialSync { get; }
 
-    /// <summary>Tracks the reachability of the configured peers' addresses.</summary>
+    /// <summary>Tracks the reachability of the seeds: the configured addresses through which this node joins the network.</summary>
     public SeedTracker Seeds { get; }
 
     /// <summary>The components that determine whether the node is ready.</summary>
@@ -133,12 +135,13 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     public DiscoveryTime Now => new(WallMs, TimeProvider.GetElapsedTime(_startTimestamp));
 
+    /// <summary>The signed version of <see cref="Local"/> that this node currently announces to its peers.</summary>
     public SignedPeerEntry PublishedEntry => Volatile.Read(ref _publishedEntry);
 
     /// <summary>The current snapshot of other nodes' entries. Reading it takes no lock.</summary>
     public CatalogState State => Volatile.Read(ref _state);
 
-    /// <summary>The current catalog. If the local entry has unsigned changes, the getter signs the entry first.</summary>
+    /// <summary>The current catalog. If the local entry has pending changes, the getter signs the entry first.</summary>
     public Catalog Catalog => CreateCatalog(State);
 
     /// <summary>Combines a state snapshot with the signed local entry.</summary>
@@ -216,6 +219,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, CancellationToken cancellationToken = default) =>
         InvokeAsync(now => _core.Offer(entries, source, now), cancellationToken);
 
+    /// <summary>Inserts an entry that the local application has supplied for a peer, and that therefore lacks the peer's signature.</summary>
     public ValueTask<bool> InsertUnsignedAsync(PeerEntry entry, CancellationToken cancellationToken) =>
         InvokeAsync(now => _core.InsertUnsigned(entry, now), cancellationToken);
 

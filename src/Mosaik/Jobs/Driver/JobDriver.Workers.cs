@@ -4,10 +4,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// Starts and stops the local workers of a work queue, and receives their results. A worker runs the application's handler for the jobs of
-// one consumer group (Offer.Group, whereas the property Group is the Raft group). An attempt is one run of a job, and to settle an attempt
-// is to report its result. A stopping worker drains: it takes no new jobs, and its running handlers get a limited time to finish.
-// _session tracks this process's workers and attempts. The process may run jobs only while it holds a lease from the queue.
+// Starts and stops the local workers of a work queue, and receives their results.
+// - A worker runs the application's handler for the jobs of one consumer group. Its Offer tells the queue which consumer group that is.
+// - An attempt is one run of a job. To settle an attempt is to report its result.
+// - A stopping worker drains: it takes no new jobs, and its running handlers get a limited time to finish.
+// - _session tracks this process's workers and attempts. The process may run jobs only while it holds a lease from the queue.
+// The driver's Group is the queue's Raft group. Read runs a function under SyncRoot, and Wake makes the driver's loop act on a change.
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2);
@@ -41,7 +43,7 @@ internal sealed partial class JobDriver
         Wake();
         using (cancellationToken.Register(() => Stop(worker, TimeSpan.MaxValue)))
             await worker.Stopped.WaitAsync(CancellationToken.None).ConfigureAwait(false);
-        if (worker.IsRejected)
+        if (worker.IsRejected) // the queue could not create the worker's consumer group
             throw CreateTooManyGroupsException();
         if (Failure is { } failure)
             throw failure;
@@ -97,13 +99,13 @@ internal sealed partial class JobDriver
 
     /// <summary>
     /// Stops the workers that the application has left running when its node shuts down. The queue would otherwise keep assigning jobs to
-    /// this node until its lease expires. The wait is short, because the node needs most of its shutdown timeout to hand over its votes.
+    /// this node until its lease expires. The wait is short, because the node needs most of its shutdown timeout to leave its Raft groups.
     /// </summary>
     public async Task StopRemainingWorkersAsync()
     {
         var workers = Group.IsOnline ? Read(_ => _session.Workers.Cast<JobWorker>().Where(static worker => !worker.IsStopping).ToArray()) : [];
         foreach (var worker in workers)
-            Stop(worker, LeaveTimeout / 2);
+            Stop(worker, maxDrainTime: LeaveTimeout / 2); // leaves the other half for the worker to stop after the drain
         await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()))
             .WaitAsync(LeaveTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
@@ -117,7 +119,10 @@ internal sealed partial class JobDriver
         return workers;
     }
 
-    /// <summary>Reports the failure of an attempt whose handler has ignored its timeout. The handler keeps its slot until it returns.</summary>
+    /// <summary>
+    /// Reports the failure of an attempt whose handler has ignored its timeout. The handler counts toward the worker's concurrency limit
+    /// until it returns.
+    /// </summary>
     public void Abandon(LocalAttempt attempt, Outcome outcome, TimeSpan delay, string error)
     {
         lock (SyncRoot)

@@ -7,17 +7,18 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>Describes work queues to the node and the CLI: their Raft settings, id and export format (docs/protocol/jobs.md#identity).</summary>
+/// <remarks>A queue has one type argument, the payload type. Schemas and exports label it "value".</remarks>
 internal sealed record QueueType() : DataType("work-queue", "value")
 {
     public const string MachineName = "mosaik::jobs";
 
     public static QueueType Instance { get; } = new()
     {
-        PartitionHazard = "run the same job",
+        PartitionHazard = "run the same job", // why a quorum is required; completes "both sides of a network partition could ..."
         UsesLeaderTimestamps = true,
         PrefersJson = true,
 
-        // Retain only a short log, because log entries duplicate the payloads that are already in the backlog.
+        // The snapshot settings. Retain only a short log, because log entries duplicate the payloads of the queued jobs.
         Sync = new(typeof(Unit)) { MachineName = MachineName, RetainedCommands = 10_000, RetainedBytes = 16 * 1024 * 1024 },
     };
 
@@ -28,7 +29,7 @@ internal sealed record QueueType() : DataType("work-queue", "value")
     public static ExportedState Export(QueueReplicaCore replica)
     {
         List<(string Group, string State, StoredJob Job)> jobs = [.. replica.RunningJobs.Select(static run => (run.Group, "running", run.Job))];
-        foreach (var group in replica.Groups)
+        foreach (var group in replica.Groups) // each consumer group keeps its other jobs in lists by state
         {
             foreach (var (listKind, listedJobs) in group.CopyLists())
                 jobs.AddRange(listedJobs.Select(job => (group.Name, GetStateName(listKind), job)));
@@ -38,6 +39,7 @@ internal sealed record QueueType() : DataType("work-queue", "value")
         return new(jobs.Count, sortedJobs.Select(ToExportedItem));
     }
 
+    /// <summary>Returns the fingerprint on which all members must agree. <c>types[0]</c> is the name of the payload type.</summary>
     public override UniqueId ComputeSignature(StoreId store, string[] types) => UniqueId.From("mosaik.net/jobs/1").Derive(types[0]);
 
     public override OfflineReplica CreateOfflineReplica()

@@ -5,8 +5,8 @@ namespace Mosaik.Jobs.Protocol;
 /// <param name="DueAt">When the job may run, or when it became a dead letter. In Unix milliseconds on the queue's replicated clock.</param>
 /// <param name="Body">The encoded headers and payload (see <see cref="JobBody"/>).</param>
 /// <param name="History">
-/// The outcomes of earlier attempts, or null if there were none. A job with earlier attempts keeps ownership of its ordering key until it
-/// completes or becomes a dead letter.
+/// The outcomes of earlier attempts, or null if there were none. A job with earlier attempts blocks the later jobs that have the same
+/// ordering key, until it completes or becomes a dead letter.
 /// </param>
 internal sealed record StoredJob(long Number, long DueAt, byte[] Body, JobHistory? History)
 {
@@ -31,5 +31,8 @@ internal sealed record JobHistory(int FailureCount, int CrashCount, int DeclineC
     public static JobHistory None { get; } = new(0, 0, 0, "");
 }
 
-/// <summary>The assignment of a job to a worker process (a session) for one attempt.</summary>
+/// <summary>
+/// The assignment of a job to a worker process (a session) for one attempt. <c>Group</c> is the consumer group. The job is no longer
+/// retried once crashes have interrupted <c>MaxCrashes</c> attempts.
+/// </summary>
 internal sealed record Assignment(long FencingToken, ulong Session, string Group, StoredJob Job, long StartedAt, int MaxCrashes);

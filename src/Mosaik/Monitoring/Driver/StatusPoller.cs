@@ -13,7 +13,7 @@ namespace Mosaik.Monitoring.Driver;
 /// <param name="peer">The peer to poll.</param>
 /// <param name="timing">The intervals and the timeout.</param>
 /// <param name="createRequest">Creates the next request.</param>
-/// <param name="onReport">Receives each report, and returns whether to keep the connection open.</param>
+/// <param name="onReport">Receives each status report (<see cref="NodeFigures"/>), and returns whether to keep the connection open.</param>
 internal sealed class StatusPoller(
     LocalNode node, PeerId peer, PollTiming timing, Func<StatusRequest> createRequest, Func<NodeFigures, bool> onReport) : IDisposable
 {
@@ -85,6 +85,7 @@ internal sealed class StatusPoller(
         (_, BadCertificate) => OutageReason.OtherIdentity,
         (_, ConnectionRefused) => OutageReason.Refused,
         (LinkException e, _) when e.RemoteCode == CloseCode.DifferentNetwork => OutageReason.OtherNetwork,
+        // Opening failed, and there was no connection that could have closed.
         (LinkException { Phase: LinkPhase.Open, InnerException: null or TransportException { CloseInfo: null } }, _) => OutageReason.NoAddress,
         _ => OutageReason.NoResponse,
     };
@@ -148,6 +149,7 @@ internal sealed class StatusPoller(
         }
     }
 
+    /// <summary>Records that the peer is reachable. <paramref name="hasNoStatus"/> means that it responded without a usable report.</summary>
     private void OnResponse(bool hasNoStatus, TransportAddress? path, TimeSpan? rtt)
     {
         lock (_lock)

@@ -8,6 +8,7 @@ namespace Mosaik.Tables.Protocol;
 /// No row therefore expires early, even if the clock was set back by mistake.
 /// </summary>
 /// <remarks>
+/// <para>A revision is the sequence number of a write. A queued row is identified by its key and revision (a <see cref="ReadCondition"/>).</para>
 /// <para>The tracker remembers the clock offset (replicated time minus monotonic time) at which each revision was applied. A row's monotonic
 /// deadline is its stored expiration time minus that offset. Consecutive revisions with nearly the same offset share one entry, a run.</para>
 /// <para>Example: a row with a TTL of 60 is written at replicated time 1000 and monotonic time 10, so the offset is 990 and the stored
@@ -41,7 +42,7 @@ internal sealed class TtlTracker
         if (continuesRun)
             return;
         if (_runStarts.Count == MaxRuns)
-            RemoveRuns(first: 0, count: MaxRuns / 2);
+            RemoveRuns(first: 0, count: MaxRuns / 2); // bounds memory; the rows of the oldest runs then expire at their stored time
         if (_runStarts.Count > 0 && _runStarts[^1] == revision)
             RemoveRuns(first: _runStarts.Count - 1, count: 1); // the new run replaces a run of the same revision
         _runStarts.Add(revision);
@@ -71,6 +72,7 @@ internal sealed class TtlTracker
             _pendingExpirations.Dequeue();
     }
 
+    /// <summary>Returns the next batch of rows that the caller must expire. They stay queued until <see cref="Prune"/> removes them.</summary>
     public ReadCondition[] GetOverdueRows(TimeSpan now) =>
         [.. _pendingExpirations.TakeWhile(row => row.Due <= now).Take(MaxBatchRows).Select(static row => row.Row)];
 

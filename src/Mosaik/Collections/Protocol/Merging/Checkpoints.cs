@@ -11,12 +11,12 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// A checkpoint is normally released when compaction removes the entries that follow it. A partition can last longer than that. So when a
 /// member becomes unreachable, a checkpoint from shortly before is <i>pinned</i> for that member: until the pin expires, the checkpoint
 /// survives compaction, with a saved copy of the entries that follow it. Checkpoints are cheap, because they share unchanged items.
-/// A state's <c>Revision</c> is the index of its last log entry. A checkpoint is "older than the log" once the log has lost its entries.
+/// A state's <c>Revision</c> is the index of its last log entry.
 /// </remarks>
 internal sealed class Checkpoints(SnapshotSyncOptions options)
 {
-    private const int CheckpointsPerLog = 4;
-    private const int MaxCheckpointsOlderThanLog = 3;
+    private const int CheckpointsPerLog = 4; // spread over the entries that the log retains
+    private const int MaxCheckpointsOlderThanLog = 3; // each of these holds its own copy of entries that the log no longer has
 
     /// <summary>
     /// An upper bound on the time to detect a failure. When a connection is reported lost, the partition started at most this long ago.
@@ -64,6 +64,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             _checkpoints.Remove(_checkpoints.Take(MaxCheckpointsOlderThanLog + 1).MinBy(static c => c.PinnedUntil)!); // the list is not empty
     }
 
+    /// <summary>Adds a checkpoint for a state that was loaded from a snapshot.</summary>
     public void OnRestored(CollectionState state) => _checkpoints.Add(new Checkpoint(state, TimeSpan.MinValue));
 
     /// <summary>Pins a checkpoint for a member that may now be on another side of a partition.</summary>
@@ -88,7 +89,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     /// </summary>
     public void Rewind(LogSuffix? remoteSuffix, ILogStore log, TimeSpan now)
     {
-        var (forkIndex, suffix) = remoteSuffix ?? new LogSuffix(0, []);
+        var (forkIndex, suffix) = remoteSuffix ?? new LogSuffix(0, []); // suffix: the winning log's entries after the fork point
         _checkpoints.RemoveAll(c => remoteSuffix is null || c.Index > forkIndex);
 
         // The partition may have further sides that reconnect later. Their members are unknown, so pin under the default peer id.
@@ -114,8 +115,8 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     }
 
     /// <summary>
-    /// Stores the checkpoint that this node received when it joined. The checkpoint is pinned for the maximum time, because a new node does
-    /// not know which members are unreachable or when they return.
+    /// Stores the checkpoint that this node received when it joined. A new node does not know which members are unreachable or when they
+    /// return. It therefore pins the checkpoint under its own id, for the maximum time.
     /// </summary>
     public void Inherit(CollectionState state, LogSuffix suffix, PeerId localPeer, TimeSpan now)
     {
@@ -198,6 +199,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
 
         public ulong Index => state.Revision;
 
+        /// <summary>When the checkpoint was taken, or MinValue for a state that this node started with.</summary>
         public TimeSpan TakenAt => takenAt;
 
         /// <summary>The unreachable members that pin the checkpoint, and when each pin expires.</summary>

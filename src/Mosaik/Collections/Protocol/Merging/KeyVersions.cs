@@ -14,6 +14,8 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// <para>A merge copies values from another log in two steps. One log entry <i>announces</i> their versions (<see cref="OnAnnounced"/>). Then
 /// <i>merge commands</i> write the values (<see cref="OnWritten"/>), which keep their announced origins instead of counting as new writes.
 /// See docs/protocol/collections.md#versions.</para>
+/// <para>A delayed merge can announce a <i>stale</i> value: one that this log has already replaced with a newer write. Its merge command
+/// still overwrites the newer value. <see cref="KeyState.StaleOverwrite"/> remembers that value, so that the key can be repaired.</para>
 /// </remarks>
 internal sealed class KeyVersions
 {
@@ -28,6 +30,7 @@ internal sealed class KeyVersions
     /// <summary>The states by key hash, in the order in which they were added.</summary>
     public IEnumerable<KeyValuePair<ulong, KeyState>> All => _statesByKeyHash;
 
+    /// <summary>Returns a key's state, and adds an empty state if there is none.</summary>
     public KeyState this[ulong keyHash] => CollectionsMarshal.GetValueRefOrAddDefault(_statesByKeyHash, keyHash, out _) ??= new KeyState();
 
     public KeyState? Find(ulong keyHash) => _statesByKeyHash.GetValueOrDefault(keyHash);
@@ -69,12 +72,12 @@ internal sealed class KeyVersions
 }
 
 /// <summary>
-/// The dotted version vector of one key in one log: the write that produced the current value, and all writes to the key that the log has
-/// seen.
+/// The version of one key in one log, as a dotted version vector: all writes to the key that the log has seen (<see cref="SeenWrites"/>),
+/// and the write that produced the current value (<see cref="Origin"/>).
 /// </summary>
 internal sealed class KeyState
 {
-    /// <summary>Any item that has this key, or null if only the key's hash is known, from an announced version.</summary>
+    /// <summary>Supplies the key itself; the item's value is irrelevant. Null if only the key's hash is known, from an announcement.</summary>
     public StoredItem? ItemWithKey { get; set; }
 
     /// <summary>The write that produced the current value. It is <c>default</c> if that write happened before the logs diverged.</summary>

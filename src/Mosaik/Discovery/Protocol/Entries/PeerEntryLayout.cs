@@ -7,8 +7,8 @@ namespace Mosaik.Discovery.Protocol.Entries;
 
 /// <summary>The field offsets of an encoded peer entry, which allow checking the entry without decoding it into objects.</summary>
 /// <remarks>
-/// <para>Format: protocol (string) ‖ network (32 bytes) ‖ version (2 zigzag varints) ‖ peer id (32 bytes) ‖ addresses ‖ tags ‖ streams ‖
-/// groups ‖ tickets. Offsets are relative to the entry's first byte.</para>
+/// <para>Format: protocol version (string) ‖ network id (32 bytes) ‖ entry version (2 zigzag varints) ‖ peer id (32 bytes) ‖ addresses ‖
+/// tags ‖ streams ‖ groups ‖ tickets. Offsets are relative to the entry's first byte.</para>
 /// <para>An entry is parsed twice. A lenient pass finds its extent and checks only lengths, counts and variant tags. Before the signature is
 /// verified, a strict pass (<c>reader.IsCanonical</c>) also requires the canonical form, in which ids are sorted and unique.</para>
 /// </remarks>
@@ -26,7 +26,7 @@ internal readonly record struct PeerEntryLayout
 
     public int VersionStart { get; private init; }
 
-    /// <summary>The offset of the address, which starts with the peer id.</summary>
+    /// <summary>The offset of the <see cref="EndpointAddress"/>: the peer id, followed by the addresses.</summary>
     public int AddressStart { get; private init; }
 
     public IdSpan Tags { get; private init; }

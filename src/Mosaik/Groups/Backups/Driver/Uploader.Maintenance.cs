@@ -3,12 +3,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Backups.Driver;
 
-// While a Raft leader uploads its backup, this part periodically deletes expired objects and checks that the destination (the object store)
-// still has what was uploaded. An operator may have deleted objects, or a restored copy of the cluster may be writing to the same place.
+// While a Raft leader uploads its backup to an object store (the destination), this part has two periodic tasks:
+// - The check verifies that the destination still has what was uploaded. An operator may have deleted objects, or a restored copy of the
+//   cluster may be writing to the same place.
+// - The retention deletes expired objects.
 // A group starts a new log, called a history, at each bootstrap, restore or recovery. The backup of one history is an epoch. An epoch
 // consists of snapshots (a manifest and chunks) and log objects (batches of entries).
 internal sealed partial class Uploader
 {
+    private const int MinRunsPerRetentionPeriod = 4;
+
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMinutes(1), RetentionInterval = TimeSpan.FromHours(1);
 
     private volatile BackupException? _lastMaintenanceError;
@@ -19,14 +23,14 @@ internal sealed partial class Uploader
 
     private async Task MaintainAsync(EpochName epoch, CancellationToken stopToken)
     {
-        var retentionInterval = TimeMath.Min(RetentionInterval, _groupBackup.NodeBackup.Settings.Retention / 4);
-        var reader = new BackupReader(_reader.Client with { ShouldRetry = null });
+        var retentionInterval = TimeMath.Min(RetentionInterval, _groupBackup.NodeBackup.Settings.Retention / MinRunsPerRetentionPeriod);
+        var reader = new BackupReader(_reader.Client with { ShouldRetry = null }); // gives up after three failures; the loop retries later
         var checkedIndex = 0UL;
         var nextRetentionAt = TimeSpan.Zero;
         while (true)
         {
             await reader.Client.DelayAsync(TimeMath.Min(CheckInterval, retentionInterval), stopToken).ConfigureAwait(false);
-            var restorableIndex = WithLockedCore(static core => core.RestorableIndex); // the last log index that the store should have, or 0
+            var restorableIndex = WithLockedCore(static core => core.RestorableIndex); // the last log index that the destination should have, or 0
             var isRetentionDue = Now >= nextRetentionAt;
             var needsCheck = restorableIndex != checkedIndex || isRetentionDue || _lastMaintenanceError is not null;
             if (_isClosed || !needsCheck)
@@ -51,10 +55,12 @@ internal sealed partial class Uploader
     private async Task CheckDestinationAsync(
         BackupReader reader, EpochName expectedEpoch, ulong restorableIndex, bool isRetentionDue, CancellationToken stopToken)
     {
-        // Check that the epoch's latest snapshot and the gapless chain of log objects after it still reach restorableIndex.
+        // List the destination, and find the epoch of this history. If that epoch is gone, ClaimAsync starts a new one.
         var writer = new EpochWriter(_groupBackup, reader);
-        var (backupIndex, epoch) = await writer.ClaimAsync(History, stopToken).ConfigureAwait(false);
-        var epochEnd = await reader.FindEpochEndAsync(backupIndex, expectedEpoch, stopToken).ConfigureAwait(false);
+        var (listing, epoch) = await writer.ClaimAsync(History, stopToken).ConfigureAwait(false);
+
+        // Check that the epoch's latest snapshot and the gapless chain of log objects after it still reach restorableIndex.
+        var epochEnd = await reader.FindEpochEndAsync(listing, expectedEpoch, stopToken).ConfigureAwait(false);
         var isIntact = restorableIndex == 0; // nothing can be missing before the first upload
         if (epochEnd is var (snapshot, chain))
         {
@@ -76,24 +82,24 @@ internal sealed partial class Uploader
         }
 
         // Check that no other cluster writes to the destination.
-        var latestEpoch = backupIndex.Epochs[^1];
+        var latestEpoch = listing.Epochs[^1];
         if (latestEpoch != epoch)
         {
             throw new BackupException(BackupProblem.Conflict, "a restored copy of this cluster writes to the same destination; "
                 + $"give the copy another Mosaik:Backup, and delete the objects below {latestEpoch.Name.IndexPrefix}");
         }
 
-        await reader.CheckForSecondWriterAsync(backupIndex, epoch, stopToken).ConfigureAwait(false);
+        await reader.CheckForSecondWriterAsync(listing, epoch, stopToken).ConfigureAwait(false);
         if (isRetentionDue)
-            await writer.ApplyRetentionAsync(backupIndex, stopToken).ConfigureAwait(false);
+            await writer.ApplyRetentionAsync(listing, stopToken).ConfigureAwait(false);
     }
 
     /// <summary>
-    /// Compares the last entry in the store with the local log. A cluster that runs on copied or rolled-back volumes has the original's
+    /// Compares the destination's last entry with the local log. A cluster that runs on copied or rolled-back volumes has the original's
     /// history id, but other entries at the same indexes.
     /// </summary>
     /// <returns>False if the object with that entry is missing or damaged. A mismatch throws instead.</returns>
-    /// <exception cref="BackupException">The store has an entry that this leader has not committed.</exception>
+    /// <exception cref="BackupException">The destination has an entry that this leader has not committed.</exception>
     private async Task<bool> VerifyLastEntryAsync(BackupClient client, SnapshotName snapshot, LogChain chain, CancellationToken stopToken)
     {
         var objectName = chain.Logs is [.., var log] ? log.Format(snapshot.Epoch) : snapshot.ManifestName;
@@ -111,7 +117,7 @@ internal sealed partial class Uploader
         if (!_hasDiverged)
             return true;
 
-        // If this node is no longer the leader, the unknown entry was uploaded by the new leader, which is not a conflict.
+        // The uploader is closed when this node loses leadership. The unknown entry is then the new leader's, which is not a conflict.
         if (_isClosed)
             throw new OperationCanceledException();
         throw new BackupException(

@@ -8,7 +8,10 @@ internal sealed record BackupLocation(Uri Url, DateTimeOffset? Time)
 {
     private static readonly string[] TimeFormats = ["yyyy-MM-dd'T'HH:mmzzz", "yyyy-MM-dd'T'HH:mm:ss.FFFFFFFzzz"];
 
-    /// <summary>Identifies the setting in a backup, so that a restore is applied only once. Credentials and options do not affect it.</summary>
+    /// <summary>
+    /// A hash of the URL and the time. A backup records it, so that the same <c>RestoreFrom</c> is applied only once. Credentials and
+    /// options do not affect it.
+    /// </summary>
     public UniqueId Digest => UniqueId.From("mosaik.net/backup/restore").Derive(FormattableString.Invariant($"{this}@{Time?.ToUnixTimeMilliseconds()}"));
 
     /// <summary>Parses <c>URL</c> or <c>URL@TIME</c>. An at sign that is part of the URL must be escaped as <c>%40</c>.</summary>

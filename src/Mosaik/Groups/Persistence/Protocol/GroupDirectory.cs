@@ -31,7 +31,7 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     /// <summary>Replays the journal, or creates a journal if the directory is empty.</summary>
     /// <param name="log">Receives the entries.</param>
     /// <param name="mayQuarantine">Whether a corrupted journal may be quarantined and replaced, because other members may have its data.</param>
-    /// <param name="random">The source of the incarnation and the salts.</param>
+    /// <param name="random">Generates the incarnation, and the random values in the headers of segments (the log's files).</param>
     /// <param name="sizes">The sizes of new segments.</param>
     /// <exception cref="IOException">The directory cannot be used; the message says why.</exception>
     public OpenedJournal Open(ILogStore log, bool mayQuarantine, RandomSource random, SegmentSizes sizes)
@@ -39,9 +39,9 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
         var storedMetadata = GroupFile.Read(disk);
         _metadata = _metadata with
         {
-            ConvertedFrom = storedMetadata?.ConvertedFrom ?? _metadata.ConvertedFrom,
+            ConvertedFrom = storedMetadata?.ConvertedFrom ?? _metadata.ConvertedFrom, // the group's id before it switched to Majority mode
             Name = _metadata.Name ?? storedMetadata?.Name,
-            Layout = _metadata.Layout ?? storedMetadata?.Layout,
+            Layout = _metadata.Layout ?? storedMetadata?.Layout, // the schema of the log entries
             History = storedMetadata?.History,
         };
         if (storedMetadata?.Condition == JournalCondition.StaleCopy)
@@ -76,7 +76,7 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
         if (last.IsZero)
             throw new InvalidOperationException("This member has no data for the group.");
         var member = new GroupMember(localId, files.Incarnation);
-        var term = RaftCore.GetRecoveryTerm(currentTerm);
+        var term = RaftCore.GetRecoveryTerm(currentTerm); // higher than any term that the lost voters can have reached
         var index = last.Next;
         var batch = new JournalBatch();
         batch.Append(index, term, ConfigEntry.CreateRecovery(member, previousConfig).Encode());
@@ -88,7 +88,8 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
 
     /// <summary>
     /// Stores a new history id (the log's identity) before a recovery, to distinguish the recovered log from the old log. Members that have
-    /// the previous id will discard their log and adopt the recovered log.
+    /// the previous id will discard their log and adopt the recovered log. A restore from a backup is more cautious: until an operator
+    /// confirms it, it does not replace a history that is still serving.
     /// </summary>
     public void StartHistory(OpenedJournal journal, bool isRestore, RandomSource random, DateTimeOffset time)
     {
@@ -114,7 +115,7 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
         if (!isResumed)
             TextFile.WriteText(disk, GroupFile.FileName + suffix, TextFile.ReadText(disk, GroupFile.FileName) ?? "");
 
-        // Mark the directory as damaged. If the process crashes now, any release will finish renaming the files at the next startup.
+        // Mark the directory as damaged. After a crash, the next startup then finishes renaming the files, even with an older Mosaik version.
         (_metadata with { Condition = JournalCondition.Damaged }).Write(disk);
         JournalFiles.Quarantine(disk, suffix);
 
@@ -134,10 +135,12 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
     }
 
     /// <summary>
-    /// Returns the last configuration entry. May return null if that entry specifies neither a target voter count nor a feature level.
+    /// Returns the last Raft configuration entry, whose target voter count and feature level the callers need. An entry that specifies
+    /// neither may yield null, because it is decoded without a default voter count.
     /// </summary>
     private static ConfigEntry? FindLastConfigEntry(OpenedJournal journal)
     {
+        // Search backward, from the last position at which the replay saw a configuration entry.
         var maxIndex = new LogIndex(Math.Min(journal.Log.Last.Index.Value, journal.Restored.MaxConfigIndex.Value));
         for (var index = maxIndex; journal.Log.TryGet(index, out var entry); index = index.Previous)
         {
@@ -179,6 +182,8 @@ internal sealed class GroupDirectory(IDisk disk, GroupId group, GroupFile metada
                 IsNew = isNew,
                 History = _metadata.History,
             };
+
+            // Reject a log that needs a newer state machine. The check applies only in Majority mode (initialVoterCount > 0).
             if (initialVoterCount > 0 && FindLastConfigEntry(journal) is { } last && last.Level > MaxFeatureLevel)
                 throw new JournalFormatException(last.Level, MaxFeatureLevel);
             var newMetadata = _metadata with { Condition = condition };

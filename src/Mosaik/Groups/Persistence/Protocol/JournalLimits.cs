@@ -14,7 +14,7 @@ internal sealed record JournalLimits
     /// <summary>The memory limit, in bytes, for the entries that accumulate while a snapshot is being saved.</summary>
     public long MaxLogBytesDuringSnapshot { get; init; } = long.MaxValue;
 
-    /// <summary>The minimum time between two batches if acknowledgements do not wait for the fsync, as in Available mode.</summary>
+    /// <summary>The minimum time between two batches if writes are acknowledged before their fsync, as with <c>Safety.Available</c>.</summary>
     public TimeSpan BackgroundFlushInterval { get; init; } = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
@@ -23,7 +23,7 @@ internal sealed record JournalLimits
     /// </summary>
     public TimeSpan IdleBatchDelay { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The number of overlapping batches per second at which the groups of a node start to share fsyncs.</summary>
+    /// <summary>The groups of a node start to share fsyncs when their batches overlap in time this often per second.</summary>
     public int SharedFlushThreshold { get; init; } = 200;
 
     /// <summary>The size of the redo log, a file to which all groups of a node copy their batches so that they can share one fsync.</summary>

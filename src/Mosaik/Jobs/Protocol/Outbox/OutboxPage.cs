@@ -3,12 +3,15 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Jobs.Protocol.Outbox;
 
 /// <summary>
-/// The oldest rows that a transactional outbox has for one work queue (docs/protocol/outbox.md). Rows are forwarded in batches, each with a
-/// random id (token). The outbox's <i>cursor</i> names the last batch that it deleted. The queue's <i>receipt</i> names the last one it enqueued.
+/// The oldest rows (jobs) that a transactional outbox must forward to one work queue (docs/protocol/outbox.md).
+/// </summary>
+/// <remarks>
+/// <para>Rows are forwarded in batches, each with a random id, its <i>token</i>. Both sides remember one token. The queue's <i>receipt</i>
+/// has the token of the last batch that it enqueued. The outbox's <i>cursor</i> has the token of the last batch that it deleted.</para>
 /// <para>1. <see cref="CreateBatch"/> builds a batch. To prevent duplicates, the queue accepts it only if the cursor matches the receipt.</para>
 /// <para>2. <see cref="CreateAck"/> turns the new receipt into an acknowledgement, which deletes the rows and advances the cursor.</para>
-/// </summary>
-/// <param name="Queue">The address of the queue.</param>
+/// </remarks>
+/// <param name="Queue">The queue's name and abbreviated id, as <c>NAME@ID</c>.</param>
 /// <param name="Cursor">The cursor at the time when the rows were read. If it has advanced since, the queue ignores the batch.</param>
 /// <param name="Rows">The rows, oldest first.</param>
 internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[] Rows)
@@ -29,14 +32,18 @@ internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[]
         return count;
     }
 
-    // The new token is made odd, because 0 means "no batch yet". Each job carries its age in milliseconds.
+    // The batch carries the previous token and a new one. The new token is made odd, because 0 means "no batch yet".
+    // Each job carries the milliseconds that it has waited in the outbox, which are subtracted from its delay.
     public OutboxBatch CreateBatch(ulong random, long wallTime) => new(Cursor.OutboxId, Cursor.Token, random | 1,
     [
         .. Rows.Take(CountJobsThatFit(Rows.Select(static row => row.Job.Length)))
             .Select(row => new OutboxJob(row.Id, row.Job, Math.Clamp(wallTime - row.CreatedAt, 0, JobLimits.MaxDelayMs))),
     ]);
 
-    /// <summary>Returns null if the receipt still matches the cursor, which means that the queue was full. A missing receipt has token 0.</summary>
+    /// <summary>
+    /// Acknowledges the batch that the receipt describes. Returns null if the receipt still matches the cursor: the queue was full and has
+    /// enqueued nothing. A missing receipt counts as token 0 with no rows.
+    /// </summary>
     public OutboxAck? CreateAck(OutboxReceipt? receipt) =>
         (receipt?.Token ?? 0) == Cursor.Token
             ? null
@@ -51,7 +58,7 @@ internal sealed record OutboxRow(UInt128 Id, long CreatedAt, byte[] Job);
 internal readonly record struct OutboxCursor(UInt128 OutboxId, ulong Token);
 
 /// <summary>Deletes enqueued rows from an outbox and moves its cursor, in one transaction.</summary>
-/// <param name="Queue">The address of the queue.</param>
+/// <param name="Queue">The queue's name and abbreviated id, as <c>NAME@ID</c>.</param>
 /// <param name="ExpectedCursor">The acknowledgement has no effect unless the cursor still has this value.</param>
 /// <param name="Ids">The rows that the queue's receipt lists.</param>
 /// <param name="Token">The token of the receipt, which becomes the token of the cursor.</param>

@@ -10,6 +10,7 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 // Each rule (a void Find method) reads _overview, the status reports of all nodes, and adds a Problem(level, summary, cause, impact, fix).
 // A problem "explains" the groups in its Subjects, and later rules look at the UnexplainedGroups, so that one failure is reported only once.
 // A "degraded" group is missing voters but still has its quorum. A "suspended" member rejects calls, although its node is running.
+// A member's Status is null if it has no current report. A voter has a "disk" if it stores the group in a data directory.
 // FormatGroupSentence(groups, singular, plural) returns the groups' names followed by the matching ending, or "" if there are no groups.
 internal sealed partial class HealthAnalyzer
 {
@@ -19,7 +20,10 @@ internal sealed partial class HealthAnalyzer
     private static readonly TimeSpan MaxElectionTime = TimeSpan.FromSeconds(8);
 
     private static readonly TimeSpan MaxStallTime = TimeSpan.FromSeconds(15);
-    private static readonly TimeSpan LeaderChangeWindow = TimeSpan.FromMinutes(10), HandoverWindow = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan LeaderChangeWindow = TimeSpan.FromMinutes(10);
+
+    /// <summary>A leader change within this time of the old leader's shutdown counts as a planned leadership transfer.</summary>
+    private static readonly TimeSpan HandoverWindow = TimeSpan.FromSeconds(30);
 
     private static string FormatQuorumLossSummary(List<GroupView> groupsWithoutQuorum)
     {
@@ -46,7 +50,7 @@ internal sealed partial class HealthAnalyzer
     /// Whether restarting the missing voters may restore the quorum. A voter is assumed to have a disk unless it is known to have none.
     /// </summary>
     private static bool CanRecoverByRestart(GroupView group) => group.AbsentVoters.Count == 0
-        ? group.IsStored
+        ? group.IsStored // no absent voter is listed, so judge by whether all reporting voters have disks
         : group.Voters.Count - group.AbsentVoters.Count(static voter => voter.HasDisk == false) >= group.Quorum;
 
     private static IEnumerable<PeerId> GetNodesWithData(IEnumerable<GroupView> groups) => groups.SelectMany(static group => group.Members)
@@ -101,7 +105,7 @@ internal sealed partial class HealthAnalyzer
             + (canRecoverByRestart ? "A restarted voter needs its data directory." : $"A restarted voter has lost its state; in that case, {recoverySteps}");
     }
 
-    /// <summary>Finds members that were suspended by a transient fault and are automatically trying to rejoin.</summary>
+    /// <summary>Finds members that were suspended by a transient fault (any cause but a conflict) and are trying to rejoin.</summary>
     private void FindRejoiningGroups()
     {
         var transientSuspensions = _overview.Suspensions
@@ -152,14 +156,14 @@ internal sealed partial class HealthAnalyzer
             var (reason, fix) = Phrases.DescribeGroupFailure(grouping.Key.FailureCode, name);
             var groups = subjects.Select(FindGroup).OfType<GroupView>().ToList();
             var groupsWithoutQuorum = groups.FindAll(LacksQuorum);
-            var hasNoMembers = groups.Count < subjects.Count; // the overview lacks a group that has failed on all its members
+            var hasGroupWithoutMembers = groups.Count < subjects.Count; // the overview omits a group that has failed on all its members
             _problems.Add(new Problem(
-                hasNoMembers || groupsWithoutQuorum.Count > 0 ? Level.Unhealthy : Level.Degraded,
+                hasGroupWithoutMembers || groupsWithoutQuorum.Count > 0 ? Level.Unhealthy : Level.Degraded,
                 $"{groupNames} {Phrases.Pluralize(subjects.Count, "has", "have")} stopped on {name}: {reason}.",
                 "A member that cannot store or apply entries stops, to protect the group's data.",
                 Phrases.JoinSentences(
                     $"Calls on {name} fail.",
-                    hasNoMembers ? "No other member is left." : "",
+                    hasGroupWithoutMembers ? "No other member is left." : "",
                     FormatGroupSentence(groupsWithoutQuorum, "has no quorum and cannot accept writes.", "have no quorum and cannot accept writes."),
                     DescribeQuorumRisk(groups.FindAll(IsDegraded))),
                 fix)
@@ -208,11 +212,11 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Explains why voters are missing. The fix is null if the default advice, to start a replica, applies.</summary>
     private (string Cause, string? Fix) ExplainMissingVoters(List<GroupView> groups)
     {
-        // An absent voter has either departed, or its node is running. A running node that is not a member has not opened the group.
-        var absentVoters = groups.SelectMany(static group => group.Voters.Where(voter => !IsMember(group, voter))).Distinct().ToList();
-        var runningVoters = RunningNodes.Where(node => absentVoters.Exists(voter => IsSameReplica(voter, node))).ToList();
+        // A missing voter has either departed, or its node is running. A running node that is not a member has not opened the group.
+        var missingVoters = groups.SelectMany(static group => group.Voters.Where(voter => !IsMember(group, voter))).Distinct().ToList();
+        var runningVoters = RunningNodes.Where(node => missingVoters.Exists(voter => IsSameReplica(voter, node))).ToList();
         var nonMembers = runningVoters.FindAll(node => groups.Exists(group => !IsMember(group, node)));
-        var departedVoters = absentVoters.FindAll(voter => !runningVoters.Exists(node => IsSameReplica(voter, node)));
+        var departedVoters = missingVoters.FindAll(voter => !runningVoters.Exists(node => IsSameReplica(voter, node)));
         var departureText = departedVoters.Count == 0 ? "" : $"{FormatNamesWithHave(departedVoters)} left the network.";
         if (nonMembers.Count > 0)
         {
@@ -242,6 +246,7 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindPendingBootstraps()
     {
+        // A stopped migration halts the rollout, so the advice to wait would be wrong. The members report that problem themselves.
         var pendingGroups = UnexplainedGroups.Where(group => group.BootstrapProgress is not null && !IsHaltedByMigration(group));
         foreach (var grouping in pendingGroups.GroupBy(static group => group.BootstrapProgress.GetValueOrDefault()).ToList())
         {
@@ -266,6 +271,7 @@ internal sealed partial class HealthAnalyzer
 
     private void FindGroupsWithoutLeader()
     {
+        // Groups that wait for their bootstrap, or for a restore from a backup, are reported separately.
         var groupsWithoutLeader = UnexplainedGroups
             .Where(group => group.LeaderlessSince is { } since && _overview.At - since >= MaxElectionTime)
             .Where(group => group.BootstrapProgress is null && !RequiresRestore(group))

@@ -6,9 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver.Sharing;
 
 /// <summary>
-/// A QUIC connection that carries many links (message channels), one per stream (docs/protocol/links.md#shared-connections). Either side
-/// may open a link. An inbound link is "admitted" once the protocol's handler has completed its handshake. The connection closes after a
-/// period without links, or when a link times out and none of the remaining links has ever received data. Thread-safe.
+/// A QUIC connection that carries many links (docs/protocol/links.md#shared-connections). A link (<see cref="StreamConnection"/>) is a
+/// message channel on one QUIC stream. Either side may open a link. An inbound link is "admitted" once the protocol's handler has completed
+/// its handshake. The connection closes after a period without links, or when the peer appears to be dead. Thread-safe.
 /// </summary>
 internal sealed class SharedConnection
 {

@@ -7,14 +7,18 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// responded to a heartbeat round that started after the read arrived, and all entries committed by then are applied
 /// (docs/protocol/groups.md#strong-queries).
 /// </summary>
+/// <remarks>
+/// A round is one numbered heartbeat. The leader first sends it only to the fastest quorum: the voters that responded first to earlier
+/// rounds. If they are slow, it broadcasts a round to all members. A read is either local or was forwarded by another member, its sender.
+/// </remarks>
+/// <param name="step">Provides the current time, and collects the results of local reads.</param>
+/// <param name="log">Executes the queries on the state machine.</param>
 internal sealed class QueuedReads(StepContext step, RaftLog log)
 {
     private const int MaxReadsPerPeer = 4096;
     private const int MaxReads = 65_536;
 
-    /// <summary>
-    /// How long a read waits for the fastest quorum (the voters that responded first to earlier rounds) before the leader asks all members.
-    /// </summary>
+    /// <summary>How long a read waits for the fastest quorum before the leader broadcasts a round.</summary>
     public static readonly TimeSpan FastestQuorumTimeout = TimeSpan.FromMilliseconds(10);
 
     // Ordered by arrival, so reads that have been assigned a heartbeat round precede unassigned reads (round 0).
@@ -22,6 +26,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
 
     public int Count => _reads.Count;
 
+    /// <summary>Extends the reads' deadlines on a slow connection, as long as the data queued before them is making progress.</summary>
     public DeadlineExtension DeadlineExtension { get; } = new();
 
     /// <summary>When the oldest read times out.</summary>
@@ -37,7 +42,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
             _reads.Add(read);
     }
 
-    /// <summary>Returns when a read next needs a round with all members, given the last round that all members were sent.</summary>
+    /// <summary>Returns when the next broadcast is due. Only reads newer than the last broadcast round need another broadcast.</summary>
     public TimeSpan GetBroadcastDeadline(ulong broadcastRound)
     {
         var deadline = TimeSpan.MaxValue;
@@ -52,6 +57,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
     /// </summary>
     public bool AssignRound(ulong round, ProgressTracker progress)
     {
+        // The reads that must wait are compacted in place, into the range from start to end.
         var start = _reads.FindLastIndex(static read => read.Round != 0) + 1;
         var end = start;
         for (var i = start; i < _reads.Count; i++)
@@ -113,6 +119,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
         }
     }
 
+    /// <summary>Drops the reads that arrived over a bond (the connection to one member).</summary>
     public void DropForwardedBy(BondView bond) => _reads.RemoveAll(r => r.Sender == bond);
 
     private void Fail(QueuedRead read)
