@@ -46,8 +46,8 @@ public sealed class WorkQueueBuilder<T>
 
     /// <summary>Adds the handler for one type of job. The handlers of a consumer group share one worker; see <see cref="ConfigureWorker"/>.</summary>
     /// <remarks>
-    /// A named consumer group subscribes to the types of its handlers, if <typeparamref name="T"/> declares them with <c>JsonDerivedType</c>.
-    /// Otherwise a job without a handler is offered to other replicas for about an hour, and then becomes a dead letter.
+    /// If <typeparamref name="T"/> declares the handlers' types with <c>JsonDerivedType</c>, a named consumer group receives only those types.
+    /// Other groups receive all types. A job without a handler is then offered to other replicas for about an hour, and becomes a dead letter.
     /// </remarks>
     /// <typeparam name="TJob">The class of the payload. The handler also receives derived classes that have no handler.</typeparam>
     /// <typeparam name="THandler">The handler. It is registered as a scoped service, unless it is already registered.</typeparam>

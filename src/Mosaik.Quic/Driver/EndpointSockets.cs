@@ -8,8 +8,9 @@ using Mosaik.Quic.Paths;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Manages an endpoint's sockets: shared sockets, dedicated sockets (one per connection) and side sockets (one per remote address, for NAT
-/// traversal). The caller must hold the <see cref="DriverLock"/>.
+/// Manages an endpoint's sockets. Connections normally use the <i>shared</i> sockets, one per bound address. A <i>side</i> socket replaces them
+/// for one remote address whose packets the local NAT forwards only to another port. A <i>dedicated</i> socket serves one connection, for
+/// packet captures. The caller must hold the <see cref="DriverLock"/>.
 /// </summary>
 /// <remarks>
 /// <para>The OS may close a socket when its interface goes down, and some systems close all sockets on any network change. The socket is

@@ -92,7 +92,7 @@ internal sealed partial class QuicEndpointCore
         if (!acceptsConnections || datagram.Length < PacketHeader.MinInitialDatagramSize)
             return DatagramOutcome.Dropped;
         if (header.DestinationConnectionId.Length < MinFirstDestinationLength || !header.HasSample)
-            return DatagramOutcome.Dropped;
+            return DatagramOutcome.Dropped; // without the ciphertext sample, header protection cannot be removed (RFC 9001 §5.4.2)
         if (UnfinishedHandshakeCount >= _settings.MaxUnfinishedHandshakes)
         {
             Statistics.HandshakesDropped++;

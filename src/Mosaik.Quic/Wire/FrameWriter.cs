@@ -36,7 +36,8 @@ internal ref struct FrameWriter(Span<byte> destination)
         if (remainingBytes < 1)
             return -1;
         // Try length fields of 1, 2 and 4 bytes. A longer field leaves less space for data but can encode a larger length.
-        var maxLength = Math.Min(remainingBytes - 1, 63);
+        const int MaxOneByteVarInt = 63;
+        var maxLength = Math.Min(remainingBytes - 1, MaxOneByteVarInt);
         if (remainingBytes >= 2)
             maxLength = Math.Max(maxLength, Math.Min(remainingBytes - 2, VarInt.MaxTwoByteValue));
         if (remainingBytes >= 4)
@@ -84,7 +85,7 @@ internal ref struct FrameWriter(Span<byte> destination)
                 break;
             length += rangeSize;
         }
-        var multipathType = hasCounts ? ExtensionFrames.PathAck + 1 : ExtensionFrames.PathAck;
+        var multipathType = hasCounts ? ExtensionFrames.PathAck + 1 : ExtensionFrames.PathAck; // + 1 is PATH_ACK_ECN
         WriteType(hasCounts ? FrameType.AckEcn : FrameType.Ack, multipathType, pathId);
         WriteVarInt(first.Largest);
         WriteVarInt(ackDelay);
@@ -244,6 +245,7 @@ internal ref struct FrameWriter(Span<byte> destination)
             data = default;
             return false;
         }
+        // The type's low bits are the FIN, LEN and OFF flags (RFC 9000 §19.8).
         _destination[_position++] = (byte)((int)FrameType.Stream | (fin ? 1 : 0) | (withLength ? 2 : 0) | (offset != 0 ? 4 : 0));
         WriteVarInt(streamId);
         if (offset != 0)

@@ -35,6 +35,8 @@ namespace Mosaik.Collections;
 /// </remarks>
 public sealed partial class NetworkCollections
 {
+    private const int HeapToDecodedCacheRatio = 16;
+
     private readonly NetworkStreams _streams;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
@@ -43,7 +45,7 @@ public sealed partial class NetworkCollections
     internal NetworkCollections(ServiceRegistry services, NetworkStreams streams, ILogger logger)
     {
         (Services, _streams, _context, _logger) = (services, streams, services.Groups.Context, logger);
-        DecodedCache = new DecodedValueCache(_context.Memory.HeapLimit / 16);
+        DecodedCache = new DecodedValueCache(_context.Memory.HeapLimit / HeapToDecodedCacheRatio);
         _nameResolver = new WireNameResolver(logger);
     }
 
@@ -55,30 +57,38 @@ public sealed partial class NetworkCollections
     internal DecodedValueCache DecodedCache { get; }
 
     /// <summary>
-    /// Returns the local content of the open collection with the given name, or null if there is none. If a migration's source and target
-    /// have the same name, the target is returned.
+    /// Returns the local content of the open collection with the given name, or null if there is none. While an old collection is migrated
+    /// to a new one with the same name, the new one is returned.
     /// </summary>
     /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
     internal (ItemRenderer Table, CollectionState State, bool IsOnline)? Browse(StoreId store)
     {
         var instance = Services.GetInstances<CollectionInstance>()
             .Where(collection => collection.StoreId == store)
-            .MaxBy(static collection => collection.MigrationGate is not null); // only a migration's target has a gate
+            .MaxBy(static collection => collection.MigrationGate is not null); // true only for the new collection
         return instance is null ? null : (instance.Renderer.Value, instance.ReadState(), instance.Group.IsOnline);
     }
 
-    /// <summary>Returns a function that applies a command to a throwaway copy of a collection, and returns the copy's item count.</summary>
+    /// <summary>
+    /// Returns a function that applies a command to a throwaway collection, and returns its item count. A migration uses it for a dry run.
+    /// </summary>
     private static Func<byte[], int> CreateScratchReplica(CollectionCore core) => command =>
     {
         core.Apply(command);
         return core.Count;
     };
 
-    // Opens a handle. The first handle creates the CollectionInstance (this node's replica) and joins its Raft group; later handles attach
-    // to that instance. Ordinary collections pass createCore, which creates the structure that applies their commands. Data types with a
-    // custom state machine, such as tables, pass createMachine instead.
-    // An item consists of parts, each with a role name: first the keyParts (such as "priority" and "key"), and then the value, if any.
-    // The store is the collection's name. A layout is a type's schema. A signature is a hash of settings that goes into the group id.
+    /// <summary>Opens a handle. The first handle creates this node's replica and joins its Raft group. Later handles share the replica.</summary>
+    /// <param name="kind">The kind of collection, such as a map or a set.</param>
+    /// <param name="store">The collection's name.</param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <param name="isWriter">Whether the handle can write.</param>
+    /// <param name="createCore">Creates the data structure that applies commands. Required without <paramref name="createMachine"/>.</param>
+    /// <param name="types">The collection's type arguments.</param>
+    /// <param name="valueCodec">Serializes the values, or is null if the items have none.</param>
+    /// <param name="keyParts">The fields of an item that precede its value. <c>Role</c> is a field's name, such as "priority" or "key".</param>
+    /// <param name="migrationPlan">Turns the items of an older collection into commands, if the options request a migration.</param>
+    /// <param name="createMachine">Creates the state machine of a data type that has its own, such as a table.</param>
     private CollectionHandleContext Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types,
         ValueCodec? valueCodec, (string Role, LayoutUse Use, PostcardConverter Converter)[] keyParts, MigrationPlan migrationPlan,
@@ -97,7 +107,7 @@ public sealed partial class NetworkCollections
         var mayLead = isWriter && options is { Preference.IsObserver: false, Role: not GroupRole.Learner };
         LeadershipPreference? writerPreference = mayLead ? options.Preference : null;
         var role = mayLead ? GroupRole.Voter : GroupRole.Learner;
-        var usesQuorum = options.Safety.Digest is not null;
+        var usesQuorum = options.Safety.Digest is not null; // only Safety.Available has no digest
         var requestedGroupOptions = new GroupOptions(options)
         {
             Role = usesQuorum ? role : null,
@@ -105,7 +115,7 @@ public sealed partial class NetworkCollections
             RejoinTimeout = options.RejoinTimeout,
         };
 
-        // A migration fills this collection from an older one. It needs handles to that source and to a register with its progress.
+        // A migration fills this collection from an older one. It opens that collection, and a replicated value that records its progress.
         var migrationHandles = options.Migration is { } declaredMigration
             ? OpenMigration(declaredMigration, store, idWithoutSafety, options, migrationPlan, mayLead)
             : null;
@@ -122,7 +132,7 @@ public sealed partial class NetworkCollections
         CollectionInstance CreateInstance(GroupOptions groupOptions)
         {
             var id = GroupIdentity.WithSafety(idWithoutSafety, options.Safety);
-            var signature = kind.ComputeSignature(store, typeNames);
+            var signature = kind.ComputeSignature(store, typeNames); // the state machine's contribution to the group id
             PostcardConverter? GetConverter(int part) => part < keyParts.Length ? keyParts[part].Converter : valueCodec?.Converter;
             var instance = new CollectionInstance(definition, options)
             {
@@ -130,17 +140,17 @@ public sealed partial class NetworkCollections
                 CreateCore = createCore,
                 RejectsEarlyReads = _context.Policy.RejectsEarlyReads && !options.AllowsEarlyReads,
                 Renderer = new(() => new ItemRenderer([.. typeNames.Select((name, part) => (kind.Roles[part], name, GetConverter(part)))])),
-                MigrationGate = migrationHandles is null ? null : new MigrationGate(store, _context),
+                MigrationGate = migrationHandles is null ? null : new MigrationGate(store, _context), // delays calls during the migration
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),
             };
             instance.Merger = new Merger(instance, _context, _logger);
             instance.ReadBarrier = new ReadBarrier(instance, _context);
             instance.AdjustWriterCount(writerPreference, 1);
 
-            // Create the state machine and join the group. createCore is set whenever there is no custom state machine.
+            // Create the state machine (from createMachine, or else from createCore), and join the group.
             instance.CustomStateMachine = createMachine?.Invoke(instance, signature);
             IStateMachine<byte[], Unit, Unit, bool>? machine = instance.CustomStateMachine;
-            machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // see above
+            machine ??= CreateMachine(instance, createCore!, signature, kind.ComputeSyncSignature(typeNames), kind.Capacity); // createCore is set
             var joinOptions = groupOptions with { Layouts = CreateLayouts(keyParts, valueCodec), OwningService = instance };
             instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, joinOptions);
 
@@ -151,7 +161,7 @@ public sealed partial class NetworkCollections
             if (migrationHandles is not null && options.Migration is { } migration)
             {
                 var copier = new MigrationCopier(instance, migration, migrationPlan, () =>
-                    instance.CustomStateMachine?.CreateScratchReplica() ?? CreateScratchReplica(createCore!())); // one of the two is set
+                    instance.CustomStateMachine?.CreateScratchReplica() ?? CreateScratchReplica(createCore!())); // createCore is set
                 instance.Migrator = new Migrator(instance, migrationHandles, copier, _context, _logger);
                 migrationHandles = null;
             }
@@ -178,7 +188,7 @@ public sealed partial class NetworkCollections
     private CollectionMachine CreateMachine(
         CollectionInstance instance, Func<CollectionCore> createCore, UniqueId signature, UniqueId syncSignature, ulong? capacity)
     {
-        const int MaxRequestAgeInTtls = 10;
+        const int MaxRequestAgeInTtls = 10; // a lagging member's snapshot request is ignored once it is this many times SnapshotTtl old
         var options = instance.Options.Sync;
         var replica = new Replica(createCore(), _context.LocalId, _context.TimeProvider.GetUtcNow, MaxRequestAgeInTtls * options.SnapshotTtl)
         {
@@ -190,7 +200,7 @@ public sealed partial class NetworkCollections
             Observer = instance.Metrics,
         };
 
-        // A bounded queue excludes Rust members: all members must evict the same entry when it is full, and Rust uses a different order.
+        // Nodes that run Rust mosaik cannot join a bounded priority queue, because they would evict a different entry when it is full.
         var isBounded = capacity is not (null or ulong.MaxValue);
         return new CollectionMachine(
             signature, new CollectionSync(syncSignature, replica, options), replica, isBounded, () => instance.Preference);
@@ -229,7 +239,7 @@ public sealed partial class NetworkCollections
 
         try
         {
-            SortKeyEncoders.Create<TPriority>();
+            SortKeyEncoders.Create<TPriority>(); // only checks that the type can be ordered by its fields and properties (ByMembers)
         }
         catch (NotSupportedException e)
         {

@@ -209,17 +209,14 @@ public sealed class NetworkGroups
         await Task.WhenAll(leaveTasks).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Lists the arguments that are ignored when a group is joined a second time. A state machine other than <see cref="NoOp"/> is always
-    /// listed, because the ignored instance may have state.
-    /// </summary>
+    /// <summary>Lists the arguments that a second join ignores. Any state machine but <see cref="NoOp"/> is listed, as it may have state.</summary>
     private static List<string> GetIgnoredArguments(Type machineType, GroupOptions first, GroupOptions second)
     {
         List<string> names = machineType == typeof(NoOp) ? [] : ["the state machine"];
         if (first.Consensus != second.Consensus)
             names.Add(nameof(GroupOptions.Consensus));
         if (first with { Consensus = second.Consensus, Tickets = second.Tickets, Name = second.Name, Format = second.Format } != second)
-            names.Add("other options");
+            names.Add("other options"); // a difference in anything but the four properties above
         return names;
     }
 
@@ -233,21 +230,21 @@ public sealed class NetworkGroups
         ArgumentNullException.ThrowIfNull(key);
         options = ResolveOptions(options ?? new GroupOptions(), machine);
         OptionCheck.Require(options.Secret is null || !key.IsSecret, nameof(options.Secret), "must not be set for a group that has its own key");
-        var originalKey = key;
+        var callerKey = key;
         if (options.Secret is not null || options.Collection is not null)
         {
-            // For a collection, or a group with a separate secret, the given key is only a name. Derive the real key from name and secret.
+            // Here the caller's key is only a public name, whose bytes are in key.Secret. Derive the real key from it and options.Secret.
             options = options with { KeyName = (StoreId)key.Secret };
             key = GroupKey.FromName(key.Secret, options.Secret);
         }
 
-        if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver)
+        if (options.AnnouncedRole == GroupRole.Voter && machine.Preference.IsObserver) // an observer never leads
             throw new MosaikConfigurationException(nameof(GroupOptions.Role), "must be Learner for a state machine whose Preference is Observer");
         var sync = machine.StateSync;
         ValidateStateSync(machine, sync);
         if (adapter.Format.IsPostcard) // with this format, the state machine's type name is part of the group id
             _wireNames.Resolve(machine.GetType());
-        var definition = CreateDefinition(key, originalKey, machine, adapter, options, sync);
+        var definition = CreateDefinition(key, callerKey, machine, adapter, options, sync);
         lock (_lock)
         {
             if (_isStopped)
@@ -257,7 +254,7 @@ public sealed class NetworkGroups
             var instance = RegisterAndCreate(definition, options, registration => Create(key, registration, machine, adapter, options, sync));
             _groups[definition.Id] = instance;
             instance.HandleCount = 1;
-            instance.Readiness = new GroupReadiness(Context, instance);
+            instance.Readiness = new GroupReadiness(Context, instance); // the group's part of the node's readiness probe
             Context.Discovery.Driver.Readiness.Add(instance.Readiness);
             instance.Driver.Start();
             Context.Budget.RequestCheck?.Invoke(); // the group may be about to load a large state
@@ -283,28 +280,32 @@ public sealed class NetworkGroups
     }
 
     /// <summary>
-    /// Computes the group's id and its family id. The group id hashes all settings that members must share, so two nodes with different
-    /// safety modes get different groups. The family id omits such settings, so these nodes can recognize that they meant the same group.
-    /// <paramref name="originalKey"/> is the caller's key, and <paramref name="key"/> also includes <c>options.Secret</c>.
+    /// Computes two ids. The group id hashes all settings that members must share, so nodes that open "orders" with different safety modes
+    /// get different groups. The family id omits such settings, so these nodes can see that they meant the same group, and report the conflict.
+    /// <paramref name="key"/> is <paramref name="callerKey"/> combined with <c>options.Secret</c>, if there is one.
     /// </summary>
     private static GroupDefinition CreateDefinition<TCommand, TQuery, TResult>(
-        GroupKey key, GroupKey originalKey, IStateMachine<TCommand, TQuery, TResult> machine,
+        GroupKey key, GroupKey callerKey, IStateMachine<TCommand, TQuery, TResult> machine,
         StateMachineAdapter<TCommand, TQuery, TResult> adapter, GroupOptions options, IStateSync sync)
     {
         // The signature is the state machine's version id. Deduplication and timestamps must match on all members, so they are hashed in.
         var signature = options.RepeatableCalls ? machine.Signature.Derive(CallEnvelope.Signature) : machine.Signature;
         if (options.AgreesOnTime)
             signature = signature.Derive(AgreedClock.Signature);
-        var idWithoutMachineName = ComputeIdWithoutSafety(originalKey, machineName: "", options.IsIdentifiedByKey ? [] : options.Tickets);
-        var family = GetFamilyId(originalKey, idWithoutMachineName, machine.Signature, options);
-        var idWithoutSafety = ComputeIdWithoutSafety(key, adapter.Format.WireName, options.Tickets);
+
+        // For built-in data types (IsIdentifiedByKey), different ticket validators are a conflict too, so the family id omits them.
+        var familyBaseId = ComputeIdWithoutSafety(callerKey, machineName: "", options.IsIdentifiedByKey ? [] : options.Tickets);
+        var family = GetFamilyId(callerKey, familyBaseId, machine.Signature, options);
+        var idWithoutSafety = ComputeIdWithoutSafety(key, adapter.Format.WireName, options.Tickets); // GroupDefinition adds the safety mode
         var isCollectionWithSecret = options is { Collection: not null, Secret: not null };
         return new GroupDefinition(idWithoutSafety, family, options.Safety, GroupFile.RemoveCollectionId(GetLabel(adapter, options)))
         {
             AllowsEmptyStart = options.AllowEmptyStart,
-            FamilyWithoutSecret = isCollectionWithSecret ? GroupDefinition.GetCollectionFamily(originalKey) : default(UniqueId?),
+            // Detects data that the collection stored before it was given a secret.
+            FamilyWithoutSecret = isCollectionWithSecret ? GroupDefinition.GetCollectionFamily(callerKey) : default(UniqueId?),
         };
 
+        // Safety.Available adds nothing to the hash. A null machineName keeps the state machine's own type name.
         GroupId ComputeIdWithoutSafety(GroupKey groupKey, string? machineName, IEnumerable<ITicketValidator> tickets)
         {
             var syncSignature = TransferStore.GetSignature(machine, MachineFormat.WithMachineName(sync, machineName));
@@ -312,13 +313,13 @@ public sealed class NetworkGroups
         }
     }
 
-    private static UniqueId GetFamilyId(GroupKey key, GroupId idWithoutMachineName, UniqueId signature, GroupOptions options)
+    private static UniqueId GetFamilyId(GroupKey key, GroupId familyBaseId, UniqueId signature, GroupOptions options)
     {
         if (options.Collection is not null) // one family per collection name and secret
             return GroupDefinition.GetCollectionFamily(GroupKey.FromName(key.Secret, options.Secret));
         if (options.IsHosted) // registered with the .NET host: one family per key and signature
             return key.Secret.Hashed().Derive("hosted").Derive(signature);
-        return idWithoutMachineName.Derive("group"); // ignores the safety mode, the secret, the format and the state machine's class name
+        return familyBaseId.Derive("group"); // ignores the safety mode, the secret, the format and the state machine's class name
     }
 
     /// <summary>Fills in the node's defaults, validates the options, and lets the node's policy adjust or reject them.</summary>
@@ -353,7 +354,7 @@ public sealed class NetworkGroups
             nameof(options.Safety), "is Strict and lists this node as a voter, so the group must be persisted: set NetworkOptions.DataDirectory");
     }
 
-    /// <summary>Adds a group to the local peer entry before creating the group, so that no group is created if the entry is full.</summary>
+    /// <summary>Announces a group in the local peer entry, and then creates it. In this order, no group is created if the entry is full.</summary>
     private T RegisterAndCreate<T>(GroupDefinition definition, GroupOptions options, Func<OpenGroupRegistration, T> create)
         where T : GroupInstance
     {
@@ -412,15 +413,15 @@ public sealed class NetworkGroups
         context.Layouts = LayoutGuard.Create(context, layouts); // checks that the members' serialization schemas (layouts) are compatible
         adapter.Attach(context);
 
-        // The scheme is the protocol by which a lagging member catches up.
-        var scheme = sync is SnapshotSync snapshots
+        // Choose how a lagging member catches up.
+        var catchUpScheme = sync is SnapshotSync snapshots
             ? new StateScheme(TransferStore.Create(machine, adapter, Context))
             {
                 MaxRetainedEntries = snapshots.RetainedCommands,
                 MaxRetainedBytes = snapshots.RetainedBytes,
             }
             : (sync as ISyncSchemeSource)?.CreateScheme();
-        context.RetainsSyncMessages = scheme?.RetainsMessages ?? true;
+        context.RetainsSyncMessages = catchUpScheme?.RetainsMessages ?? true;
         adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.DeduplicationCapacity, context.Loop) : null;
         context.ClockSampler = options.AgreesOnTime ? new ClockSampler(context, machine as IWallClockStateMachine) : null;
         adapter.Time = context.ClockSampler?.Time;
@@ -430,7 +431,7 @@ public sealed class NetworkGroups
         var dataDirectory = IsPersisted(options) ? Context.DataDirectory : null;
         var isDurable = dataDirectory is not null && context.RequiresQuorum;
         var settings = CreateRaftSettings(context, sync as LogReplaySync) with { IsDurable = isDurable, MaxLevel = adapter.MaxFeatureLevel };
-        var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, scheme), registration, dataDirectory, OnFailed);
+        var driver = new GroupDriver(context, new RaftCoreComponents(settings, log, adapter, catchUpScheme), registration, dataDirectory, OnFailed);
         adapter.Traces = driver.Traces;
         return new GroupInstance<TCommand, TQuery, TResult>(driver, registration, adapter);
     }

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>The log messages of collections (event ids 5xxx).</summary>
+/// <summary>The log messages of collections (event ids 5xxx). <c>Store</c> is a collection's id, and the format <c>N</c> adds its name.</summary>
 internal static partial class CollectionsLog
 {
     [LoggerMessage(5000, LogLevel.Information,
@@ -104,6 +104,7 @@ internal static partial class CollectionsLog
         + "old collection, apply its writes to the new one, and set IgnoreLateWrites. Until then, a replica that restarts is not ready.")]
     public static partial void LateWrites(ILogger logger, StoreId store, StoreId source);
 
+    // A migration seals its source (makes it read-only) before copying it.
     [LoggerMessage(5401, LogLevel.Warning,
         "Collection {Store:N}: its source {Source:N} has no quorum and cannot be sealed, so the writes of a disconnected replica are not copied. "
         + "Make sure that all replicas of the old release have stopped.")]

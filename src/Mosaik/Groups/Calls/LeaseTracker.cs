@@ -51,9 +51,8 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     }
 
     /// <summary>
-    /// This process's session while no other process can be a member; otherwise null. The sole holder's lease then survives any pause, such
-    /// as a breakpoint. All other leases expire immediately, because they belong to earlier runs of this process. Once another
-    /// process has been a member, the other leases expire normally, because that process may be disconnected and still rely on its lease.
+    /// This process's session while no other process can be a member of the group; otherwise null. Nobody could take over a sole holder's
+    /// work, so its lease never expires, even during a pause such as a breakpoint.
     /// </summary>
     internal ulong? SoleHolder
     {
@@ -77,7 +76,7 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
         if (holder == session && renewal > _lastRenewal)
             _lastRenewal = renewal;
 
-        // Track the local session's expiration too, because the state machine may still contain requests that this process has abandoned.
+        // The local lease is tracked too. If this process stops renewing it, its expiration removes what it left in the state machine.
         if (!_leases.TryGetValue(holder, out var trackedLease) || trackedLease.Renewal != renewal)
             _leases[holder] = (renewal, now + TimeMath.Min(length, MaxDuration));
     }
@@ -99,6 +98,9 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     {
         if (holder == SoleHolder)
             return TimeSpan.MaxValue;
+
+        // If this process has always been alone, other leases belong to its earlier runs, and expire immediately. Otherwise they may
+        // belong to a disconnected process that still relies on them.
         var isFromEarlierRun = SoleHolder is not null && !_hasHadPeers;
         return isFromEarlierRun ? TimeSpan.Zero : _leases[holder].ExpiresAt;
     }

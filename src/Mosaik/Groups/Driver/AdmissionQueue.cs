@@ -3,15 +3,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Limits how many groups run an operation with a timeout on the same node at once. Without a limit, hundreds of operations would all time
-/// out and be retried together. Operations are admitted in order of arrival. Thread-safe.
+/// Limits the concurrent operations per target node, such as the attempts of this node's groups to connect to it. Without a limit, hundreds
+/// of operations would all time out and be retried together. Operations are admitted in order of arrival. Thread-safe.
 /// </summary>
 /// <param name="getLimit">Returns the constant number of concurrent operations for a node.</param>
 internal sealed class AdmissionQueue(Func<PeerId, int> getLimit)
 {
     private readonly Lock _lock = new();
 
-    // The number of open groups bounds each queue. The first operations of a queue are the admitted operations.
+    // The first getLimit(node) operations of a queue are admitted, and the rest wait. The number of open groups bounds each queue.
     private readonly Dictionary<PeerId, OrderedDictionary<object, Action>> _queues = [];
 
     /// <summary>

@@ -15,8 +15,7 @@ namespace Mosaik.Groups.Driver;
 // 2. Run steps (loop iterations) until the group stops or the member must restart.
 // 3. Drain the journal, which persists the pending writes. For a restart, continue with 1.
 //
-// A member restarts, for example, to discard its history. A history is the independent Raft log that each bootstrap or restore starts. The
-// HistoryGate (Gate) filters the connections to other members (bonds), so that the core sees only members with the same history.
+// A member restarts, for example, when it must discard its log because the group was restored from a backup.
 internal sealed partial class GroupDriver
 {
     public GroupStatistics Statistics => _context.Statistics;
@@ -29,7 +28,8 @@ internal sealed partial class GroupDriver
 
     public GroupQuota Quota => _localMember.Quota;
 
-    public SealHolders SealHolders => _localMember.SealHolders; // the local migrations that keep the group read-only
+    /// <summary>Counts the migrations on this node that keep the group sealed (read-only) while they copy its data.</summary>
+    public SealHolders SealHolders => _localMember.SealHolders;
 
     /// <inheritdoc cref="LocalMemberManager.Backup"/>
     public GroupBackup? Backup => _localMember.Backup;
@@ -37,9 +37,9 @@ internal sealed partial class GroupDriver
     private JournalDriver? Journal => _localMember.Journal;
 
     /// <summary>Whether the state machine is one of the library's data types, such as a map, rather than application code.</summary>
-    private bool IsBuiltInMachine => _components.Machine.LargeState is not null;
+    private bool IsBuiltInMachine => _components.Machine.LargeState is not null; // only built-in types implement ILargeState
 
-    /// <summary>Whether input processing is paused until pending disk writes complete.</summary>
+    /// <summary>Whether input processing is paused until pending disk writes complete. A failed disk (an outage) is not waited for.</summary>
     private bool IsWaitingForDisk => Journal is { Outage: null } journal && (_isAwaitingFsync || journal.IsBacklogged);
 
     /// <summary>Compacts the journal to free disk space. Skips an application's state machine, whose snapshot size is unknown.</summary>
@@ -87,13 +87,15 @@ internal sealed partial class GroupDriver
     {
         while (!_shutdown.ShouldStopLoop)
         {
-            // To save a thread switch, ContinuationChain lets a caller whose call has completed run next on this thread. Another step
-            // would delay that caller, so move the caller to the thread pool.
+            // The previous step may have completed a call. To save a thread switch, the caller's continuation (the successor) waits to run
+            // on this thread when the loop awaits. The loop is continuing instead, so send that continuation to the thread pool.
             ContinuationChain.QueueSuccessor();
 
-            // The step may run inline on a network receive thread, which lets library code run longer than application code.
+            // This may be a network receive thread, which limits how long other work occupies it. Library code gets a longer limit.
             ContinuationChain.HasRunBuiltInStep = IsBuiltInMachine;
-            var effects = Step(); // null while the term and vote are being persisted
+
+            // Effects are the core's output, such as messages to send. They are withheld (null) until the term and vote are on disk.
+            var effects = Step();
             var hasWork = effects is null ? _loop.HasItems : FinishStep(effects);
             if (effects is not null && _localMember.MustRestart)
                 return;
@@ -122,17 +124,19 @@ internal sealed partial class GroupDriver
             else
                 _core.Start(openedJournal.HardState, openedJournal.Log, openedJournal.VoterSet, _context.Now, _effects.Current);
 
+            // Each bootstrap or restore starts an independent Raft log, called a history. Raft must not mix histories, so the gate hides
+            // members with another history from the core.
             _localMember.Gate = settings.IsMajorityMode
                 ? new HistoryGate(_core, settings.Member, _components.Log, _components.Machine, openedJournal?.History)
                 : null;
             Gate?.SkipDiscardedNumbers(_context.Now, _effects.Current); // after a restore, avoids reusing log indexes and revisions
-            Gate?.RefreshClaim(_context.Now, _effects.Current); // the claim describes the local history to the other members
+            Gate?.RefreshClaim(_context.Now, _effects.Current); // tells the other members which history this member has
 
             // A node does not participate until its own tickets (credentials) have been validated.
             if (_context.Options.Tickets.Count > 0)
                 _core.SetAuthorized(isAuthorized: false, _context.Now, _effects.Current);
             UpdateQuota();
-            _bonds.Start();
+            _bonds.Start(); // the connections to the other members
             _localMember.UpdateSuspension(_bonds);
         }
         catch (IOException error) when (error is not EndOfStreamException && Journal is { } journal)
@@ -144,8 +148,8 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>
-    /// Suspends the member's connections after a configuration conflict or a disk problem, and retires its Raft core (fails its calls) if a
-    /// restart is pending. Runs before the step's messages are sent, because a suspended or retired member must not send them.
+    /// Disconnects (suspends) the member after a configuration conflict or a disk problem. If the member must restart, fails the pending calls
+    /// of its Raft core (retires it). In both cases the step's messages must not be sent, so this method runs first.
     /// </summary>
     private void SuspendOrRetireIfNeeded()
     {

@@ -24,8 +24,8 @@ internal sealed class GroupShutdown(TaskScheduler scheduler)
     /// <summary>Starts leaving the group. Later calls wait for the same operation.</summary>
     public Task BeginLeaving(Func<Task> leave)
     {
-        // Give each caller a separate task. If several callers awaited the same task, the runtime would resume all but the first on the
-        // thread pool.
+        // WhenAll gives each caller a separate task. If several callers awaited the same task, the runtime would resume all but the first
+        // on the thread pool, outside the node's scheduler.
         lock (_lock)
             return Task.WhenAll(_leaveTask ??= scheduler.Start(leave), Task.CompletedTask);
     }

@@ -24,6 +24,7 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     // In place means that the state machine reads the encoded commands directly from the log's memory.
     private protected override bool AppliesInPlace { get; } = machine is IInPlaceMachine<TReply>;
 
+    /// <summary>Gives a call the replies to its commands, which are at <paramref name="assignedRange"/> in the log, if they were retained.</summary>
     public override void DeliverReplies(object call, LogRange assignedRange)
     {
         base.DeliverReplies(call, assignedRange);
@@ -35,6 +36,7 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
         _lastDeliveredIndex = lastIndex;
     }
 
+    /// <summary>Applies the part of the current batch that starts at <paramref name="offset"/>, and collects its replies.</summary>
     private protected override void Apply(
         ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context)
     {
@@ -52,8 +54,9 @@ internal sealed class ReplyingStateMachineAdapter<TCommand, TQuery, TResult, TRe
     {
         EnsureCapacity(count);
         RetainAwaitedReplies(_currentBatchReplies.AsSpan(0, count), firstIndex, awaitedRange);
-        // A collection replies with a bool: whether a conditional write succeeded. This node may learn only later that the write was its own,
-        // so keep the outcomes even if no caller awaits them yet.
+
+        // After a leader change, this node may apply a command before it learns that a local caller waits for that log index. Collections
+        // still need the reply (a bool: whether a conditional write succeeded), so they keep all recent replies.
         if (RecentReplies is { } recentReplies && _currentBatchReplies is bool[] outcomes)
             recentReplies.Add(firstIndex, outcomes.AsSpan(0, count));
         Array.Clear(_currentBatchReplies, 0, count);

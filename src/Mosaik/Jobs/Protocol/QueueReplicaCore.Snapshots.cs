@@ -5,13 +5,16 @@ using PolyType;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Saves and loads the Raft snapshot of a work queue (docs/protocol/jobs.md#snapshots). Each consumer group of the queue has its own copy
-// of every job. A job has a Number, which the queue assigns, and optionally an Id, which the application chooses for deduplication.
-// The queue's feature level (1 or 2) is its format version. A snapshot is a sequence of chunks:
+// Saves and loads the Raft snapshot of a work queue (docs/protocol/jobs.md#snapshots).
+//
+// Each consumer group has its own copy of every job. The queue gives each job a Number. The application may also give it an Id, which
+// the queue remembers (IdEntry) in order to reject duplicates.
+//
+// The format has two versions, feature levels 1 and 2. A snapshot is a sequence of chunks:
 // 1. The client sessions, which deduplicate retried commands.
 // 2. SavedChunks: a header, each worker process with its running jobs, and the job lists of each consumer group.
-// 3. At level 1, SavedChunks with the ids. At level 2, SavedExtensions instead, which hold the ids and all state that level 2 adds.
-//    The byte prefix CommandExtension.Marker distinguishes a SavedExtension from a SavedChunk.
+// 3. At level 1: SavedChunks with the remembered ids.
+//    At level 2: SavedExtensions with the remembered ids and all state that level 2 adds. Each starts with CommandExtension.Marker.
 internal sealed partial class QueueReplicaCore
 {
     private const int TargetChunkBytes = 256 * 1024;
@@ -70,7 +73,10 @@ internal sealed partial class QueueReplicaCore
         return this;
     }
 
-    /// <summary>Frees memory by dropping the unassigned jobs. Called when a snapshot is about to replace this replica.</summary>
+    /// <summary>
+    /// Frees memory by dropping the jobs that are not running, because a snapshot is about to replace this replica. Returns false if the
+    /// queue has no jobs.
+    /// </summary>
     public bool TryUnload()
     {
         if (_jobBytes == 0)
@@ -113,6 +119,7 @@ internal sealed partial class QueueReplicaCore
         settings.AddRange(_groups.Select(static group => new SavedExtension { Group = new(group.Name, group.Policy) }));
         foreach (var process in Processes)
         {
+            // A worker gets one chunk for its running jobs that were withdrawn (canceled or replaced), and one chunk per subscription.
             SavedWithdrawal[] canceledOrReplacedJobs = [.. process.WithdrawnJobs.Select(static item => new SavedWithdrawal(item.Key, item.Value))];
             settings.Add(new() { Worker = new(process.Session, Subscriptions: [], canceledOrReplacedJobs) });
             settings.AddRange(process.Subscriptions.Select(subscription => new SavedExtension { Worker = new(process.Session, [subscription], []) }));
@@ -154,6 +161,7 @@ internal sealed partial class QueueReplicaCore
             Receipts.Add(receipt);
     }
 
+    /// <summary>Loads the sessions without dequeuing their chunks, and returns the number of those chunks.</summary>
     private int LoadSessions(Queue<ReadOnlyMemory<byte>> chunks) => Sessions.Load([.. chunks]);
 
     private void LoadChunk(SavedChunk chunk, Dictionary<long, byte[]> bodies, Dictionary<string, long> jobNumbersById)
@@ -175,22 +183,23 @@ internal sealed partial class QueueReplicaCore
             Require(FindProcess(attempt.Session) is not null && FindGroup(attempt.Group) is not null, attempt.Job);
             var job = RegisterJob(GetGroup(attempt), attempt.Job);
             _processes[attempt.Session].RunningJobs.Add(attempt.FencingToken, attempt with { Job = job });
-            GetGroup(attempt).TryAcquireKey(job);
+            GetGroup(attempt).TryAcquireKey(job); // a running job holds its ordering key, which blocks other jobs with that key
         }
 
         foreach (var job in chunk.Jobs)
         {
+            // Successor is the last list kind that snapshots use.
             Require(chunk.Group >= 0 && chunk.Group < _groups.Count && chunk.ListKind <= JobListKind.Successor, job);
             _groups[chunk.Group].AddFromSnapshot(chunk.ListKind, RegisterJob(_groups[chunk.Group], job));
         }
 
-        // An id records the worst outcome of its job's copies so far, but level 1 does not store that outcome. While copies are still
-        // queued, start from the best outcome (Completed), as for a new job. Otherwise the outcome is unknown.
+        // These ids are from level 1, which does not save a job's outcome. The outcome of a finished job is therefore Unknown. A job that
+        // still has copies starts as Completed, like a new job, and is downgraded if one of its copies does not complete.
         foreach (var (id, copies, time) in chunk.Ids)
             _ids.Set(new IdEntry(
                 id, copies, time, jobNumbersById.GetValueOrDefault(id), copies > 0 ? JobState.Completed : JobState.Unknown, FinishedAt: Time));
 
-        // The copies of a job in all consumer groups share one body.
+        // Validates a job and adds it to the queue's size. Returns the job with the body that all of its copies share.
         StoredJob RegisterJob(ConsumerGroupState group, StoredJob job)
         {
             if (_groups.Count > 1 && !bodies.TryAdd(job.Number, job.Body))
@@ -236,7 +245,7 @@ internal sealed partial record SavedChunk
     public LevelOneIdEntry[] Ids { get; init; } = [];
 }
 
-/// <summary>A snapshot chunk of feature level 2. These chunks follow all chunks of level 1.</summary>
+/// <summary>A snapshot chunk that exists only at feature level 2. It follows all <see cref="SavedChunk"/>s, and has one property set.</summary>
 [GenerateShape]
 internal sealed partial record SavedExtension
 {
@@ -248,6 +257,7 @@ internal sealed partial record SavedExtension
 
     public IdEntry[] Ids { get; init; } = [];
 
+    /// <summary>A batch of jobs that a transactional outbox has forwarded, remembered so that a retry is not enqueued twice.</summary>
     public OutboxReceipt? Receipt { get; init; }
 
     public StoredSchedule[] Schedules { get; init; } = [];

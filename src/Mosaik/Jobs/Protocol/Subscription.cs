@@ -16,6 +16,7 @@ internal sealed record Subscription(string Group, string[] Types, long MaxBytes,
     public bool IsValid() => Group.Length <= JobLimits.MaxNameLength && MaxBytes >= 0 && RetentionMs is >= 0 and <= JobLimits.MaxDelayMs
         && Types.Length <= JobLimits.MaxTypes && Array.TrueForAll(Types, static type => type.Length <= JobLimits.MaxTextLength);
 
+    /// <summary>Whether the group receives a job of this type. Every group receives the jobs without a type.</summary>
     public bool Includes(string? type) => type is null || Types is [] || Array.IndexOf(Types, type) >= 0;
 
     /// <summary>Combines the settings of two workers, choosing for each setting the value that retains more jobs.</summary>
@@ -36,9 +37,13 @@ internal sealed record Subscription(string Group, string[] Types, long MaxBytes,
 
 /// <summary>The state that feature level 2 (the second version of the queue's state machine) adds to a consumer group.</summary>
 /// <param name="Subscription">The merged subscriptions of the group's workers. They remain in effect while the group has no worker.</param>
-/// <param name="TypeRetentionDeadline">Until when a departed worker's types stay subscribed (queue time in ms), or null.</param>
+/// <param name="TypeRetentionDeadline">
+/// After a worker has left, no type is unsubscribed before this time (queue time in ms), in case the worker returns. Otherwise null.
+/// </param>
 /// <param name="IsPaused">Whether the assignment of jobs is suspended.</param>
-/// <param name="FormerTypes">The types that the subscription has listed before, most recent first.</param>
+/// <param name="FormerTypes">
+/// The types that are no longer subscribed, most recent first. A remaining job of such a type fails if it has no handler, and is not skipped.
+/// </param>
 internal sealed record GroupPolicy(Subscription Subscription, long? TypeRetentionDeadline, bool IsPaused, string[] FormerTypes)
 {
     public bool IsOrWasSubscribedTo(string type) => Subscription.Includes(type) || Array.IndexOf(FormerTypes, type) >= 0;

@@ -9,8 +9,8 @@ namespace Mosaik.Primitives;
 /// Set it as <c>Format</c> in their options, or for a whole node as <c>NetworkOptions.Format</c>.
 /// </summary>
 /// <remarks>
-/// Keys, set elements and priorities always use postcard, because replicas compare and order their bytes. To use another serializer, call
-/// <see cref="Of{T}"/> or derive from this class. Formats are immutable and thread-safe.
+/// The default is postcard, a compact binary format from Rust. Keys, set elements and priorities always use postcard, because replicas compare
+/// and order their bytes. To use another serializer, call <see cref="Of{T}"/> or derive from this class. Formats are immutable and thread-safe.
 /// </remarks>
 /// <example>
 /// <code>network.Collections.Map&lt;string, Customer&gt;("customers", new() { Format = DatumFormat.Json() })</code>

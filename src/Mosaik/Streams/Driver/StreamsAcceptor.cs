@@ -64,6 +64,8 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         {
             context.Metrics.OnConnectionAccepted();
             peer = new PeerInfo(peer.Entry, context.Discovery.PreviewSmoothedRtt(peer.Id, inbound.Connection.Rtt));
+
+            // A broadcast listener appends this marker if it tolerates gaps in the sequence numbers.
             var canSkipMessagesForOtherNodes = payload.Span[StreamHandshake.Size..].StartsWith(StreamHandshake.AddressingMarker);
             await producer.ServeAsync(link, peer, requestedStreamId, criteria, canSkipMessagesForOtherNodes).ConfigureAwait(false);
         }
@@ -121,7 +123,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         if (inbound.Connection.Rtt is not { } rtt)
             return null;
 
-        // Include this connection's sample in the smoothed round-trip time before checking the limit.
+        // Check the limit against the smoothed round-trip time as it will be once this connection's sample is included.
         var smoothedRtt = context.Discovery.PreviewSmoothedRtt(inbound.RemoteId, rtt);
         context.Discovery.RecordRttSample(inbound.RemoteId, rtt);
         return context.MaxRtt is { } limit && smoothedRtt > limit ? CloseCode.NotAllowed : null;
@@ -136,7 +138,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             || !CriteriaCodec.TryDecode(payload.Span[StreamHandshake.Size..], out criteria))
             return CloseCode.ProtocolViolation;
         if (context.Options.EmulatesRust)
-            criteria = Criteria.Default;
+            criteria = Criteria.Default; // like a Rust producer, ignore the consumer's filter
         if (handshake.Network != context.NetworkId)
             return CloseCode.DifferentNetwork;
         requestedStreamId = handshake.Stream;

@@ -5,9 +5,14 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>Corrects the row order of tables whose keys contain an enum with negative values (docs/protocol/tables.md#sort-keys).</summary>
 /// <remarks>
-/// Rows are stored in the order of their encoded keys (sort keys), in which enums are unsigned. The values -2, -1, 0, 1 are therefore stored
-/// as 0, 1, -2, -1. This happens within each block: a run of rows whose key fields before the enum are equal. Readers get the key order by
-/// swapping the two parts of each block. An "index" is a row's place in key order, and a "position" is its place in stored order.
+/// <para>Rows are stored in the order of their encoded keys (sort keys). Enums are encoded as unsigned, so negative values come last, although
+/// readers expect them first. For keys of the form (string, enum):</para>
+/// <code>
+/// stored order:  (a, 0)  (a, 1) (a, -1) | (b, 0)  (b, -1)     a row's place here is its "position"
+/// key order:     (a, -1) (a, 0) (a, 1)  | (b, -1) (b, 0)      a row's place here is its "index"
+/// </code>
+/// <para>A <i>block</i> consists of the rows that are equal in all fields before the enum, such as the rows with "a". Swapping the non-negative
+/// and the negative rows of each block converts one order into the other. A second enum field forms smaller blocks within each block.</para>
 /// </remarks>
 internal static class SignedEnumOrder
 {
@@ -30,8 +35,8 @@ internal static class SignedEnumOrder
 
     public static StoredItem GetRowByIndex(this Tree<StoredItem> rows, int index, TableKeyEncoder encoder)
     {
-        // Start at the row whose position equals the index. Swaps stay within a block, so that row is in the same block as the wanted row,
-        // and its key yields the block's bounds. Undoing that block's swap leads into the correct inner block for the next enum field.
+        // A block occupies the same places in both orders, so the row stored at this index is in the wanted row's block. Find that block
+        // from the row's key, and undo the swap within it. Repeat with the smaller block of each further enum field.
         var position = index;
         var key = encoder.EncodeBound(rows[position].GetPart(0)); // part 0 of a row is its key
         for (var i = 0; i < key.SignedEnumOffsets.Length; i++)

@@ -15,11 +15,11 @@ namespace Mosaik.Tables.Protocol;
 /// <para>Each client process has a session, and sends numbered batches of transactions (called proposals on the wire). Concurrency is
 /// optimistic: a transaction's writes are applied only if the rows that it has read (its conditions) are unchanged. A transaction can also
 /// enqueue jobs, which stay in the outbox until their work queue acknowledges them.</para>
-/// <para>Each change gets the next revision number. The change feed lets readers resume from a revision, so a removed row leaves a
-/// tombstone. Revisions are grouped into epochs, one per Raft term, so that the feed can reject a position among writes that were lost.</para>
-/// <para>A row can have an expiration time or an owner; 0 means none. A row that a session owns is ephemeral. When the session's lease expires
-/// (Revoke), the row is suspended: it becomes a tombstone that keeps its value and owner, and the session's next batch restores it. A session
-/// that closes (Release) removes its rows permanently.</para>
+/// <para>Each change gets the next revision number. A reader of the change feed asks for all changes after a revision, so a removed row
+/// leaves a tombstone.</para>
+/// <para>A row can have an expiration time or an owner (a session); 0 means none. An owned row is ephemeral, as in ZooKeeper: it is removed
+/// when its session closes. If the session's lease expires instead, the row is only <i>suspended</i>: it becomes a tombstone that keeps its
+/// value and owner, and the session's next batch restores it.</para>
 /// </remarks>
 internal sealed partial class TableCore(TableLimits limits)
 {
@@ -33,6 +33,9 @@ internal sealed partial class TableCore(TableLimits limits)
     private readonly RowIndex _tombstonesByAge = new(static row => row.Revision);
     private readonly RowIndex _suspendedRows = new(GetOwner);
     private readonly SortedDictionary<ulong, ulong> _leases = [];
+
+    // An epoch is the range of revisions that one Raft term has assigned. Epochs let the change feed reject a reader that has seen writes
+    // which were later lost, for example in a restore from a backup.
     private ImmutableArray<Epoch> _epochs = [Epoch.First];
     private ulong _lastTrimmedRevision, _term;
     private long _tombstoneBytes;
@@ -82,11 +85,13 @@ internal sealed partial class TableCore(TableLimits limits)
         return encodedOutcome == 0 ? null : encodedOutcome - 1;
     }
 
+    /// <summary>Returns the row with the condition's key (<c>From</c>), if the row still has the condition's revision.</summary>
     public TableItem? FindUnchangedRow(ReadCondition condition) =>
         _rows.Find(condition.From) is { } row && row.Revision == condition.Revision ? row : null;
 
     public bool HasSuspendedRows(ulong session) => _suspendedRows.FindFirstByRank(session) is not null;
 
+    /// <summary>Returns an immutable view of the current state, for readers.</summary>
     public TableState Freeze() => new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _lastTrimmedRevision, _epochs);
 
     /// <exception cref="InvalidDataException">The command is malformed.</exception>
@@ -128,17 +133,17 @@ internal sealed partial class TableCore(TableLimits limits)
             case TableCommand.Expire:
                 UpdateRowsUpToLimit(() => NextExpiry <= Time ? _byExpiry[0] : null, Expire);
                 break;
-            case TableCommand.ExpireRows expire:
+            case TableCommand.ExpireRows expire: // names the rows, because their stored times are too late after the clock was set back
                 foreach (var overdueRow in expire.Rows.Select(FindUnchangedRow).OfType<TableItem>())
                     Expire(overdueRow);
                 break;
-            case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal: // ignored if renewed meanwhile
+            case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal: // lease expired, and no batch since
                 UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(revoke.Owner), SuspendRow);
                 break;
-            case TableCommand.Release release:
+            case TableCommand.Release release: // the session has closed
                 UpdateRowsUpToLimit(() => _byOwner.FindFirstByRank(release.Owner), Expire);
                 break;
-            case TableCommand.Copy copy:
+            case TableCommand.Copy copy: // a migration copies a row from an older collection
                 CopyRow(copy.Write);
                 break;
             case TableCommand.CopyExpiring expiringCopy:
@@ -174,7 +179,7 @@ internal sealed partial class TableCore(TableLimits limits)
 
         Sessions.Record(number, reply);
         if (_byOwner.FindFirstByRank(session) is not null)
-            _leases[session] = number.Number;
+            _leases[session] = number.Number; // every batch renews the lease
     }
 
     /// <summary>Applies a transaction. Returns its revision, 0 if it changed no row, or null if a condition failed.</summary>
@@ -223,8 +228,8 @@ internal sealed partial class TableCore(TableLimits limits)
         var previousCount = Count;
         Store(row);
 
-        // To save memory, the Raft log can reference the row's bytes. Small updates are excluded: such rows are likely to be updated again,
-        // and the garbage collector would have to trace and move an array for every version instead of one array per batch.
+        // Do not share small updates with the log. Such rows are likely to be updated again, and the log would then keep one array alive
+        // per version instead of one per batch, which slows down the garbage collector.
         var isInsert = Count > previousCount;
         if (write.Kind == WriteKind.Set && (isInsert || row.Size >= MinUpdateBytesToShareWithLog))
             CopiedValues?.Add(row.Content);
@@ -271,7 +276,7 @@ internal sealed partial class TableCore(TableLimits limits)
         };
         return write.Kind == WriteKind.Set
             ? TableItem.Create(write, revision, expiresAt, owner)
-            : oldRow?.WithMetadata(revision, expiresAt, owner, TableChangeKind.Set);
+            : oldRow?.WithMetadata(revision, expiresAt, owner, TableChangeKind.Set); // WriteKind.Touch changes only the lifetime
     }
 
     private void UpdateRowsUpToLimit(Func<TableItem?> getNextRow, Action<TableItem> updateRow)
@@ -322,7 +327,7 @@ internal sealed partial class TableCore(TableLimits limits)
         {
             _tombstones[row.KeyBytes.ToArray()] = row;
             _tombstonesByAge.Put(row);
-            _suspendedRows.Put(row);
+            _suspendedRows.Put(row); // the index omits tombstones without an owner
             _tombstoneBytes += row.Size;
         }
 

@@ -5,19 +5,20 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Determines which log entries must be merged after a network partition, and whether other merges cover some of the same entries. It
-/// compares the causal histories of the rolled-back local log and the winning remote log.
+/// Determines which log entries must be merged after a network partition in which both sides accepted writes. The other side's log
+/// (<i>remote</i>) has won. This node's log (<i>local</i>) is rolled back, so its changes must be written again to the remote log.
 /// </summary>
 /// <remarks>
-/// A causal history lists a log's own entries, and the entries of other logs that a member has started to merge into it (<i>claimed</i>) or
-/// finished merging (<i>merged</i>). Members record both steps in log entries called <i>markers</i>. For example, the logs share entries 1
-/// to 10, the local log ends at 20, and another member has merged 11 to 14. The fork point is then 10, the merge base is 14, and 15 to 20
-/// are missing. A lineage id distinguishes logs that were bootstrapped separately.
+/// <para>Any member of the losing side may do this, so members coordinate through log entries called <i>markers</i>. One marker <i>claims</i>
+/// the entries that a member starts to merge, and another reports them as <i>merged</i>. A <see cref="CausalHistory"/> lists a log's own
+/// entries, and the entries that its markers name. A lineage id distinguishes logs that were bootstrapped separately.</para>
+/// <para>For example, the logs share entries 1 to 10, the local log ends at 20, and another member has merged 11 to 14. The fork point is then
+/// 10, the merge base is 14, and 15 to 20 are missing.</para>
 /// </remarks>
 internal sealed class MergeScope
 {
     /// <summary>
-    /// <paramref name="remote"/> is null if Rust members make it impossible to identify entries by term and index.
+    /// <paramref name="remote"/> is null if term and index do not identify entries uniquely, which can happen if members run Rust mosaik.
     /// <paramref name="unfinishedScope"/> belongs to an earlier merge that is still in progress on this node, whose entries this one inherits.
     /// </summary>
     public MergeScope(
@@ -31,8 +32,9 @@ internal sealed class MergeScope
         if (remote is null)
             return;
 
-        // Find the entries that the local state includes and the remote state lacks. A VersionVector is a set of entries, and
-        // GetTermEndsAfter returns the set of a log's own entries after an index.
+        // Find the entries that the local state includes and the remote state lacks. A VersionVector is a set of entries, stored as the
+        // last entry of each term: (term 5, index 20) means all entries of term 5 up to index 20. So GetTermEndsAfter yields a log's own
+        // entries, and SharesTermWith tests whether two sets intersect.
         HasEntryIds = true;
         var logStart = default(LogIndex);
         var inheritedEntries = unfinishedScope?.MissingEntries ?? new();
@@ -46,8 +48,8 @@ internal sealed class MergeScope
         EntriesToClaim = VersionVector.Union(openClaims.Except(RemoteEntries), MissingEntries);
         IsClaimed = remote.ClaimedEntries.Except(remote.MergedEntries).SharesTermWith(MissingEntries);
 
-        // Detect overlapping merges. Entries that the local log imported from a third log may have reached the remote log too. Without a
-        // marker since the fork point, only the merges that were still open at the fork point can have imported entries.
+        // With three sides, the changes of a third log may have been merged into both the local and the remote log. To detect that, find
+        // what the local log may have imported since the fork point. If it has no newer marker, only its unfinished merges qualify.
         var hasMarkerSinceFork = local.LastMarkerIndex > ForkIndex;
         var claimedEntries = hasMarkerSinceFork ? local.ClaimedEntries : openClaims;
         var importedEntries = VersionVector.Union(claimedEntries, inheritedEntries);
@@ -95,14 +97,18 @@ internal sealed class MergeScope
     /// <summary>Whether the histories show another merge that may already have copied some of the local changes to the remote log.</summary>
     public bool OverlapsOtherMerge { get; }
 
-    /// <summary>Whether <see cref="OverlapsOtherMerge"/> is true, or the histories are insufficient to rule out an overlap.</summary>
+    /// <summary>
+    /// Whether an overlap is known or cannot be ruled out. It can be ruled out only if missing entries were identified and no member has run
+    /// Rust mosaik.
+    /// </summary>
     public bool MayOverlapOtherMerge => OverlapsOtherMerge || HasRustMembers || MissingEntries.IsEmpty;
 
     /// <summary>
-    /// Whether per-key versions are needed, because another merge has changed either log since the fork point. If false, all local and
-    /// remote changes are concurrent, and comparing values is enough.
+    /// Whether the merge must know which entry last wrote each key (its version), because another merge has changed either log since the fork
+    /// point. If false, neither side has seen the other's changes, and comparing values is enough.
     /// </summary>
     public bool NeedsVersions { get; }
 
+    /// <summary>Whether the group has had a member without the .NET protocol extensions.</summary>
     public bool HasRustMembers { get; init; }
 }

@@ -11,15 +11,19 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// A joining node sends Join to one node, which accepts it and starts random walks (ForwardJoin). The last node of each walk sends a
 /// Neighbor request to the joining node. A lost neighbor is replaced from the passive view. Every minute, a shuffle refreshes the passive
 /// view.</para>
-/// <para>Unlike in the paper, the last node of a walk adds the joining node only after receiving a reply, which proves reachability.
-/// Requests and replies use the same Neighbor message. An incoming Neighbor message counts as a reply if this node has a pending request to
-/// the sender.</para>
-/// <para>This class adds the following rules, which are disabled when simulations emulate iroh-gossip. The local id is never added to a
-/// view. A peer that is both active and pending uses only one active view slot. A neighbor that sends Join again during the handshake gets
-/// a new reply. A peer that has refused a request is not asked again before the next shuffle.</para>
-/// <para>If a neighbor is dropped while its reply is in flight, iroh-gossip accepts the reply and creates a permanent one-sided link. This
-/// class instead rejects the late reply and clears the handshake state of removed neighbors. It also sends Disconnect, once per shuffle
-/// interval, to peers that wrongly treat this node as a neighbor.</para>
+/// <para>Unlike in the paper, the last node of a walk adds the joining node only after receiving a reply, which proves reachability. This
+/// request and its reply are the <em>handshake</em>. Both use the same Neighbor message, so a node must infer which of the two it has
+/// received. A peer is <em>pending</em> after any Neighbor message was sent to it, and a Neighbor message from a pending peer counts as a
+/// reply.</para>
+/// <para>This class improves on iroh-gossip (Rust) as follows. Simulations turn these rules off with <c>emulatesIrohGossip</c>.</para>
+/// <list type="bullet">
+/// <item>The local id is never added to a view.</item>
+/// <item>A peer that is both active and pending uses only one active view slot.</item>
+/// <item>A neighbor that sends Join again during the handshake gets a new reply.</item>
+/// <item>A peer that has refused a request is not asked again before the next shuffle.</item>
+/// <item>A late reply from an evicted neighbor is rejected. Accepting it would create a link that only one side knows about.</item>
+/// <item>A peer that wrongly treats this node as a neighbor is sent Disconnect, once per shuffle interval.</item>
+/// </list>
 /// <para>The class does no I/O. After each call, perform the requested actions (effects) in order. Pass timers to <see cref="OnTimer"/>,
 /// and report failed connections to <see cref="OnPeerDisconnected"/>.</para>
 /// </remarks>
@@ -36,9 +40,12 @@ internal sealed partial class HyParViewCore(
     private readonly HashSet<PeerId> _livePassivePeers = []; // known to be alive, so they stay passive when their connection closes
     private readonly HashSet<PeerId> _refusingPeers = []; // refused a neighbor request since the last shuffle
     private readonly HashSet<PeerId> _repliedTo = []; // the subset of the pending peers that was sent a reply, not a request
-    private readonly HashSet<PeerId> _repliedTwiceTo = []; // were sent a second reply since the last shuffle
+
+    // A peer in _repliedTo may repeat its request. It gets only one more reply per shuffle interval, and is then recorded here.
+    // Otherwise, two nodes that mistake replies for requests would reply to each other indefinitely.
+    private readonly HashSet<PeerId> _repliedTwiceTo = [];
     private readonly HashSet<PeerId> _lateReplyExpected = []; // evicted from the active view while their reply was outstanding
-    private readonly HashSet<PeerId> _disconnectSentTo = [];
+    private readonly HashSet<PeerId> _disconnectSentTo = []; // were told since the last shuffle that they are not neighbors
     private readonly Dictionary<PeerId, PeerData> _peerData = []; // the encoded address that each peer advertises
     private readonly List<PeerId> _cleanupCandidates = [];
     private PeerData? _localPeerData = localPeerData;
@@ -106,7 +113,7 @@ internal sealed partial class HyParViewCore(
         CompleteStep();
     }
 
-    /// <summary>Called for each broadcast message. Disconnects the sender if it is not a neighbor.</summary>
+    /// <summary>Called for each broadcast message, which only neighbors may send.</summary>
     public void OnBroadcastFrom(PeerId sender) => DisconnectIfNotNeighbor(sender);
 
     public void OnTimer(GossipTimer timer)

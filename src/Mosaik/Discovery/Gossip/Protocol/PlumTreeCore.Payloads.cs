@@ -70,7 +70,7 @@ internal sealed partial class PlumTreeCore
         if (!_eagerPeers.Contains(closestSource.Peer))
         {
             MakeEager(closestSource.Peer);
-            effects.Send(closestSource.Peer, new GraftMessage(Id: null, closestSource.Round));
+            effects.Send(closestSource.Peer, new GraftMessage(Id: null, closestSource.Round)); // no id: the payload has already arrived
         }
 
         Prune(sender);
@@ -114,8 +114,8 @@ internal sealed partial class PlumTreeCore
     }
 
     /// <summary>
-    /// Returns how long to wait for an advertised payload before requesting it. The delay includes four round trips (eight hops), because
-    /// the payload's path through the tree can be that much longer than the advertisement's path without needing replacement.
+    /// Returns how long to wait for an advertised payload before requesting it. Even in a healthy tree, the payload may travel up to eight
+    /// hops more than its advertisement, so the delay includes four round trips.
     /// </summary>
     private TimeSpan GetFirstGraftDelay() => options.GraftTimeout1 + (4 * RttProvider.GetMaxRtt(_eagerPeers.Concat(_lazyPeers)));
 
@@ -151,6 +151,8 @@ internal sealed partial class PlumTreeCore
             _missingPayloads.Remove(id, out _);
         MakeEager(source.Peer);
         effects.Send(source.Peer, new GraftMessage(id, source.Round));
+
+        // Try the next source if this one does not respond. The round-trip time gets a margin of 10%.
         effects.Schedule(options.GraftTimeout2 + (1.1 * RttProvider.GetRtt(source.Peer)), new GossipTimer.SendGraft(id));
     }
 

@@ -14,7 +14,7 @@ internal sealed class SlotRecord
 {
     public const int SlotCount = 16;
 
-    private const int MaxLength = 996;
+    private const int MaxLength = 996; // a DHT value has at most 1000 bytes (BEP 44), including its length prefix "996:"
     private const int MaxAddresses = 16;
     private const uint TimeToLiveSeconds = 600;
     private const ushort ResponseFlag = 0x8000;

@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// </summary>
 internal sealed class ObjectBodyBuffer
 {
-    private const int MaxPrefixBytes = 32;
+    private const int MaxPrefixBytes = 32; // enough for an item's length prefix, or for a whole marker
 
     private byte[] _bytes = [];
     private (Term Term, long Time)? _lastMarker;

@@ -53,7 +53,10 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>The number of the current segment, or 0 before the first batch.</summary>
     public ulong SegmentNumber => _segment.Number;
 
-    /// <summary>The maximum size of the next segment to preallocate. Null until the current segment is half full and batches are small.</summary>
+    /// <summary>
+    /// The maximum size of the next segment to preallocate, or null if none is needed yet. The first segment is requested immediately. Later
+    /// ones are requested when the current segment is half full. Large batches skip this, because zero-filling writes each block twice.
+    /// </summary>
     public long? NextSegmentBytes { get; private set; }
 
     public long LogBytesToReplay { get; private set; }
@@ -96,6 +99,8 @@ internal sealed partial class JournalFiles : IDisposable
         if (maxSize > FreeBytes)
             BeginSegment(maxSize);
         var file = _file!; // BeginSegment has set it
+
+        // BatchWriter fills in the body length.
         var header = new BatchHeader(_segment.Salt, _nextBatchNumber, BatchCount: 1, BodyLength: 0, term, vote, commitIndex);
         var size = maxSize <= _sizes.MaxSingleWriteBytes
             ? BatchWriter.Write(file, _position, batch, header)
@@ -115,7 +120,7 @@ internal sealed partial class JournalFiles : IDisposable
     /// <param name="term">The current term.</param>
     /// <param name="vote">The candidate that the member voted for in that term.</param>
     /// <param name="commitIndex">An index that is known to be committed.</param>
-    /// <param name="containsLogEntries">Whether the snapshot consists of log entries.</param>
+    /// <param name="containsLogEntries">Whether the snapshot is a copy of the log, because the state machine cannot save its state.</param>
     /// <returns>The files older than the previous snapshot, in deletion order. They can be deleted concurrently with later writes.</returns>
     public List<string> WriteCheckpoint(
         SnapshotWriter snapshot, LogCursor cursor, LogIndex configIndex, JournalBatch suffix, Term term, GroupMember? vote, LogIndex commitIndex,

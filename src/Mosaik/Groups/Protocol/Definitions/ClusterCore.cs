@@ -4,8 +4,8 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
 /// Keeps a node from joining the wrong cluster or bootstrapping an empty one (docs/protocol/definitions.md#cluster-id). A Raft leader creates
-/// a cluster id, which nodes store and announce to their peers. An operator can copy the id into the <c>ClusterId</c> setting. The node is
-/// then <i>confirmed</i> once it has found that id, and treats a peer that announces only unrelated ids as <i>foreign</i>.
+/// a cluster id, which nodes store and announce to their peers. An operator can copy the id into the <c>ClusterId</c> setting
+/// (<paramref name="configuredId"/>). Only then does the node reject other clusters, whose peers and ids are called <i>foreign</i>.
 /// </summary>
 /// <remarks>
 /// A cluster can have several ids, because the leaders of different groups may create ids concurrently. Nodes keep all of these ids, so
@@ -16,7 +16,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     /// <summary>The maximum number of ids that a node keeps and announces.</summary>
     public const int MaxIds = 8;
 
-    private Guid? _oldestOnPeers;
+    private Guid? _oldestOnPeers; // the oldest id that any peer announces, even a foreign peer
 
     /// <summary>The ids of this node's cluster, the oldest first. The list is replaced when it changes.</summary>
     public IReadOnlyList<Guid> Ids { get; private set; } = [];
@@ -24,10 +24,10 @@ internal sealed class ClusterCore(Guid? configuredId)
     /// <summary>Whether the node has held data of any quorum-based group since it started.</summary>
     public bool HasData { get; private set; }
 
-    /// <summary>Whether the node has found the configured cluster, or none is configured.</summary>
+    /// <summary>Whether the node has adopted the configured id into <see cref="Ids"/>, or no id is configured.</summary>
     public bool IsConfirmed => configuredId is not { } id || Ids.Contains(id);
 
-    /// <summary>The id of the cluster that the node has found, if it differs from the configured id; otherwise null.</summary>
+    /// <summary>While the configured id is unconfirmed, the id that the node has instead, or else sees on its peers. Otherwise null.</summary>
     public Guid? MismatchedId => IsConfirmed ? null : FoundId;
 
     /// <summary>
@@ -48,8 +48,8 @@ internal sealed class ClusterCore(Guid? configuredId)
     }
 
     /// <summary>
-    /// Whether a peer with these ids belongs to another cluster. Always false if <c>ClusterId</c> is not set, so such clusters merge when
-    /// they connect.
+    /// Whether a peer announces ids, but shares none with this node. A node without ids compares the configured id instead. Always false if
+    /// <c>ClusterId</c> is not set, so such clusters merge when they connect.
     /// </summary>
     public bool IsForeign(IReadOnlyList<Guid> ids) =>
         configuredId is { } expectedId && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(expectedId)).Any();
@@ -66,13 +66,13 @@ internal sealed class ClusterCore(Guid? configuredId)
     {
         _oldestOnPeers = idsPerPeer.SelectMany(static ids => ids).Min(static id => (Guid?)id);
 
-        // Adopt the configured id only from a peer that is not foreign. A node whose data belongs to another cluster must not join the
-        // configured cluster just by connecting to it.
+        // Adopt the configured id when a peer announces it. The exception is a node whose disk comes from another cluster: it shares no
+        // id with that peer (IsForeign), and must not bring its data into the configured cluster.
         if (configuredId is { } expectedId && idsPerPeer.Any(ids => ids.Contains(expectedId) && !IsForeign(ids)))
             Add([expectedId]);
 
-        // A peer without a ClusterId setting announces the ids of every cluster that it sees. If two configured clusters adopted any id
-        // from that peer, they would no longer be foreign to each other. So ignore all ids of a peer that announces a foreign id.
+        // A node that already belongs to the cluster also adopts its peers' other ids, except from a peer that announces any foreign id.
+        // Such a peer may have no ClusterId setting and announce the ids of two clusters, which would otherwise merge through it.
         HashSet<Guid> foreignIds = [.. idsPerPeer.Where(IsForeign).SelectMany(static ids => ids)];
         if (IsConfirmed && (HasData || Ids.Count > 0))
             Add(idsPerPeer.Where(ids => !foreignIds.Overlaps(ids)).SelectMany(static ids => ids));
@@ -85,7 +85,7 @@ internal sealed class ClusterCore(Guid? configuredId)
     /// <param name="createId">Creates an id; null unless this node is the leader.</param>
     public void OnGroupOnline(Func<Guid>? createId)
     {
-        HasData |= MismatchedId is null;
+        HasData |= MismatchedId is null; // data from the wrong cluster does not count
         if (Ids.Count > 0 || _oldestOnPeers is not null)
             return;
 

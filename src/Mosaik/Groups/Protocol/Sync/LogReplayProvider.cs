@@ -9,8 +9,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 /// <remarks>
 /// A member first asks which range is available, and then fetches parts of it. A response is limited to the configured batch size and to
-/// 4 MiB, although a single entry may be larger. It can carry the lineage (the id of the bootstrap that started the log). Peers without the
-/// .NET protocol extensions, such as Rust nodes, are served by <see cref="LegacyReplayServer"/>.
+/// 4 MiB, although a single entry may be larger. It can carry the lineage, an id that tells separately bootstrapped logs apart. Peers without
+/// the .NET protocol extensions, such as Rust nodes, are served by <see cref="LegacyReplayServer"/>.
 /// </remarks>
 internal sealed class LogReplayProvider : SyncProvider
 {

@@ -41,7 +41,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
 
     /// <summary>Asks a surviving member to become the only voter of its group.</summary>
     public Task<string?> RecoverAsync(MemberReport survivor, CancellationToken cancellationToken) =>
-        SendAsync(survivor.Node, ClusterOperation.Recover, survivor, [], static _ => false, cancellationToken);
+        SendAsync(survivor.Node, ClusterOperation.Recover, survivor, historiesToDiscard: [], tryHandleReply: static _ => false, cancellationToken);
 
     /// <summary>
     /// Resolves a split brain by keeping one history (one side's log) and discarding the others. The request is sent to every member that
@@ -106,7 +106,10 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public Task<string?> RestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken) =>
         SendAsync(leader.Node, ClusterOperation.Restore, leader, [], static reply => reply is ClusterReply.Progress, cancellationToken, time);
 
-    /// <summary>Asks the member that has restored a group for the time that undoes the restore. Returns null if the member does not know the time.</summary>
+    /// <summary>
+    /// Asks the member that has restored a group for the last moment before that restore took effect. Restoring to that moment undoes the
+    /// restore. Returns null if the member does not know the time.
+    /// </summary>
     public async Task<DateTimeOffset?> GetUndoTimeAsync(MemberReport member, CancellationToken cancellationToken)
     {
         ClusterReply.RestorePlan? plan = null;

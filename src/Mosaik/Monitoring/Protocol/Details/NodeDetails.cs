@@ -113,8 +113,16 @@ internal enum OutageReason : byte
 {
     NoResponse,
     NoAddress,
+
+    /// <summary>The node refuses connections, and may be overloaded.</summary>
     Refused,
+
+    /// <summary>The node now uses a different network name.</summary>
     OtherNetwork,
+
+    /// <summary>A different node answers at the address.</summary>
     OtherIdentity,
+
+    /// <summary>The node's port is closed, so its process has exited.</summary>
     PortClosed,
 }

@@ -5,8 +5,8 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>
 /// Tracks which of the peers that advertise a broadcast in the catalog have connected to this node
-/// (docs/protocol/streams.md#joining-and-leaving). This lets a node without listeners determine whether it is alone or its peers are still
-/// connecting. State is kept for each advertising peer. Thread-safe.
+/// (docs/protocol/streams.md#joining-and-leaving). A sender to which no peer is connected can then tell whether it is alone or its peers are
+/// still connecting. Thread-safe.
 /// </summary>
 internal sealed class BroadcastParticipants(StreamContext context, StreamId stream, PeerRules rules)
 {
@@ -19,7 +19,7 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     /// <summary>Whether the node is within the join period and still waits for its first catalog (peer list) from another node.</summary>
     public bool IsAwaitingFirstCatalog => context.Now < JoinDeadline && IsIsolated;
 
-    /// <summary>Whether the node has seed nodes and has reached none of them.</summary>
+    /// <summary>Whether the node has received no catalog and still waits for one. With seed nodes, that wait has no time limit (null).</summary>
     public bool IsIsolated => InitialSync.TimeSinceFirstSync is null && InitialSync.GetRemainingTime() != TimeSpan.Zero;
 
     private InitialSyncTracker InitialSync => context.Discovery.Driver.InitialSync;

@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>A leader's or candidate's description of its side of a network partition, sent while the partition may be healing.</summary>
+/// <summary>
+/// A leader's or candidate's description of its side of a healing network partition. Members compare the descriptions to choose the log that
+/// survives: if both sides have committed entries, the larger side wins.
+/// </summary>
 /// <param name="Size">The number of members on that side.</param>
 /// <param name="TermHistory">The last committed entry of each of the latest terms, newest first. It is never empty.</param>
 internal sealed record PartitionSide(ulong Size, IReadOnlyList<LogCursor> TermHistory)

@@ -8,11 +8,12 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// group needs them to survive a restart. The second goal is to spread the voters over zones (failure domains).
 /// </summary>
 /// <remarks>
-/// <para>A member's departure phase is None while it is <i>staying</i>, Announced once it begins to shut down, and Final when it may stop
-/// at any moment. A member without a bond (connection) has no phase. A bond's <c>IsDurable</c> means that the member has a disk.</para>
-/// <para>To <i>drop</i> a voter is to remove it without a replacement. For example, if two of three diskless voters shut down, they are
-/// dropped first, or the third could never form a quorum again. The set is then <i>reduced</i>: it is below its target size, but writes
-/// still need a majority of the target size.</para>
+/// <para>A member that shuts down passes through the departure phases None (it is <i>staying</i>), Announced (shutdown has begun) and Final
+/// (it may stop at any moment). The phase of a disconnected member is null. A <see cref="BondView"/> describes a connected member, and its
+/// <c>IsDurable</c> means that the member has a disk.</para>
+/// <para>A diskless voter that stops loses its state and its vote permanently. If two of three such voters stopped, the third could never form
+/// a quorum again. The leader therefore <i>drops</i> them first: it removes them without a replacement. The voter set is then <i>reduced</i>.
+/// The remaining voter can lead and add new voters, but writes are rejected until the set again has a majority of its target size (2 of 3).</para>
 /// </remarks>
 internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, ConfigLog configs, KnownMembers knownMembers, DepartureTracker departure)
 {
@@ -37,18 +38,19 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// <summary>Whether a member has a disk. If that is unknown, a disk is assumed when any other voter has a disk.</summary>
     public bool HasDisk(GroupMember member) => knownMembers.HasDisk(member) ?? UsesDisks;
 
+    /// <summary>A voter with a disk may be replaced only by a standby with a disk.</summary>
     public bool MayReplace(BondView standby, GroupMember voter) => standby.IsDurable || !HasDisk(voter);
 
-    /// <summary>Whether a standby may be used to increase the voter count. If all voters have disks, the standby must have a disk too.</summary>
+    /// <summary>Whether a standby counts as available when the target size is raised. If all voters have disks, it needs a disk too.</summary>
     public bool MayEnlarge(BondView standby, VoterSet voterSet) => voterSet.Members.Any(voter => MayReplace(standby, voter));
 
     /// <summary>
-    /// Whether a standby may fill a vacancy in the voter set. As during bootstrap, a standby without a disk is chosen only if no standby
-    /// has a disk.
+    /// Whether a standby may join a voter set that is below its target size. Unless the set is reduced, a diskless standby may join only if
+    /// no standby has a disk.
     /// </summary>
     public bool MayFillVacancy(BondView standby, VoterSet voterSet)
     {
-        // While a voter with a disk is leaving, the set is deliberately reduced to voters with disks. Adding this standby would undo that.
+        // While a voter with a disk is leaving, a reduced set omits diskless voters (see GetDroppableVoters). Do not add them back yet.
         if (configs.IsReduced && !standby.IsDurable && voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) > DeparturePhase.None))
             return false;
         var achievableSize = voterSet.Count; // the size if all standbys were added
@@ -61,8 +63,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
             isDiskAvailable |= bond.IsDurable;
         }
 
-        // A standby of an earlier release would commit with a majority of the reduced set instead of the target size. Add such a standby
-        // only if the set can grow until both majorities are equal. For a target of 5 voters, the set must reach 4.
+        // A standby that runs an earlier release would commit writes with a majority of the actual size, not of the target size. Add it
+        // to a reduced set only if both majorities can become equal. For a target of 5, the set must reach 4: both majorities are then 3.
         return configs.IsReduced
             ? standby.SupportsReducedVoterSets || achievableSize / 2 >= settings.GetTargetSize(voterSet) / 2
             : standby.IsDurable || !isDiskAvailable;
@@ -140,23 +142,25 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         if (bonds.Any(static bond => bond.Profile.DesiredVoters is null))
             return null; // a member runs a release that cannot read entries with a target size
 
-        // Drop a voter only if every remaining voter could lead the reduced set. False sorts first, so MinBy picks a disconnected or
-        // Final voter, then an Announced voter, then a diskless voter. Among equal voters, this node is picked last.
+        // Drop one of the eligible members, provided that all other voters could lead the reduced set. False sorts first, so the order is:
+        // disconnected or Final, then Announced, then diskless. Among equal voters, this node is dropped last.
         return voterSet.Members.Except(eligibleMembers).All(CanLeadReducedSet)
             ? eligibleMembers.MinBy(member => (IsBeforeFinalDeparture(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
     }
 
-    // A stopped voter without a disk is lost permanently, and it cannot be replaced once there is no quorum. The set is therefore reduced
-    // in advance, until either the staying voters or the voters with disks form a quorum.
+    // Voters are dropped until the quorum is safe: either the staying voters form a quorum, or the voters with disks do, which keep
+    // their votes across a restart.
     private GroupMember[] GetDroppableVoters(VoterSet voterSet)
     {
-        // If the quorum is safe, only continue a reduction that has already begun.
+        // The quorum is safe. A set that is already reduced still drops its diskless voters that are leaving or disconnected.
         if (!QuorumNeedsDisklessVoters || voterSet.Members.Count(IsStaying) >= configs.QuorumSize)
             return configs.IsReduced ? [.. voterSet.Members.Where(member => !HasDisk(member) && !IsStaying(member))] : [];
 
-        // A voter with a disk is dropped if it is disconnected or Final, because the shrinking set passes through a size at which the
-        // quorum requires every voter. A diskless voter is dropped if it is not staying, or if a voter with a disk is about to leave.
+        // The quorum is at risk. Drop:
+        // - Voters with disks that are disconnected or Final. A small set needs every vote, so they would block further changes.
+        // - Diskless voters that are leaving or disconnected.
+        // - All diskless voters, if a voter with a disk has announced its shutdown. The voters with disks then form a quorum when it returns.
         var keepsOnlyDisks = voterSet.Members.Any(member => HasDisk(member) && departure.GetPhase(member) == DeparturePhase.Announced);
         return [.. voterSet.Members.Where(member => HasDisk(member)
             ? !IsBeforeFinalDeparture(member)
@@ -167,8 +171,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
 
     private bool IsBeforeFinalDeparture(GroupMember member) => departure.GetPhase(member) is { } phase && phase < DeparturePhase.Final;
 
-    // A leader from an earlier release does not know the reduced set's quorum rules, and would acknowledge writes that too few voters have
-    // stored.
+    // A leader that runs an earlier release would acknowledge writes that too few voters have stored. Find returns null for this node.
     private bool CanLeadReducedSet(GroupMember member) =>
         IsBeforeFinalDeparture(member) && bonds.Find(member) is null or { SupportsReducedVoterSets: true };
 

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </summary>
 internal sealed class ZoneCounter(RaftSettings settings, BondTable bonds)
 {
-    /// <summary>Whether this node and the connected voters span more than one zone.</summary>
+    /// <summary>Whether this node and the connected members that can vote span more than one zone.</summary>
     public bool HasMultipleZones => bonds.Any(settings.Zone, static (zone, bond) => bond.IsVoterOrStandby && !IsSameZone(bond.Profile.Zone, zone));
 
     /// <summary>The number of other voters in a member's zone that are present and not leaving.</summary>
