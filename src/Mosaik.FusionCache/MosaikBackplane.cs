@@ -90,7 +90,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
                 var parsed = message.IsGap ? null : Parse(subscription, message.Datum);
                 var isHandlerStarted = parsed is not null
                     && await handlers.TryStartAsync(parsed.CacheKey ?? "", () => HandleAsync(subscription, message.From, parsed)).ConfigureAwait(false);
-                if (!isHandlerStarted)
+                if (!isHandlerStarted) // a gap, a malformed message, or too many handlers are still running
                     subscription.OnMessagesMissed(message.From);
             }
         }
@@ -138,6 +138,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
         var delay = MaxExpirationDelay * (network.Local.Id.AsSpan()[0] / 256.0);
         var delayTimer = new Signal(timeProvider: time); // never set, so each wait lasts for its whole timeout
         var stoppingToken = subscription.Stopping.Token;
+        // FusionCache records a clear as a marker entry. The marker gets a long duration, and must not reach the other servers.
         var localOnlyOptions = new FusionCacheEntryOptions(TimeSpan.FromDays(10)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
         while (!stoppingToken.IsCancellationRequested)
         {
@@ -147,6 +148,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
                 MissedMessages(logger, subscription.Options.CacheName, subscription.LastGapPeer, delay);
                 await delayTimer.WaitAsync(delay, stoppingToken).ConfigureAwait(false);
                 await subscription.GapDetected.WaitAsync(TimeSpan.Zero, stoppingToken).ConfigureAwait(false); // clear gaps signaled during the delay
+                // To FusionCache, a gap is like a connection that was lost and restored.
                 subscription.Options.ConnectHandler?.Invoke(new BackplaneConnectionInfo(isReconnection: true));
                 if (Cache is { } cache)
                     await cache.ClearAsync(allowFailSafe: true, localOnlyOptions, stoppingToken).ConfigureAwait(false);

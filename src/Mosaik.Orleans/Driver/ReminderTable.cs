@@ -102,7 +102,7 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
             catch (MosaikException error) when (error is not NetworkClosedException)
             {
                 // Retry without logging. The table already logs why it is unavailable and reports the reason to the health checks.
-                await new Signal().WaitAsync(RetryDelay, stop).ConfigureAwait(false);
+                await new Signal().WaitAsync(RetryDelay, stop).ConfigureAwait(false); // a delay: the signal is never set
             }
         }
     }

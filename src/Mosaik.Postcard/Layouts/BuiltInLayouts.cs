@@ -30,6 +30,7 @@ internal static class BuiltInLayouts
         : IsBuffer(type) ? builder.CreateContainer(NodeKind.Sequence, BuiltInConverters.Find(typeof(byte))!) // byte is built in
         : new LayoutNode(NodeKind.Scalar, GetScalarName(type), [], GetScalarVariant(type));
 
+    // NullableString cannot be derived from a Type, so the converter for nullable strings sets that code itself.
     private static int GetScalarVariant(Type type) =>
         type == typeof(char) ? Utf16Char
         : type == typeof(JsonNode) ? NonNullJson

@@ -182,7 +182,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
     /// <exception cref="QuicException">The connection limit is reached, or a socket cannot be opened.</exception>
     public ConnectionDriver Connect(IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     {
-        // An empty peer key means address discovery. Use the shared socket, because the goal is to learn that socket's public address.
+        // Without a peer key, the connection only asks a server for this node's public address. That must be the shared socket's address.
         var path = peerKey.IsEmpty ? _sockets.SelectPath(remote) : _sockets.CreateClientPath(remote);
         if (_core.Connect(Now, path, peerKey, serverName, alpn) is { } core)
             return Connections.Register(core);
@@ -258,7 +258,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         var isDoneSending = result == BatchSendResult.Completed || (result == BatchSendResult.WouldBlock && Now >= _closeDeadline);
         if (!_pendingCloses.IsEmpty && isDoneSending)
             Stop();
-        return result == BatchSendResult.LimitReached;
+        return result == BatchSendResult.LimitReached; // true if more batches may be waiting
     }
 
     void IEventLoopSteps.OnTurnFailed(Exception error)

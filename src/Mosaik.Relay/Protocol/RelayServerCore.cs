@@ -7,6 +7,8 @@ namespace Mosaik.Relay.Protocol;
 /// If several connections have the same node id, datagrams for that id go to the newest connection. The older connections are notified, but
 /// stay open and can still send. When the newest connection closes, the previous connection takes over. Datagrams for nodes that are not
 /// connected are dropped.
+/// <para>This class performs no I/O. A client's <c>Link</c> queues its outgoing frames and tracks its timeouts. Its <c>Connection</c> is the
+/// transport, which writes the queued frames after a call to <c>Wake</c>.</para>
 /// </remarks>
 /// <param name="random">Generates ping payloads and ping jitter.</param>
 /// <param name="maxQueuedBytes">The limit for all send queues together.</param>
@@ -189,7 +191,7 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
             return;
         }
 
-        sender.RecordRecipient(destination.Id);
+        sender.RecordRecipient(destination.Id); // for SendEndpointGone
         Counters.ForwardedFrames++;
         Counters.ForwardedBytes += bytes;
         destination.Connection.Wake();

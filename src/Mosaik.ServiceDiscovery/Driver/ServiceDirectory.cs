@@ -87,7 +87,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
             foreach (var id in update.Added.Concat(update.Updated).Concat(update.Removed).Append(update.Catalog.LocalId))
             {
                 var peer = update.Catalog.Get(id);
-                var announcement = peer?.Description(ServiceOffer.DescriptionKey);
+                var announcement = peer?.Description(ServiceOffer.DescriptionKey); // the text in which the peer lists its services
                 var isUnchanged = _servers.TryGetValue(id, out var known) ? known.Matches(peer, announcement) : announcement is null;
                 if (isUnchanged)
                     continue;
@@ -115,6 +115,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
 
     private async ValueTask PopulateAsync(ServiceEndpointQuery query, IServiceEndpointBuilder builder, CancellationToken cancellationToken)
     {
+        // .NET service discovery writes a named endpoint as "_endpoint.service".
         var name = query.EndpointName is { } endpoint ? $"_{endpoint}.{query.ServiceName}" : query.ServiceName;
         while (true)
         {
@@ -172,6 +173,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         return [];
     }
 
+    /// <summary>Returns where a server is as seen from this host. The result converts announced URLs to URLs that this host can call.</summary>
     private ServerLocation GetLocation(PeerInfo peer)
     {
         var addresses = peer.Address.EndPoints.Select(static endPoint => endPoint.Address).ToList();

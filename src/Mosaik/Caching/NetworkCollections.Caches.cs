@@ -58,8 +58,9 @@ public sealed partial class NetworkCollections
         {
             if (!_caches.TryGetValue(channel, out var driver))
             {
-                var mismatch = FindPostcardVariant(name, typeof(TKey), valueCodec, usesNodeFormat: options.Format is null);
-                driver = new CacheDriver(name, channel, options, CanonicalCodec<TKey>.Instance.Converter, valueCodec, mismatch, _streams, _context, _logger);
+                var postcardChannel = FindPostcardVariant(name, typeof(TKey), valueCodec, usesNodeFormat: options.Format is null);
+                driver = new CacheDriver(
+                    name, channel, options, CanonicalCodec<TKey>.Instance.Converter, valueCodec, postcardChannel, _streams, _context, _logger);
                 _caches.Add(channel, driver);
             }
             else if (driver.Codec.Type != typeof(TValue))
@@ -93,8 +94,8 @@ public sealed partial class NetworkCollections
     private static string GetCacheChannel(string name, string[] typeNames) => $"cache/1/{name}/{string.Join('/', typeNames)}";
 
     /// <summary>
-    /// Identifies the channel that this cache would have on nodes that use postcard, the default serialization format, so that a format
-    /// mismatch can be reported. Returns null if the cache itself uses postcard.
+    /// Identifies the channel that this cache would have with postcard, the default serialization format. If a peer uses that channel, a
+    /// format mismatch is reported. Returns null if the cache itself uses postcard.
     /// </summary>
     private static FormatMismatch? FindPostcardVariant(string name, Type keyType, ValueCodec valueCodec, bool usesNodeFormat)
     {

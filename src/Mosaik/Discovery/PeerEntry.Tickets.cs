@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-// Methods that look up and validate the entry's tickets (the credentials that a node publishes).
+// Methods that look up and validate the entry's tickets. A ticket is opaque data that a node publishes, usually a credential, and its class
+// identifies the kind of data. Descriptions (named strings) are also stored as tickets.
 public sealed partial class PeerEntry
 {
     private const int MaxExplainedTickets = 3;

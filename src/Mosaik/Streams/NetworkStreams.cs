@@ -30,7 +30,7 @@ public sealed partial class NetworkStreams
     internal NetworkStreams(StreamContext context) => _context = context;
 
     /// <summary>
-    /// Returns a producer for a stream. The first call on a node creates and announces the stream, and later calls
+    /// Returns a producer for a stream. The first call on a node creates and advertises the stream, and later calls
     /// return additional handles to it.
     /// </summary>
     /// <param name="options">The options for a new stream. An existing stream keeps its original options.</param>
@@ -173,6 +173,7 @@ public sealed partial class NetworkStreams
             {
                 var format = StreamFormat<T>.Resolve(id, options.Format, _context.DefaultFormat);
                 id = format.Id;
+                // Mismatch lets the consumer warn about producers that publish the stream in another format.
                 options = options with { Codec = format.Codec, Format = null, Mismatch = format.Mismatch };
             }
 
@@ -341,7 +342,7 @@ public sealed partial class NetworkStreams
         _closeTasks.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => StopAdvertising(driver))));
     }
 
-    /// <summary>Removes a driver from the table and starts draining it. Does nothing if it was already removed.</summary>
+    /// <summary>Removes a driver from the table and starts draining it, unless it was already removed. The caller must hold the lock.</summary>
     private void CloseUnderLock(ProducerDriver driver)
     {
         if (!_producers.TryGetValue(driver.StreamId, out var current) || current != driver)

@@ -2,18 +2,21 @@ namespace Mosaik.Caching.Protocol;
 
 /// <summary>
 /// Sends large cache values in chunks, one value at a time. A small window limits the number of unacknowledged chunks, so other messages
-/// never have to wait for a whole value to be sent. A <see cref="RemoteWriter"/> is the instance of this cache on another node, and is a
-/// <i>member</i> while it is connected in both directions. Only members that support chunks (<c>SupportsExtensions</c>) must acknowledge.
+/// never have to wait for a whole value to be sent.
 /// </summary>
+/// <remarks>
+/// The recipients are the instances of this cache on other nodes. Each instance can also write, hence the name <see cref="RemoteWriter"/>.
+/// A recipient must acknowledge chunks if it is connected in both directions (<c>IsMember</c>) and supports chunks (<c>SupportsExtensions</c>).
+/// </remarks>
 internal sealed class ChunkSender(CacheSettings settings, CacheTable table, RemoteWriterSet writers)
 {
     private const int MaxChunksInFlight = 8;
 
     private readonly Queue<Transfer> _queue = [];
     private readonly HashSet<(RemoteWriter? To, CacheVersion Version)> _queuedVersions = [];
-    private readonly Queue<long> _writeSequences = [];
+    private readonly Queue<long> _writeSequences = []; // the nonzero WriteSequence values of the queued transfers, oldest first
 
-    // A member acknowledges a chunk by echoing its message's Timestamp. Tick is the timer tick at which the chunk was sent.
+    // A recipient acknowledges a chunk by echoing its message's Timestamp. Tick is the timer tick at which the chunk was sent.
     private readonly Queue<(RemoteWriter? To, long Timestamp, long Tick)> _inFlightChunks = [];
     private int _offset; // how many bytes of the first queued value have been sent
 
@@ -72,7 +75,8 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
             _offset = transfer.Length; // abort by skipping the remaining chunks
         }
 
-        // Send a lookup response with the last chunk. Otherwise, a requester that rejects the value would repeat its request indefinitely.
+        // If a lookup requested the value, answer it with the last chunk. The response has no record, because the chunks carry the value.
+        // Without a response, a requester that rejects the value would repeat its request indefinitely.
         if (_offset == transfer.Length && transfer is { LookupId: not 0, Recipient: { } requester } && message.Chunk is not null)
             message.LookupResponses.Add(new LookupResponse(requester.Id, transfer.LookupId, IsBusy: false, Record: null));
         message.IsAckRequested = true;
@@ -94,7 +98,7 @@ internal sealed class ChunkSender(CacheSettings settings, CacheTable table, Remo
         _offset = 0;
     }
 
-    /// <summary>Times out the members that have stopped acknowledging chunks.</summary>
+    /// <summary>Disconnects the recipients that have stopped acknowledging chunks.</summary>
     public void OnTick(long tick)
     {
         if (!_inFlightChunks.TryPeek(out var chunk) || tick - chunk.Tick <= settings.ResponseTimeoutTicks)

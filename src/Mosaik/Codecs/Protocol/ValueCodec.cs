@@ -18,16 +18,17 @@ internal abstract class ValueCodec(DatumFormat format)
     public abstract Type Type { get; }
 
     /// <summary>
-    /// The normalizer that <see cref="ValueComparison"/> applies before it compares values, or null if only raw bytes are compared. It is
-    /// set for postcard types whose values can have several encodings or additional trailing fields. Normalizing gives the same comparison
-    /// results as on Rust nodes and older Mosaik versions.
+    /// The codec with which <see cref="ValueComparison"/> normalizes values before it compares their bytes, or null if it compares raw bytes.
+    /// In postcard, the default binary format, equal values of some types can differ in their encoding or in additional trailing fields.
+    /// Normalizing them gives the same comparison results as on Rust nodes and older Mosaik versions.
     /// </summary>
     public virtual CanonicalCodec? ComparisonNormalizer => null;
 
     /// <summary>The postcard converter of the values; null for any other format.</summary>
     public virtual PostcardConverter? Converter => null;
 
-    /// <summary>Returns the layout (schema) of the key and value types, or null if they are all built-in types.</summary>
+    /// <summary>Returns the layout (schema) of the key and value types, or null if they are all built-in types, which cannot change.</summary>
+    /// <param name="keys">The label, use and converter of each key type.</param>
     public virtual Layout? CreateLayout((string, LayoutUse, PostcardConverter)[] keys) =>
         Layout.CreateForCompositeTypes(Converter is { } converter ? [.. keys, ("value", LayoutUse.Value, converter)] : keys);
 

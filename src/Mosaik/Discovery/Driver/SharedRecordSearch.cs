@@ -91,8 +91,9 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
             ContactPeers(entries);
             var peerCount = Discovery.State.CountPeers(Discovery.WallMs);
             if (GetNextSequence(storedItem?.Sequence) is not { } sequence)
-                return false;
-            // Drop this node's entry and the expired entries. Sequence numbers are write times in microseconds, so they give the age.
+                return false; // the stored sequence number is at its maximum, so the record cannot be replaced
+            // ReduceTimeToLive ages the entries, and drops the expired ones and this node's own. Sequence numbers are write times in
+            // microseconds, so their difference is the elapsed time.
             var otherEntries = SharedRecord.ReduceTimeToLive(entries, Node.Id, sequence, storedItem?.Sequence ?? sequence);
             var isFullOfOtherNodes = otherEntries.Count == entries.Count && _record.IsFull(otherEntries);
             var maySkip = isFullOfOtherNodes && !IsIsolated && peerCount > LargeNetworkPeerCount;
@@ -102,7 +103,9 @@ internal sealed class SharedRecordSearch(LocalNode node, DiscoveryDriver discove
             // The record's size is limited, so Add chooses how many of the addresses to list, and may evict other entries.
             RecordEntry CreateLocalEntry(int addressCount) => RecordEntry.Create(Node.Id, TimeToLiveSeconds, peerCount, addresses.Take(addressCount));
             var mergedEntries = _record.Add(otherEntries, CreateLocalEntry, addresses.Length, Options.Random, out var evictedEntries);
-            ContactPeers(evictedEntries);
+            ContactPeers(evictedEntries); // these nodes can no longer be found through the record
+
+            // Every node that knows the network name can derive the signing key.
             var item = MutableItem.Sign(_record.Key.ExportSeed(), _record.Write(mergedEntries), sequence);
             var result = await dht.PutAsync(item, storedItem?.Sequence, ShutdownToken).ConfigureAwait(false);
             DiscoveryLog.PublishedInDht(Logger, mergedEntries.Count, result);

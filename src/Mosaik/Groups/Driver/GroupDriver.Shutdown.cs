@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Driver;
 // 2. Hand over the vote: wait until a standby (a member that could vote, but is not in the voter set) has replaced this voter.
 // 3. Transfer leadership.
 // 4. Depart: notify the other members, and close the bonds (connections) to them.
-// The group's event loop then stops. Terminate fails everything that still waits, also after a failure.
+// The group's event loop then stops. Last, Terminate completes all remaining waits with an exception. Terminate also runs after a failure.
 internal sealed partial class GroupDriver
 {
     private static readonly TimeSpan DepartureTimeout = TimeSpan.FromMilliseconds(500);
@@ -37,7 +37,7 @@ internal sealed partial class GroupDriver
     /// <param name="timeout">The maximum time to wait for a standby voter.</param>
     public Task HandOverVoteAsync(TimeSpan timeout)
     {
-        Backup?.IsStopping = true;
+        Backup?.IsStopping = true; // all replicas may be stopping, so the backup cannot be left to the next leader
         return _shutdown.BeginVoteHandover(() => DrainAndHandOverVoteAsync(timeout));
     }
 
@@ -74,17 +74,19 @@ internal sealed partial class GroupDriver
         _shutdown.StopLoop();
         _loop.Wake();
         await _runTask.ConfigureAwait(false);
-        await _bonds.WhenStoppedAsync().ConfigureAwait(false);
+        await _bonds.WhenStoppedAsync().ConfigureAwait(false); // again, for any task that the loop has started since the first wait
         await _publisher.WhenStoppedAsync().ConfigureAwait(false);
     }
 
     private async Task DrainAndHandOverVoteAsync(TimeSpan timeout)
     {
+        // QuorumHoldTime limits how long a voter delays its shutdown so that the other members keep their quorum.
         if (_context.Options.QuorumHoldTime is { } holdTime)
             timeout = TimeMath.Min(holdTime, timeout);
-        var termination = _context.NodeContext.Termination;
-        var standbyTimeout = timeout - TimeMath.Min(timeout / 4, UrgentHandoverPeriod);
-        using var deadline = new Deadline(_context.TimeProvider, timeout, "Replacing a voter", cancellationToken: termination);
+        var nodeStopped = _context.NodeContext.Termination;
+        var urgentPeriod = TimeMath.Min(timeout / 4, UrgentHandoverPeriod); // leaves most of a short timeout for finding a standby
+        var standbyTimeout = timeout - urgentPeriod;
+        using var deadline = new Deadline(_context.TimeProvider, timeout, "Replacing a voter", cancellationToken: nodeStopped);
         using var standbyDeadline = new Deadline(_context.TimeProvider, standbyTimeout, "Waiting for a standby", cancellationToken: deadline.Token);
         CallQueue.RejectNewCalls(outcome => CreateTerminatedException(cause: null, outcome));
         if (!await TryDrainAsync(deadline.Token).ConfigureAwait(false))
@@ -96,13 +98,14 @@ internal sealed partial class GroupDriver
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
-            var hasTimedOut = error is OperationCanceledException && !termination.IsCancellationRequested;
+            var hasTimedOut = error is OperationCanceledException && !nodeStopped.IsCancellationRequested;
             if (hasTimedOut && _context.RequiresQuorum && Status.Current.IsVoter)
                 GroupsLog.VoteNotHandedOver(_context.Logger, GroupId, timeout);
             await _loop.PostAsync(() => _core.FinishLeaving(_context.Now, _effects.Current)).ConfigureAwait(false);
         }
     }
 
+    /// <summary>Waits until the group no longer needs this node's vote, which the core reports as <see cref="DeparturePhase.Final"/>.</summary>
     private async Task WaitForVoteHandoverAsync(CancellationToken standbyTimeoutToken, CancellationToken handoverTimeoutToken)
     {
         try
@@ -167,7 +170,7 @@ internal sealed partial class GroupDriver
     /// <summary>Closes the queues and the bonds after the loop's last iteration.</summary>
     private void Terminate(Exception? cause)
     {
-        _ = _loop.Enter();
+        _ = _loop.Enter(); // the cleanup runs as one last iteration of the loop, which CompleteWaiters exits
         try
         {
             CallQueue.Close(outcome => CreateTerminatedException(cause, outcome));

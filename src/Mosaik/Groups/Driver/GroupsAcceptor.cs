@@ -6,7 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Reads incoming handshakes and passes each to its group. Every connection has a separate task and deadline.</summary>
+/// <summary>
+/// Accepts connections from other group members. It reads each handshake request, and passes it to the group that the request names. Every
+/// connection has a separate task and deadline.
+/// </summary>
 internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups) : IProtocolHandler
 {
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)

@@ -34,8 +34,8 @@ internal static class MachineFormat
     }
 
     /// <summary>
-    /// Returns a copy of <paramref name="sync"/> that identifies the state machine by <paramref name="machineName"/> instead of its class
-    /// name. Returns <paramref name="sync"/> unchanged if the name is null.
+    /// Returns a copy of the catch-up settings <paramref name="sync"/> that identifies the state machine by <paramref name="machineName"/>
+    /// instead of its class name. Returns <paramref name="sync"/> unchanged if the name is null.
     /// </summary>
     public static IStateSync WithMachineName(IStateSync sync, string? machineName) => (machineName, sync) switch
     {

@@ -24,7 +24,7 @@ internal static class JobQueries
         // The enum order is Delayed < Waiting < Running < DeadLetter, so only DeadLetter needs a different rank.
         var status = FindCopies(replica, entry.Number).MaxBy(static copy => copy.State == JobState.DeadLetter ? -1 : (int)copy.State);
 
-        // If the latest job with this id has no copy left, the remaining copy belongs to an earlier job that is still running.
+        // CopyCount covers all jobs with this id. If the latest job has no copy left, an earlier job is still running.
         return status ?? replica.FindRunning(id).Select(attempt => CreateStatus(replica, attempt)).FirstOrDefault();
     }
 
@@ -46,15 +46,16 @@ internal static class JobQueries
     {
         var previousKey = continuationToken is null ? new SortKey(Time: long.MinValue, Number: 0, Name: "") : SortKey.Parse(continuationToken);
 
-        // Each source is sorted already, so merging the first rows of each suffices. One extra row shows whether another page follows.
+        // Each list is sorted already, so merging the first rows of each suffices. One extra row shows whether another page follows.
         var count = int.CreateSaturating(limit + 1L);
         var rows = GetSortedSources(replica, state, group, previousKey)
-            .SelectMany(source => source.SkipWhile(row => SortKey.Comparer.Compare(row.Key, previousKey) <= 0).Take(count))
+            .SelectMany(list => list.SkipWhile(row => SortKey.Comparer.Compare(row.Key, previousKey) <= 0).Take(count))
             .OrderBy(static row => row.Key, SortKey.Comparer).Take(count).ToList();
         var nextToken = rows.Count > limit ? rows[limit - 1].Key.Format() : null;
         return new JobPage([.. rows.Take(limit).Select(static row => row.Status)], nextToken);
     }
 
+    /// <summary>Returns the lists that hold the jobs in a state. A list may still include rows up to <paramref name="start"/>.</summary>
     private static IEnumerable<IEnumerable<(SortKey Key, JobStatus Status)>> GetSortedSources(
         QueueReplicaCore replica, JobState state, string? group, SortKey start)
     {
@@ -67,6 +68,7 @@ internal static class JobQueries
         }
 
         // The states after DeadLetter are those of finished jobs. They remain only in the table of ids, sorted by expiration time and id.
+        // For a finished job, WindowOrExpiresAt is that expiration time.
         if (state > JobState.DeadLetter)
         {
             var entryToSeek = new IdEntry(start.Name, CopyCount: 0, start.Time, Number: 0, state);
@@ -93,6 +95,7 @@ internal static class JobQueries
             yield return item;
     }
 
+    // An assignment is one attempt to run a job. Its Session identifies the worker process.
     private static JobStatus CreateStatus(QueueReplicaCore replica, Assignment attempt)
     {
         var job = attempt.Job with { DueAt = attempt.StartedAt }; // the status of a running job shows its start time

@@ -12,7 +12,7 @@ namespace Mosaik.Monitoring.Protocol;
 internal static class PersistenceCodec
 {
     /// <summary>
-    /// The maximum length of the <see cref="GroupFigures.MissingVoters"/> text in this section. Older releases cannot read a longer text.
+    /// The maximum length of the reason why a group lacks voters (<see cref="GroupFigures.MissingVoters"/>). Older releases cannot read more.
     /// </summary>
     public const int MaxReasonLength = 160;
 
@@ -44,6 +44,7 @@ internal static class PersistenceCodec
     public static void ReadInto(ref PostcardReader reader, GroupFigures[] groups)
     {
         var count = reader.TryReadSectionTag(SectionTag) ? reader.ReadCount(groups.Length, MinItemBytes) : 0;
+        // Each item starts with the index of its group. TryReadVariant reads the index and checks its range.
         for (var i = 0; i < count && reader.TryReadVariant((uint)groups.Length, out var index); i++)
         {
             var reason = StatusCodec.ReadSanitizedText(ref reader, MaxReasonLength);

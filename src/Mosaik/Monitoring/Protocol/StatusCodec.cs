@@ -8,8 +8,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol;
 
 /// <summary>
-/// Encodes a status report, <see cref="NodeFigures"/> (docs/protocol/figures.md#the-response). <c>Datum</c> is a message's type name,
-/// <c>Machine</c> is a state machine's type name, and bonds are connections between group members. Bytes after the known fields are
+/// Encodes a node's status report, <see cref="NodeFigures"/> (docs/protocol/figures.md#the-response). Bytes after the known fields are
 /// ignored, so that later versions can add fields.
 /// </summary>
 /// <remarks>Names are displayed on terminals and web pages, so unsafe characters are replaced with question marks.</remarks>
@@ -20,6 +19,7 @@ internal static class StatusCodec
 
     public const int MaxNameLength = 64;
 
+    private const string Ellipsis = "...";
     private const int IsProducerFlag = 1;
     private const int IsVoterFlag = 1, IsOnlineFlag = 2, HasLeaderFlag = 4, IsCollectionFlag = 8;
     private const int MinStreamBytes = UniqueId.Length + 6, MinGroupBytes = UniqueId.Length + 5; // the id and one byte per field
@@ -30,13 +30,14 @@ internal static class StatusCodec
         var writer = new PostcardWriter([]);
         writer.WriteUInt64((ulong)report.Uptime.TotalMilliseconds);
         writer.WriteString(Truncate(report.Version));
+        // BeginList writes the list's length, and returns the items within the limit.
         foreach (var stream in DetailFields.BeginList(ref writer, report.Streams, MaxListLength))
             Write(ref writer, stream);
         foreach (var group in DetailFields.BeginList(ref writer, report.Groups, MaxListLength))
             Write(ref writer, group);
         var excessCount = Math.Max(0, report.Streams.Count - MaxListLength) + Math.Max(0, report.Groups.Count - MaxListLength);
         writer.WriteUInt32((uint)(report.Omitted + excessCount));
-        BondsCodec.Write(ref writer, report);
+        BondsCodec.Write(ref writer, report); // bonds are the connections between group members
         PersistenceCodec.Write(ref writer, report);
         DetailsCodec.Write(ref writer, report);
         return writer.ToArrayAndDispose();
@@ -65,10 +66,10 @@ internal static class StatusCodec
     private static void Write(ref PostcardWriter writer, StreamFigures stream)
     {
         writer.WriteRaw(stream.Id.AsSpan());
-        writer.WriteString(Truncate(stream.Datum));
+        writer.WriteString(Truncate(stream.Datum)); // the name of the message type
         writer.WriteByte(stream.IsProducer ? (byte)IsProducerFlag : (byte)0);
         writer.WriteUInt32((uint)stream.Connected);
-        writer.WriteUInt64((ulong)stream.Datums);
+        writer.WriteUInt64((ulong)stream.Datums); // the number of messages
         writer.WriteUInt64((ulong)stream.Bytes);
         writer.WriteUInt64((ulong)stream.Missed);
     }
@@ -87,7 +88,7 @@ internal static class StatusCodec
     private static void Write(ref PostcardWriter writer, GroupFigures group)
     {
         writer.WriteRaw(group.Id.AsSpan());
-        writer.WriteString(Truncate(group.Machine));
+        writer.WriteString(Truncate(group.Machine)); // the name of the state machine's type
         writer.WriteByte((byte)((group.Role == GroupRole.Voter ? IsVoterFlag : 0) | (group.IsOnline ? IsOnlineFlag : 0)
             | (group.Leader is null ? 0 : HasLeaderFlag) | (group.Store is null ? 0 : IsCollectionFlag)));
         if (group.Leader is { } leader)
@@ -95,7 +96,7 @@ internal static class StatusCodec
         writer.WriteUInt64(group.Committed.Value);
         writer.WriteUInt64(group.LogEnd.Value);
         writer.WriteUInt32((uint)group.Bonds);
-        if (group.Store is not { } store)
+        if (group.Store is not { } store) // only a collection has a store id and an item count
             return;
         writer.WriteRaw(store.AsSpan());
         writer.WriteUInt64((ulong)(group.Items ?? 0));
@@ -126,9 +127,15 @@ internal static class StatusCodec
         string.Concat(reader.ReadString(maxLength).Select(static c => IsSafeToDisplay(c) ? c : '?'));
 
     /// <summary>Truncates a string with an ellipsis, without splitting a surrogate pair.</summary>
-    public static string Truncate(string text, int maxLength = MaxNameLength) => text.Length <= maxLength
-        ? text
-        : string.Concat(text.AsSpan(0, maxLength - (char.IsHighSurrogate(text[maxLength - 4]) ? 4 : 3)), "...");
+    public static string Truncate(string text, int maxLength = MaxNameLength)
+    {
+        if (text.Length <= maxLength)
+            return text;
+        var keptLength = maxLength - Ellipsis.Length;
+        if (char.IsHighSurrogate(text[keptLength - 1]))
+            keptLength--;
+        return string.Concat(text.AsSpan(0, keptLength), Ellipsis);
+    }
 
     private static bool IsSafeToDisplay(char c) => c is >= ' ' and < '\x7f'
         || char.GetUnicodeCategory(c) is UnicodeCategory.UppercaseLetter or UnicodeCategory.LowercaseLetter;

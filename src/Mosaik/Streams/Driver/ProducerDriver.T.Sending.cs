@@ -7,9 +7,11 @@ namespace Mosaik.Streams.Driver;
 
 /// <content>
 /// <para>The send path. A message is encoded once into a reference-counted frame, and published: added to each subscription's outgoing queue
-/// (backlog). While the producer is offline or the backlogs are full, sends wait in the send queue.</para>
+/// (backlog). <c>_core</c> holds the backlogs, and its <c>ActiveCount</c> is the number of subscribers. Sends wait in the send queue while the
+/// backlogs are full, or while the producer is offline (has too few subscribers).</para>
 /// <para>Encoding is user code, so it runs before the lock is taken. It is skipped while there are no subscribers, which leaves the frame null.
 /// If a consumer subscribes meanwhile or the send must be queued, the sender releases the lock, encodes the message and retries.</para>
+/// <para>This part also reports slow consumers, and encodes the message type's schema.</para>
 /// </content>
 internal sealed partial class ProducerDriver<T>
 {
@@ -143,7 +145,7 @@ internal sealed partial class ProducerDriver<T>
                 frame = pending.Frame;
                 pending.Frame = null; // take ownership, so that Withdraw does not release the frame
                 Withdraw(pending);
-                if (frame is not null && pending.Recipients is { } recipients)
+                if (frame is not null && pending.Recipients is { } recipients) // a message for selected subscriptions only
                     _core.PublishTo(recipients, frame, ref effects);
                 else if (frame is not null)
                     Publish(pending.Message!, frame, ref effects); // only WaitForCapacityAsync queues no frame and no message
@@ -172,8 +174,9 @@ internal sealed partial class ProducerDriver<T>
     /// </summary>
     private bool TryPublish(T message, SharedFrame? frame, ref PublishEffects effects)
     {
+        // Without a frame, the send succeeds only if there are still no subscribers. The message is then marked as undelivered.
         if (frame is null)
-            return effects.IsUndelivered = _core.ActiveCount == 0; // without subscribers, the message is accepted but undelivered
+            return effects.IsUndelivered = _core.ActiveCount == 0;
         Publish(message, frame, ref effects);
         if (effects.HasWritersToWake)
             effects.PreferInlineWrite(_context.Now); // this thread may write to the transport itself, which saves a thread switch
@@ -184,6 +187,7 @@ internal sealed partial class ProducerDriver<T>
     private void Publish(T message, SharedFrame frame, ref PublishEffects effects)
     {
         effects.IsUndelivered = _core.Publish(frame, _criteria.Evaluate(message), ref effects) == 0;
+        // Lagging subscriptions are skipped, and miss the message. UpdateDropped returns how many messages were missed since its last call.
         if (effects.SkippedCount > 0)
             foreach (var subscription in _subscriptions)
                 RecordMissed(subscription.ConsumerId, subscription.UpdateDropped());
@@ -254,7 +258,7 @@ internal sealed partial class ProducerDriver<T>
         if (pending.QueueNode is { } node)
         {
             _sendQueue.Remove(node);
-            OnSendQueueChanged(pending.Recipients, delta: -1);
+            OnSendQueueChanged(pending.Recipients, delta: -1); // counts only the sends for selected subscriptions
         }
 
         pending.QueueNode = null;

@@ -15,19 +15,17 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// buffers new log entries in the meantime.
 /// </summary>
 /// <remarks>
-/// <para>The members that offer a snapshot are its <i>sources</i>. A bond is the connection to a member, and <c>SupportsExtensions</c> means
-/// that the member runs .NET instead of Rust. If the entry buffer overflows, a second catch-up fetches the entries after the snapshot.</para>
-/// <para>After a network partition, the snapshot may roll back local writes. <c>MergeHistory</c>, if enabled, merges them again, for which it
-/// needs the <i>fork point</i>: the last entry that the local log shares with the leader's log. Offers from .NET members carry the history
-/// for the merge. A log's <i>lineage</i> identifies the bootstrap that started the log.</para>
-/// <para><c>Host</c> is the local Raft core. It is <i>unloaded</i> if it has discarded the collection's items to free memory.</para>
+/// <para><c>Host</c> is the local Raft core. The members that offer a snapshot are its sources. <c>SupportsExtensions</c> distinguishes
+/// .NET members from Rust members. If the entry buffer overflows, a second catch-up fetches the entries after the snapshot.</para>
+/// <para>After a network partition, the snapshot may roll back local writes. If merging is enabled, <c>MergeHistory</c> proposes these writes
+/// again. To find them, it needs the <i>fork point</i>: the last entry that the local log shares with the leader's log.</para>
 /// <para>The <c>Try</c> methods return false only for invalid data, and true if a message is ignored or work remains.</para>
 /// </remarks>
 internal sealed partial class SnapshotCatchUp : CatchUp
 {
     private static readonly TimeSpan InitialRetryDelay = TimeSpan.FromSeconds(1);
 
-    private readonly Replica _replica;
+    private readonly Replica _replica; // this node's copy of the collection
     private readonly SnapshotSyncOptions _options;
     private readonly List<SnapshotOffer> _offers = [];
     private SnapshotOffer? _selectedOffer;
@@ -39,11 +37,11 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private TimeSpan _nextRequestAt;
     private TimeSpan _retryDelay = InitialRetryDelay;
 
-    // Whether to wait for an offer with the log history needed to merge the changes that this node made during a partition. Other offers
-    // are not used until that offer arrives or the first request times out.
+    // Whether to wait for an offer with a CausalHistory, which tells a merge which log entries the snapshot reflects. Only .NET members
+    // send one. Other offers are not used until that offer arrives or the first request times out.
     private bool _isAwaitingOfferWithHistory;
 
-    // The complete snapshot, while a merge compares it with the local items.
+    // The fetched snapshot, while a merge compares it with the local items. The comparison runs in short slices, so as not to block the group.
     private PendingSnapshotInstall? _pendingInstall;
 
     public SnapshotCatchUp(ICatchUpHost host, Replica replica, SnapshotSyncOptions options, BondView leader, in AppendEntries firstMessage)
@@ -55,7 +53,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         _nextRequestAt = _startedAt = host.Now;
         replica.Observer?.OnCatchUpStarted();
 
-        // A Rust leader reports only the end of its log. Its later entries have its own term, so the local log cannot share them.
+        // A Rust leader reports only where its log ended (Previous). All later entries have its own term, so the local log cannot share them.
         if (!leader.SupportsExtensions)
             _forkUpperBound = firstMessage.Previous;
         if (replica.MergeHistory is not null)
@@ -140,7 +138,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private SharedFrame CreateRequestFrame()
     {
         var isFirstRequest = _retryDelay == InitialRetryDelay;
-        var hasState = !Host.Committed.Index.IsZero && !Host.IsUnloaded;
+        var hasState = !Host.Committed.Index.IsZero && !Host.IsUnloaded; // an unloaded member has discarded its items to free memory
         var canResumeFromLog = isFirstRequest && hasState && Leader.SupportsExtensions;
 
         // An unloaded member needs a snapshot at or after its own commit index. If the leader's commit index is lower, send the local
@@ -169,6 +167,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>Validates an offer, records its sender as a source, and selects the offer if it is the best so far.</summary>
     private bool TryHandleOffer(BondView sender, SnapshotMessage.Offer offer)
     {
+        // Suffix holds the log entries up to the snapshot that this node lacks, if the leader has sent them.
         if (offer.Suffix is { } logEntries && !logEntries.IsWellFormed(_replica.Core))
             return false;
         var isFromCurrentLog = offer.LastIncluded.Term == Host.Term || sender.Peer == Leader.Peer;
@@ -179,7 +178,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         if (Host.Settings.IsMajorityMode && offer.VoterSet?.Decode(Host.Settings.InitialVoterCount) is null)
             return true; // the voter set is missing or invalid
 
-        // All .NET members that offer the same snapshot share one tracked offer. Each Rust member's offer is tracked separately.
+        // All .NET members that offer the same snapshot share one tracked offer. Rust members cannot, because each may order the items differently.
         var trackedOffer = _offers.Find(
             o => o.LastIncluded == offer.LastIncluded && (sender.SupportsExtensions ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
         if (trackedOffer is null)
@@ -196,7 +195,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         trackedOffer.CausalHistory ??= offer.CausalHistory;
         trackedOffer.Suffix ??= offer.Suffix;
 
-        // The history comes from a .NET leader or, under a Rust leader, from any .NET member.
+        // The causal history comes from a .NET leader or, under a Rust leader, from any .NET member.
         var providesHistory = Leader.SupportsExtensions ? sender.Peer == Leader.Peer : sender.SupportsExtensions;
         if (providesHistory)
             _isAwaitingOfferWithHistory = false;
@@ -228,6 +227,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         return true;
     }
 
+    // The buffer holds the entries after its Target.
     private bool AreLaterEntriesBuffered(LogCursor lastIncluded) => lastIncluded.Index >= MessageBuffer.Target.Index;
 
     /// <summary>
@@ -280,12 +280,13 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             return true;
         }
 
-        // A Rust leader sends no lineage. In term 1, the lineage can be derived from the leader, because that leader bootstrapped the group.
+        // The lineage is the id of the bootstrap that started a log. A Rust leader sends none. In term 1, it can be derived from the leader,
+        // because that leader bootstrapped the group.
         var lineage = LeaderLineage;
         if (lineage is null && !Leader.SupportsExtensions && Host.Term == Term.One)
             lineage = Lineage.Compute(Leader.Member);
         _pendingInstall = _replica.MergeHistory?.PrepareInstallation(Host, state, offer, lineage, _forkUpperBound)
-            ?? new PendingSnapshotInstall(state, stepCosts: []) { ForkUpperBound = _forkUpperBound };
+            ?? new PendingSnapshotInstall(state, stepCosts: []) { ForkUpperBound = _forkUpperBound }; // no merge, so no comparison steps
         return TryContinueInstall();
     }
 

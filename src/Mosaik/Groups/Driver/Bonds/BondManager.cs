@@ -13,8 +13,8 @@ namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>Opens, accepts and closes a group's bonds (its connections to other members), and routes outgoing frames to them.</summary>
 /// <remarks>
-/// The dial table (<see cref="BondTableCore"/>) decides which peers to dial and which duplicate bonds to close; this class executes those
-/// decisions, called effects.
+/// A bond is a <see cref="Link"/> (connection) on which the group's handshake has succeeded. The dial table (<see cref="BondTableCore"/>)
+/// decides which peers to dial and which duplicate bonds to close. This class executes those decisions, called effects.
 /// <para>A peer is dialed if there is evidence that it is a member. Either the peer is <i>listed</i>: its peer entry (its signed discovery
 /// record) names the group. Or the peer is <i>hinted</i>: another member has sent that entry in a handshake or a BondFormed message.</para>
 /// <para>A handshake between .NET nodes includes an <i>extension</i> with each side's role and capabilities. Rust nodes send none.</para>
@@ -34,12 +34,12 @@ internal sealed partial class BondManager
     private const int MaxHandshakeEntryBytes = 3 * 1024 * 1024;
 
     private readonly GroupContext _context;
-    private readonly IBondObserver _observer;
+    private readonly IBondObserver _observer; // the group's driver, which receives bond events and supplies the state for handshakes
     private readonly BondTableCore _dialTable;
     private readonly TaskSet _tasks;
     private readonly BondList _bonds;
     private readonly LocalTicketCheck _localTickets;
-    private readonly MemberDiscoveryCheck _memberDiscovery;
+    private readonly MemberDiscoveryCheck _memberDiscovery; // lets a new group bootstrap early once all its members are discovered
     private readonly SortedDictionary<PeerId, PeerEvidence> _membershipEvidence = [];
     private readonly SortedDictionary<PeerId, DialAttempt> _dials = [];
     private GroupRole? _role;
@@ -83,14 +83,14 @@ internal sealed partial class BondManager
     public TimeSpan? NextDeadline => Earliest(Earliest(_dialTable.NextDeadline, _memberDiscovery.NextDeadline), GetNextTicketExpiration());
 
     /// <summary>
-    /// Reports the current state to a newly started Raft core. Group membership is re-evaluated, because the new core may use a different
-    /// group id than the previous core.
+    /// Reports the current state to a newly started Raft core. The membership evidence is collected again, because the node may have
+    /// switched to a group with the same name but other settings, and therefore another id.
     /// </summary>
     public void Start()
     {
         foreach (var evidence in _membershipEvidence.Values)
             evidence.IsListed = evidence.IsHinted = false;
-        if (_isExcluded) // suspended, or without bonds because the other members are at their connection limits
+        if (_isExcluded) // this node cannot take part in the group, and must not start a separate log (see CheckExclusion)
             _observer.OnExclusionChanged(isExcluded: true);
         if (_isDuplicateIdentity) // another process runs with this node's identity key
             _observer.OnAuthorizationChanged(isAuthorized: false);
@@ -104,11 +104,11 @@ internal sealed partial class BondManager
     {
         CheckDuplicateIdentity();
         CheckExpirations();
-        CloseBondsBelowActiveFeatureLevel();
+        CloseBondsBelowActiveFeatureLevel(); // these peers do not support the state machine version that the group now uses
         _dialTable.Advance(_context.Now);
         ExecuteDialTableEffects();
         CheckExclusion();
-        _memberDiscovery.ClearDeadline();
+        _memberDiscovery.ClearDeadline(); // its deadline only wakes the loop, and its next check sets a new one
     }
 
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond) => _bonds.TryGet(peer, out bond);
@@ -124,7 +124,7 @@ internal sealed partial class BondManager
         {
             foreach (var bond in All)
             {
-                // A suspended member sends nothing, because its votes and acknowledgements may not be persisted.
+                // While a fault or conflict suspends this member, it sends nothing: its votes and acknowledgements may not be persisted.
                 if (outgoing.IsAddressedTo(bond.Number) && !_context.IsSuspended && (gate is null || gate.IsOpen(bond.PeerId, bond.Number)))
                     bond.Enqueue(outgoing.Frame, outgoing.Kind);
             }
@@ -151,8 +151,10 @@ internal sealed partial class BondManager
         }
     }
 
+    /// <summary>Removes the closed bonds from <see cref="PublicView"/>, and completes the tasks that wait for them to close.</summary>
     public void PublishClosed() => _bonds.PublishClosed();
 
+    /// <summary>Removes all bonds and fails their waiters, because the group has stopped.</summary>
     public void Terminate(Exception error) => _bonds.Terminate(error);
 
     /// <summary>Closes all bonds so that they reconnect, because only a handshake can announce this node's new role.</summary>
@@ -235,7 +237,7 @@ internal sealed partial class BondManager
         AnnounceBond(bond);
         ImportEntries(bond.PeerId, entries);
         var evidence = GetOrAddEvidence(bond.PeerId);
-        evidence.Entry ??= bond.Peer;
+        evidence.Entry ??= bond.Peer; // Peer is the signed peer entry
         EvaluatePeer(bond.PeerId, evidence, contentChanged: false);
         _observer.OnBondUp(bond);
     }
@@ -307,8 +309,8 @@ internal sealed partial class BondManager
             capabilities |= BondExtension.ReportsClock;
         return FilterExtension(new BondExtension(capabilities, _role, _context.Incarnation)
         {
-            StartId = _context.StartId,
-            Profile = _observer.Profile,
+            StartId = _context.StartId, // changes at every start, whereas the incarnation changes only if the member loses its state
+            Profile = _observer.Profile, // the settings from which the leader chooses voters, such as the zone
             Layouts = CreateLocalLayoutClaim(), // the schemas of the group's serialized types
             History = _observer.History,
         });
@@ -333,6 +335,7 @@ internal sealed partial class BondManager
 
     private bool HasRequiredExtension(BondExtension? extension)
     {
+        // A quorum-based group must know whether the peer may vote (Role), and whether it has lost its state (Incarnation).
         if (_context.RequiresQuorum)
             return extension is { Role: not null, Incarnation: not null };
         return extension is not null || !_context.RequiresPeerExtensions;

@@ -7,6 +7,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>The <c>mosaik.groups.*</c> metrics of one group.</summary>
+/// <remarks>The Guarded instruments ignore exceptions from metric listeners. Labels contain ids in their short format, "S".</remarks>
 internal sealed class GroupMetrics(Meter meter, NetworkId network, GroupId group)
 {
     private readonly GuardedCounter _activeGroups = meter.CreateUpDownCounter<long>(
@@ -57,9 +58,10 @@ internal sealed class GroupMetrics(Meter meter, NetworkId network, GroupId group
     public void RecordLeft()
     {
         _activeGroups.Add(-1, _networkLabels);
-        MetricsEndpoint.OnMembershipChanged(_ids.Network, _ids.Group, isMember: false);
+        MetricsEndpoint.OnMembershipChanged(_ids.Network, _ids.Group, isMember: false); // lets the endpoint remove the group's series
     }
 
+    /// <summary>Relabels the metrics when the node switches to a group with the same name but other settings, and therefore another id.</summary>
     public void ChangeGroupId(GroupId group)
     {
         RecordLeft();

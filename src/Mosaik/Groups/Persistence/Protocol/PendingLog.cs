@@ -4,7 +4,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>Buffers log changes until the next batch is written to disk, and tracks how much of the log is durable.</summary>
-/// <param name="lastIndex">The index of the last entry on disk when the journal was opened.</param>
+/// <remarks>Two batches alternate: <see cref="Batch"/> collects new changes, while the in-flight batch is being written.</remarks>
+/// <param name="lastIndex">The index of the last entry in the journal (the log on disk) when the journal was opened.</param>
 /// <param name="hasEntryKinds">Whether each entry starts with a byte that gives its kind, as in Majority mode.</param>
 internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
 {
@@ -21,7 +22,10 @@ internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
     /// <summary>The highest index up to which the log on disk matches the log in memory.</summary>
     public LogIndex DurableIndex { get; private set; } = lastIndex;
 
-    /// <summary>Whether the log continues from an unsaved snapshot. No log change can be written until that snapshot is saved.</summary>
+    /// <summary>
+    /// Whether the log in memory no longer continues the log on disk, for example because another member's snapshot has replaced it. No log
+    /// change can be written until a snapshot is saved.
+    /// </summary>
     public bool DependsOnUnsavedSnapshot { get; private set; }
 
     public void Add(WriteRequest request)
@@ -42,7 +46,7 @@ internal sealed class PendingLog(LogIndex lastIndex, bool hasEntryKinds)
     }
 
     /// <summary>Takes the buffered changes for writing. The result is empty while <see cref="DependsOnUnsavedSnapshot"/> is true.</summary>
-    /// <param name="isCheckpoint">Whether this write also publishes a snapshot, together with all entries after the snapshot.</param>
+    /// <param name="isCheckpoint">Whether this write also saves a snapshot, together with all entries after the snapshot.</param>
     public JournalBatch BeginBatch(bool isCheckpoint)
     {
         (Batch, _inFlightBatch) = (_inFlightBatch, Batch);

@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="Group">The group's id.</param>
 /// <param name="Incarnation">The random id of the owning member's Raft state. A member that loses its state gets a new incarnation.</param>
 /// <param name="Number">The segment number. Segments are numbered consecutively from 1.</param>
-/// <param name="FirstBatch">The number of the segment's first batch.</param>
+/// <param name="FirstBatch">The number of the segment's first batch. A batch is a set of log changes that are written together.</param>
 /// <param name="Salt">A random value that each batch header repeats, so that the bytes of a command cannot be mistaken for a batch.</param>
 /// <param name="Length">The length of the file, which never changes; 0 in segments of releases that did not record it.</param>
 [StructLayout(LayoutKind.Auto)]
@@ -27,7 +27,7 @@ internal readonly record struct SegmentHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(block[72..], FirstBatch);
         BinaryPrimitives.WriteUInt64LittleEndian(block[80..], Salt);
         BinaryPrimitives.WriteInt32LittleEndian(block[88..], Length);
-        JournalBlock.CompleteHeader(block, Magic);
+        JournalBlock.CompleteHeader(block, Magic); // adds the magic number and format version (before offset 16), and the checksum
     }
 
     /// <summary>Reads the checksum of a segment's header without verifying it.</summary>

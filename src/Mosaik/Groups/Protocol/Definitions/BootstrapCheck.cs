@@ -4,14 +4,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Decides whether a voter may bootstrap a quorum-based group. The danger is to start the group empty although its data exists elsewhere:
-/// on a peer, in a backup, or in a seed (docs/protocol/definitions.md#bootstrapping). A seed is a log that the group stored while it ran
-/// without a quorum (Available mode, no <c>Replicas</c> setting). The voter with the newest seed converts it into the initial state.
+/// Decides whether a voter may bootstrap (create) a quorum-based group. The group must not start empty if its data exists elsewhere: on a
+/// peer, in a backup, or in seed data (docs/protocol/definitions.md#bootstrapping).
 /// </summary>
 /// <remarks>
-/// A group's id depends on its settings, so peers may announce a "variant": a group of the same name with another id. Each announcement has
-/// flags: Bootstrapped (the group has had a leader), Stored (the peer has its log on disk) and Suspended (the peer is not participating).
-/// The Describe methods return a reason not to proceed, in which "it" is the group, or null if there is no such reason.
+/// <para>A node has <i>seed data</i> (a seed) if it stored the group's log before the <c>Replicas</c> setting made the group require a quorum.
+/// The voter with the newest seed converts it into the initial state of the quorum-based group.</para>
+/// <para>A group's id depends on its settings, so peers may announce a <i>variant</i>: a group with the same name but another id.</para>
+/// <para>The Describe methods return a reason not to proceed, or null if there is none. The reasons are written for operators, and call
+/// the group "it" and a voter a "replica".</para>
 /// </remarks>
 internal sealed record BootstrapCheck
 {
@@ -30,7 +31,8 @@ internal sealed record BootstrapCheck
     public IReadOnlyCollection<PeerId> AwaitedPeers { get; init; } = [];
 
     /// <summary>
-    /// Whether <c>ClusterId</c> is set. If so, a bootstrapped group on a peer counts as existing even if the peer holds it only in memory.
+    /// Whether the operator has set <c>ClusterId</c>, which declares that the cluster already exists. A group on a peer then counts as existing
+    /// even if the peer holds it only in memory.
     /// </summary>
     public bool IsClusterConfigured { get; init; }
 
@@ -43,6 +45,7 @@ internal sealed record BootstrapCheck
     /// <summary>A connected voter whose handshake says that it has the group's data. Its announcement may arrive later than its handshake.</summary>
     public PeerId? ConnectedVoterWithData { get; init; }
 
+    // The configured voter count, or a majority of the configured maximum number of members if that is larger.
     private int RequiredVoters => BootstrapQuorum.ComputeSize(Group.Safety.VoterCount, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
     /// <summary>
@@ -54,7 +57,7 @@ internal sealed record BootstrapCheck
     {
         if (DescribeExistingGroup() is { } refusalReason)
             return new(BootstrapPermit.Refuse, refusalReason);
-        var members = PeerGroups.Where(s => s.Id == Group.Id && s.HasFlags(GroupStateFlags.Voter)).ToList();
+        var members = PeerGroups.Where(group => group.Id == Group.Id && group.HasFlags(GroupStateFlags.Voter)).ToList(); // one per voting peer
         var isSeeded = Group.SeedGroup is not null || members.Exists(static s => s.SeedPosition is not null);
         if (Backup is { } backup && !isSeeded)
             return DecideRestore(backup, members);
@@ -64,7 +67,7 @@ internal sealed record BootstrapCheck
         var waitPermit = isSeeded ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
         if (ConnectedVoters.Count + 1 < RequiredVoters) // plus this node
             return new(waitPermit, Reason: null);
-        var expectedVoters = members.Select(static s => s.Peer).OfType<PeerId>().Union(ConnectedVoters).Union(AwaitedPeers).ToList();
+        var expectedVoters = members.Select(static member => member.Peer).OfType<PeerId>().Union(ConnectedVoters).Union(AwaitedPeers).ToList();
         // With at most 2n - 1 voters, any n = RequiredVoters of them may bootstrap the group (Bounded). With more, two disjoint sets of n
         // could each do so, so all voters must agree (Unanimous).
         var needsAllVoters = isSeeded || expectedVoters.Count + 1 > (2 * RequiredVoters) - 1;
@@ -97,7 +100,7 @@ internal sealed record BootstrapCheck
     // Returns null if this node should restore now. The voter with the smallest id restores.
     private string? DescribeRestoreObstacle(List<DiscoveredGroup> members)
     {
-        var absentVoters = members.Select(static s => s.Peer).OfType<PeerId>().Except(ConnectedVoters).ToList();
+        var absentVoters = members.Select(static member => member.Peer).OfType<PeerId>().Except(ConnectedVoters).ToList();
         if (absentVoters.Count > 0)
             return $"its restore waits for {FormatPeers(absentVoters)}, which is downloading the backup or cannot be reached";
         if (ConnectedVoters.Count + 1 < RequiredVoters)
@@ -110,7 +113,9 @@ internal sealed record BootstrapCheck
     private string? DescribeExistingGroup()
     {
         // Among the peers that have the data, prefer a voter, because only a voter can become the leader.
-        var dataOwner = PeerGroups.Where(s => s.Id == Group.Id && HasGroupData(s)).MaxBy(static s => s.HasFlags(GroupStateFlags.Voter));
+        var dataOwner = PeerGroups
+            .Where(group => group.Id == Group.Id && HasGroupData(group))
+            .MaxBy(static group => group.HasFlags(GroupStateFlags.Voter));
         if (dataOwner is not null && !dataOwner.HasFlags(GroupStateFlags.Voter))
             return $"{dataOwner.Peer:N} has its data on disk but is stopped or does not have it open; open it there, or set AllowEmptyStart to start it empty";
         var joinsExistingVariant = Group.Id != Definition.Id && Group.SeedGroup is null;
@@ -119,11 +124,13 @@ internal sealed record BootstrapCheck
             : null;
     }
 
-    // A peer has data if it keeps the log on disk while suspended, or if it votes in the bootstrapped group. A voter's data must be on disk
-    // too, unless ClusterId is set.
+    // A peer has data in two cases:
+    // - It has the log on disk (Stored), but is not participating (Suspended).
+    // - It votes in a group that has had a leader (Bootstrapped). The log must be on disk here too, unless ClusterId is set.
     private bool HasGroupData(DiscoveredGroup s) => s.HasFlags(GroupStateFlags.Stored | GroupStateFlags.Suspended)
         || (s.HasFlags(GroupStateFlags.Voter | GroupStateFlags.Bootstrapped) && (IsClusterConfigured || s.HasFlags(GroupStateFlags.Stored)));
 
+    // A peer is busy if it may yet find the group's data on its disk, or if it is bootstrapping a variant that takes precedence.
     private string? DescribeBusyPeer()
     {
         if (PeerGroups.FirstOrDefault(static group => group.HasFlags(GroupStateFlags.Opening)) is { } opening)
@@ -156,7 +163,7 @@ internal sealed record BootstrapCheck
 
     // Among equally recent seeds, the node with the smallest id wins.
     private bool HasLatestSeed(List<DiscoveredGroup> members) => Group.SeedGroup?.SeedPosition is { } localSeed
-        && members.TrueForAll(s => s.SeedPosition is not { } seed || seed < localSeed || (seed == localSeed && s.Peer > LocalId));
+        && members.TrueForAll(other => other.SeedPosition is not { } seed || seed < localSeed || (seed == localSeed && other.Peer > LocalId));
 }
 
 /// <summary>The decision on whether a voter may bootstrap a group.</summary>
@@ -172,7 +179,7 @@ internal sealed record BootstrapDecision(BootstrapPermit Permit, string? Reason)
         "Mosaik:ClusterId is set, and this node has no data of that cluster yet, so it waits for the replicas that do; "
         + "remove the setting only for the first deployment of a service, or to start empty");
 
-    /// <summary>Whether this node converts its seed and becomes the first voter.</summary>
+    /// <summary>Whether this node converts its seed data into the group's initial state, and becomes the first voter.</summary>
     public bool ConvertsSeed { get; init; }
 
     /// <summary>Whether the group has, or may have, a backup that must be restored first.</summary>

@@ -8,13 +8,16 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
 /// Encodes and decodes the definitions (safety mode, types and state) of a node's groups, so that peers can detect groups with the same name
-/// but other settings (docs/protocol/definitions.md#announcements). The bytes are gossiped as a <i>ticket</i>: an opaque attachment to the
-/// node's membership record (<see cref="PeerEntry"/>).
-/// <para>The ticket is a list of length-prefixed records. Each starts with a 6-byte <i>family key</i>, which groups of the same name share:</para>
+/// but other settings (docs/protocol/definitions.md#announcements). This announcement is gossiped as an attachment to the node's membership
+/// record (<see cref="PeerEntry"/>).
+/// <para>All groups with the same name form a <i>family</i>. The announcement is a list of length-prefixed records, each of which starts with
+/// a 6-byte family key:</para>
 /// <code>
-/// cluster record (optional, first): reserved family key 0 or 1 | the ids of the node's cluster
-/// group record: family key | flags | group id or its prefix | voter count | member count | optional seed position | description
+/// cluster record (optional, first): reserved family key 0 or 1 | cluster ids
+/// group record: family key | flags | group id or its prefix | voter count | maximum member count | optional seed position | description
 /// </code>
+/// <para>A cluster can have several ids, because the leaders of different groups may each create one concurrently. The seed position is the
+/// end of a log from before the group required a quorum, which can become its initial state. The description names the group's types.</para>
 /// </summary>
 internal static class DefinitionCodec
 {
@@ -29,8 +32,8 @@ internal static class DefinitionCodec
     private const int ClusterIdBytes = 16;
     private const byte ConfirmedClusterFamilyKey = 0, UnconfirmedClusterFamilyKey = 1;
     private const int AnnouncedFlagsMask = 63 | (int)GroupStateFlags.Closed; // 63 covers the flags from Bootstrapped to Suspended
-    private const int HasSeedFlag = 64; // a seed is a log from Available mode that can become the group's initial state
-    private const int IsStrictFlag = 128;
+    private const int HasSeedFlag = 64;
+    private const int IsStrictFlag = 128; // Safety.Strict: the configuration lists the voters by id
     private const uint MaxVoters = 1 << 20;
 
     /// <summary>
@@ -116,7 +119,10 @@ internal static class DefinitionCodec
         return ids;
     }
 
-    /// <summary>Adds the family keys of the records that differ between two tickets. Returns false if the cluster ids differ.</summary>
+    /// <summary>
+    /// Adds the family keys of the records that differ between two announcements. Returns false if the cluster ids differ, because that
+    /// change is not limited to some families.
+    /// </summary>
     public static bool TryCollectChangedFamilies(ReadOnlySpan<byte> previous, ReadOnlySpan<byte> current, HashSet<ulong> families)
     {
         var changes = SplitRecords(previous);

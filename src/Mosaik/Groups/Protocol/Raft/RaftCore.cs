@@ -26,9 +26,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// stickiness, ReadIndex reads, and single-server membership changes that replace lost voters. Both modes use pre-vote.</para>
 /// <para>The state of a role exists only while the role lasts: <see cref="Leadership"/>, <see cref="Election"/> or <see cref="AcceptedLeader"/>.
 /// <see cref="RaftLog"/> holds the entries and the state machine. The core dispatches messages and switches roles.</para>
-/// <para>An idle group is <i>quiescent</i>: it suspends its Raft heartbeats. A <i>sealed</i> group is read-only for a migration. The
-/// <i>level</i> is the version of the state machine's behavior. Other parts of this class implement these features.</para>
-/// <para>The driver, which owns the core, must do the following in each step (event loop iteration). Safety depends on this order:</para>
+/// <para>The group's event loop (the driver) owns the core, and must do the following in each step (iteration). Safety depends on this order:</para>
 /// <list type="number">
 /// <item><b>Step.</b> After one initial <see cref="Start(TimeSpan, RaftEffects)"/>, pass inputs one at a time, with times that never
 /// decrease. Then call <see cref="Flush"/> once. It appends and broadcasts the submitted commands, sends one cumulative response to the
@@ -52,20 +50,20 @@ internal sealed partial class RaftCore
     private readonly RandomSource _random;
     private readonly ISyncScheme _syncScheme;
     private readonly SyncProvider _syncProvider;
-    private readonly LegacyBatchLimit _legacyBatchLimit; // legacy peers lack the .NET protocol extensions, as Rust nodes do
+    private readonly LegacyBatchLimit _legacyBatchLimit; // limits catch-up requests to legacy peers, which lack the .NET protocol extensions
     private readonly BondTable _bonds = new();
-    private readonly StepContext _step;
+    private readonly StepContext _step; // the time and the effects of the current input, set by BeginInput
     private readonly PendingCalls _pendingCalls;
     private readonly BootstrapHistory _bootstrapHistory;
     private readonly RaftLog _log;
     private readonly QuorumPolicy _quorum;
     private readonly ElectionTimer _electionTimer;
     private readonly EarlyElection _earlyElection; // skips the bootstrap delay once all expected members are connected
-    private readonly PartitionTieBreak _partitionTieBreak;
+    private readonly PartitionTieBreak _partitionTieBreak; // in Available mode, chooses whose log wins when a partition heals
     private readonly StaleCopyDetector _staleCopyDetector; // detects a start from an outdated copy of the data directory
     private readonly RestartBarrier _restartBarrier; // in Available mode, makes a restarted member wait for its last known peers
-    private readonly KnownMembers _knownMembers;
-    private readonly DepartureTracker _departure;
+    private readonly KnownMembers _knownMembers; // remembers the names of disconnected members, and whether they have a disk
+    private readonly DepartureTracker _departure; // tracks which members are leaving gracefully, including this node
     private readonly CarriedCalls _callsAcrossLeaderTransfer;
 
     private Term _term;
@@ -83,7 +81,7 @@ internal sealed partial class RaftCore
 
     /// <summary>Creates a core that has not started.</summary>
     /// <param name="settings">Validated settings.</param>
-    /// <param name="log">The log store. A start without hard state clears it, because entries are unsafe without their term and vote.</param>
+    /// <param name="log">The log store. A start without a persisted term and vote clears it, because its entries are unsafe without them.</param>
     /// <param name="machine">The state machine, in its initial state.</param>
     /// <param name="random">The source of randomness for timeouts, term numbers and request ids.</param>
     /// <param name="sync">How lagging members catch up; null means log replay.</param>
@@ -119,7 +117,7 @@ internal sealed partial class RaftCore
     };
 
     /// <summary>
-    /// Whether this node has the role Voter instead of Learner, even if it is not in the voter set. Always true in Available mode.
+    /// Whether this node is eligible for the voter set, unlike a learner. It need not be in that set. Always true in Available mode.
     /// </summary>
     public bool IsVoter => _quorum.IsVoter;
 
@@ -128,7 +126,7 @@ internal sealed partial class RaftCore
     /// <summary>The known leader: this node, or the accepted sender of AppendEntries.</summary>
     public PeerId? Leader => _leadership is not null ? _settings.LocalId : _acceptedLeader?.Member.PeerId;
 
-    /// <summary>The leader that this node follows, including its incarnation; null unless this node is a follower.</summary>
+    /// <summary>The leader that this node follows; null unless this node is a follower.</summary>
     public GroupMember? FollowedLeader => _acceptedLeader?.Member;
 
     /// <summary>Whether <see cref="IsInSync"/> is true and the voter set has not shrunk below a majority of its target size.</summary>
@@ -147,10 +145,7 @@ internal sealed partial class RaftCore
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
     public LogCursor? DivergedAt => _log.DivergedAt;
 
-    /// <summary>
-    /// The values published to the application. Two names differ: the status's CanVote is this class's <see cref="IsVoter"/>, and the
-    /// status's IsVoter is <see cref="IsCommittedVoter"/>.
-    /// </summary>
+    /// <summary>The values published to the application.</summary>
     public RaftStatus Status => new()
     {
         State = State,
@@ -196,7 +191,7 @@ internal sealed partial class RaftCore
     /// <summary>On a leader, the number of members from which quorums are formed (in Majority mode, the voter set). Otherwise 0.</summary>
     public int VotingMemberCount => _leadership?.ProgressTracker.Count ?? 0;
 
-    /// <summary>In Majority mode, the number of members whose progress the leader tracks.</summary>
+    /// <summary>In Majority mode, the number of members whose progress the leader tracks, including those outside the voter set.</summary>
     public int TrackedCount => _leadership?.ProgressTracker.TrackedCount ?? 0;
 
     /// <summary>In Majority mode, the last committed voter set, in ascending order; empty until the bootstrap entry is committed.</summary>
@@ -221,6 +216,7 @@ internal sealed partial class RaftCore
             if (State == RaftState.Terminated)
                 return TimeSpan.MaxValue;
             var next = _leadership?.NextDeadline ?? _electionTimer.Deadline;
+            // An idle (quiescent) group pauses its heartbeats and election timers.
             next = IsQuiescent || IsElectionTimerPaused ? TimeSpan.MaxValue : Min(next, _earlyElection.Deadline);
             next = Min(next, _pendingCalls.NextDeadline);
             next = Min(next, Min(_callsAcrossLeaderTransfer.Deadline, _departure.Deadline));
@@ -260,7 +256,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Reports a new bond, which replaces any existing bond with the same peer. Frames address the bond by <paramref name="number"/>, which
     /// must exceed all earlier numbers. <paramref name="supportsExtensions"/> is true if both nodes support the .NET protocol extensions.
-    /// The role, traits (capabilities) and profile are those that the peer announced.
+    /// The peer has announced its role, its <paramref name="traits"/> (capabilities) and its <paramref name="profile"/> (settings such as its zone).
     /// </summary>
     public void OnBondUp(
         long number, GroupMember member, bool supportsExtensions, bool isVoter, TimeSpan now, RaftEffects effects, BondTraits traits = BondTraits.None,
@@ -294,7 +290,7 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Handles a Raft message, given without the bond's tag. If <see cref="RaftWire.IsRetained"/> is true, the core keeps slices of
+    /// Handles a Raft message, which starts with its kind byte. If <see cref="RaftWire.IsRetained"/> is true, the core keeps slices of
     /// <paramref name="message"/>, and the caller must not reuse its buffer.
     /// </summary>
     public void Receive(PeerId peer, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects)
@@ -323,6 +319,7 @@ internal sealed partial class RaftCore
         BeginInput(now, effects);
         if (State != RaftState.Terminated)
         {
+            // TryFlush fails if the leader is no longer a voter.
             if (_leadership is { } leadership && !leadership.TryFlush(hasMoreCommands))
                 StepDownAsNonVoter();
             FlushResponse();
@@ -340,7 +337,7 @@ internal sealed partial class RaftCore
         if (_leadership is { } leadership)
         {
             if (!leadership.TryAdvance())
-                BecomeFollower(_term);
+                BecomeFollower(_term); // no quorum responds
         }
         else if (!IsElectionTimerPaused && !IsQuiescent && _step.Now >= _electionTimer.Deadline)
         {
@@ -355,14 +352,14 @@ internal sealed partial class RaftCore
         CatchUp?.Advance(_step.Now);
     }
 
-    /// <summary>Handles a message. Returns false on a protocol violation.</summary>
+    /// <summary>Handles a message. This method and all message handlers return false only on a protocol violation.</summary>
     private bool TryHandle(BondView bond, ReadOnlyMemory<byte> message)
     {
         if (message.IsEmpty)
             return false;
         var kind = (RaftMessageKind)message.Span[0];
         EndLeaderQuiescence(kind);
-        bond.IsFailedLeader = false;
+        bond.IsFailedLeader = false; // any message shows that the peer is alive
         return kind switch
         {
             RaftMessageKind.AppendEntries =>
@@ -378,8 +375,8 @@ internal sealed partial class RaftCore
             RaftMessageKind.Forward =>
                 ForwardMessage.Read(message, bond.SupportsExtensions) is { } forward && OnForwardMessage(bond, forward),
             RaftMessageKind.StateSync => OnStateSync(bond, message),
-            RaftMessageKind.ActivateLevel => OnActivateLevel(message.Span),
-            RaftMessageKind.Seal => OnSealRequest(bond, message.Span),
+            RaftMessageKind.ActivateLevel => OnActivateLevel(message.Span), // switches to a newer version of the state machine's behavior
+            RaftMessageKind.Seal => OnSealRequest(bond, message.Span), // a sealed group is read-only for a migration
             RaftMessageKind.DurableWatermark => _staleCopyDetector.TryReceive(bond, message.Span, _term),
             RaftMessageKind.Wake => bond.HasSharedHeartbeat, // EndLeaderQuiescence has handled it; valid only if the peer can quiesce
             RaftMessageKind.Leaving => _departure.TryReceive(bond, message.Span),
@@ -411,7 +408,11 @@ internal sealed partial class RaftCore
         _leadership?.Quiescence.End();
         _bonds.Add(bond);
         if (!bond.SupportsExtensions)
-            _bootstrapHistory.OnLegacyPeerJoined(_acceptedLeader is { IsLogVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null);
+        {
+            var verifiedLeader = _acceptedLeader is { IsLogVerified: true } leader ? _bonds.Find(leader.Member.PeerId) : null;
+            _bootstrapHistory.OnLegacyPeerJoined(verifiedLeader);
+        }
+
         _staleCopyDetector.OnBondUp(bond, _term);
         _departure.SendPhase(bond);
         _earlyElection.OnBondsChanged();
@@ -441,12 +442,11 @@ internal sealed partial class RaftCore
         CatchUp?.OnBondDown(bond);
     }
 
-    // Prune only the entries that are no longer needed to help lagging members catch up.
     private void OnCommitted()
     {
         _restartBarrier.OnCommitted();
         RecordEntriesSurvivingTransfer();
         _syncProvider.OnCommitted(_log.Committed);
-        _log.Prune(_syncProvider.MaxPrunableIndex);
+        _log.Prune(_syncProvider.MaxPrunableIndex); // keeps the entries that lagging members need to catch up
     }
 }

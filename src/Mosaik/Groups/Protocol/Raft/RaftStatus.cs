@@ -11,6 +11,10 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// The status that the Raft core publishes after processing its inputs. Changes are detected by record equality, so a new property needs to
 /// be added only here and in <see cref="RaftCore.Status"/>.
 /// </summary>
+/// <remarks>
+/// Majority mode forms quorums from a voter set that is stored in the log. Available mode forms them from the connected members. The driver
+/// is the group's event loop, which owns the core.
+/// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RaftStatus
 {
@@ -24,7 +28,7 @@ internal readonly record struct RaftStatus
 
     /// <summary>Whether this node is the leader, or is a follower whose log is known to match the leader's log.</summary>
     /// <remarks>
-    /// False until the bootstrap entry is known to be committed, because until then the group cannot survive the loss of a member.
+    /// False until the entry that creates the group is known to be committed, because until then the group cannot survive the loss of a member.
     /// </remarks>
     public bool IsOnline { get => field && !QuorumStatus.IsBootstrapping; init; }
 
@@ -41,7 +45,7 @@ internal readonly record struct RaftStatus
     /// </remarks>
     public bool IsSettled { get; init; }
 
-    /// <summary>Whether this node is a voter or a standby voter, and not a learner.</summary>
+    /// <summary>Whether this node is eligible for the voter set, unlike a learner. <see cref="IsVoter"/> says whether it is in that set.</summary>
     public bool CanVote { get; init; }
 
     /// <summary>Whether this node is in the last committed voter set; always true in Available mode.</summary>
@@ -56,17 +60,19 @@ internal readonly record struct RaftStatus
     /// <summary>In Majority mode, the target size of the last committed voter set; 0 in Available mode.</summary>
     public int TargetVoterCount { get; init; }
 
+    /// <summary>How far this node has progressed in leaving the group gracefully.</summary>
     public DeparturePhase Departure { get; init; }
 
     /// <summary>Whether all voters are known to have a disk.</summary>
     public bool AreAllVotersDurable { get; init; }
 
+    /// <summary>In Majority mode, how many voters are present, and how many a quorum needs.</summary>
     public QuorumStatus QuorumStatus { get; init; }
 
     /// <summary>Whether the local log is empty but a connected member is known to have entries.</summary>
     public bool HasPeerWithLog { get; init; }
 
-    /// <summary>Why this node's participation is suspended, or null. The driver sets it.</summary>
+    /// <summary>The fault or conflict that keeps this node from participating in the group, or null. The driver sets it.</summary>
     public GroupSuspension? Suspension { get; init; }
 
     /// <summary>

@@ -4,21 +4,25 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
-/// Serves recent log entries and snapshots to members that are catching up. A snapshot is taken on request, and each chunk is read when the
-/// receiver asks for it.
+/// Serves recent log entries, and snapshots of the state machine's state, to members that are catching up. A snapshot is taken on request,
+/// and each chunk is read when the receiver asks for it.
 /// </summary>
 /// <remarks>
 /// A member first asks whether the leader's log contains one of its entries (CompareRequest). If so, the member catches up from log entries.
 /// Otherwise it requests a snapshot, receives an Offer, and then requests one chunk at a time. Each member has at most one such transfer,
 /// which expires when it is idle. A bond is the connection to a member, and a lineage identifies the bootstrap that started a log.
 /// </remarks>
+/// <param name="host">The local Raft core.</param>
+/// <param name="store">Takes the snapshots.</param>
+/// <param name="retainedEntries">Decides which entries log compaction must keep for lagging members.</param>
+/// <param name="termHistory">The last index of each term. It shows where two logs diverge, even after compaction.</param>
 internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail retainedEntries, TermHistory termHistory) : SyncProvider
 {
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(2);
 
     private readonly LogReplayProvider _entryProvider = new(host);
     private readonly SortedDictionary<PeerId, Transfer> _transfers = [];
-    private readonly ChunkRequestQueue<ulong> _requests = new(host);
+    private readonly ChunkRequestQueue<ulong> _requests = new(host); // serves one chunk per event loop iteration, so the group cannot stall
 
     public override TermHistory? Terms => termHistory;
 
@@ -64,7 +68,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     public override void OnCommitted(LogCursor committed)
     {
         base.OnCommitted(committed);
-        if (!host.Settings.IsMajorityMode)
+        if (!host.Settings.IsMajorityMode) // in Majority mode, committed entries never diverge
             termHistory.Advance(host.Log, committed);
     }
 
@@ -91,11 +95,11 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         if (canServe)
             host.AdoptCommit(compare.Cursor); // a new leader may not know yet that the member's entry is committed
 
-        // Send the divergence point first. The member could not otherwise tell that it loses committed entries, because the snapshot may
-        // have a higher index.
+        // If the logs diverge, first send an extra response that confirms their last common entry. The member could not otherwise tell that
+        // it loses committed entries, because the snapshot may have a higher index.
         if (!canServe && LogDivergence.FindDivergence(host, compare.Cursor) is { } lastCommonEntry)
             Send(sender, new StateMessage.CompareResponse(lastCommonEntry, IsSame: true));
-        Send(sender, new StateMessage.CompareResponse(compare.Cursor, canServe));
+        Send(sender, new StateMessage.CompareResponse(compare.Cursor, IsSame: canServe));
     }
 
     private bool CanServeEntries(BondView sender, StateMessage.CompareRequest compare)

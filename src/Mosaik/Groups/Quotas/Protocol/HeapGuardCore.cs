@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Quotas.Protocol;
 /// <remarks>
 /// The garbage collector can let garbage grow up to the limit. It then has no memory left to compact the heap, and throws
 /// <see cref="OutOfMemoryException"/> although a third of the heap is garbage. This is frequent with server GC.
-/// <para>The owner therefore polls the heap's size. Once the size is within a safety margin of the limit (30%, at most 384 MiB), the owner
+/// <para>The caller therefore polls the heap's size. Once the size is within a safety margin of the limit (30%, at most 384 MiB), the caller
 /// collects the young generations. If that frees too little, a full collection follows.</para>
 /// </remarks>
 internal sealed class HeapGuardCore(long heapLimit)
@@ -30,8 +30,8 @@ internal sealed class HeapGuardCore(long heapLimit)
     }
 
     /// <summary>
-    /// Returns whether a full collection must follow. It is needed if the garbage is in the old generations, or if the garbage collector
-    /// keeps much free memory committed, because that memory also counts against the limit.
+    /// Records the result of a young collection, and returns whether a full collection must follow. It must if the garbage is in the old
+    /// generations, or if the garbage collector keeps much free memory committed, because that memory also counts against the limit.
     /// </summary>
     public bool OnYoungCollected(long heapSize, long committedBytes)
     {

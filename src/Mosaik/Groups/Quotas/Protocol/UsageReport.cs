@@ -17,10 +17,13 @@ namespace Mosaik.Groups.Quotas.Protocol;
 /// <param name="Groups">The largest groups, in descending order of size.</param>
 internal sealed record UsageReport(Usage Memory, Usage Disk, long UntrackedHeapBytes, IReadOnlyList<GroupSize> Groups)
 {
-    public const int MaxAnnouncedGroups = 16, MaxGroups = 1024;
+    public const int MaxAnnouncedGroups = 16; // in a gossiped report
+    public const int MaxGroups = 1024; // in a report for monitoring
 
+    /// <summary>The advice for an operator when the disk quota is exhausted.</summary>
     public const string DiskFix = "Remove data, or enlarge the volume and any Mosaik:DiskQuota.";
 
+    /// <summary>The advice for an operator when the memory quota is exhausted.</summary>
     public string MemoryFix => UntrackedHeapBytes == 0
         ? "Remove data, or raise the memory limit of the process or Mosaik:MemoryQuota."
         : $"The application's own allocations, including any old versions of collections that are still referenced, use {Usage.FormatBytes(UntrackedHeapBytes)} "
@@ -90,9 +93,11 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long UntrackedHeapB
         // A change of 1/16 is significant, unless it is below both 16 MiB and 1/64 of the memory limit.
         var threshold = Math.Max(group.Memory / 16, Math.Min(16 << 20, Memory.Limit / 64));
 
-        // Writers subtract a group's growth since the last report from this node's remaining capacity. Announce the growth before that
-        // estimate reaches zero. Otherwise the writers would stop, and nothing would trigger another report.
+        // Nodes that write subtract a group's growth since the last report from this node's free space. If that estimate reached zero, they
+        // would stop writing, and nothing would trigger another report. AnnounceThreshold prevents this: it shrinks with the free space.
         threshold = Math.Min(threshold, Memory.AnnounceThreshold);
+
+        // The same applies to the disk of a persisted group, where each byte of state needs up to DiskAmplification bytes.
         if (group.SnapshotBytes > 0)
             threshold = Math.Min(threshold, Disk.AnnounceThreshold / QuotaRules.DiskAmplification);
         return Math.Abs(group.Memory - otherSize.Memory) > threshold;

@@ -10,9 +10,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>
-/// The sending half of a broadcast. It wraps a producer and adds a sequence number to each message. Recent messages stay in a replay
-/// buffer, and are sent first (as the preamble) to each listener that connects. The buffer may grow larger during the initial join period,
-/// while this node is still discovering the other participants.
+/// The sending half of a broadcast. It wraps a producer and adds a sequence number to each message. Every other participating node
+/// connects to the producer as a listener. Recent messages stay in a replay buffer, and are sent first to each listener that connects. The
+/// buffer may grow larger during the initial join period, while this node is still discovering the other participants.
 /// </summary>
 /// <remarks>
 /// Lock order: this class's lock, then the producer's lock. The producer never calls <see cref="IConnectionFraming"/> methods while it
@@ -37,7 +37,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         BroadcastRouter router, BroadcastParticipants participants)
     {
         (_context, _codec, _router, _participants) = (context, codec, router, participants);
-        _core = new BroadcastSenderCore(context.Random.NextUInt64())
+        _core = new BroadcastSenderCore(session: context.Random.NextUInt64())
         {
             JoinLimits = (participants.JoinDeadline, options.BufferSize, options.MaxBufferedBytes),
             OnDiscarded = ReturnToPool,
@@ -52,7 +52,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
             Tickets = options.Tickets,
             OnlineWhen = static listeners => listeners.AtLeast(0), // always online
             Codec = this, // passes the bytes through, because SendAsync has already encoded the message
-            Framing = this,
+            Framing = this, // the producer calls Open for each listener
         };
         if (!streams.TryProduceNew(producerOptions, out var producer))
         {
@@ -63,7 +63,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         }
 
         Producer = producer;
-        var trimDelay = context.GetTimeUntil(participants.JoinDeadline) + TimeSpan.FromSeconds(1);
+        var trimDelay = context.GetTimeUntil(participants.JoinDeadline) + TimeSpan.FromSeconds(1); // safely after the join period
         _joinTimer = context.TimeProvider.StartTimer(
             static self => ((BroadcastSender<T>)self!).OnJoinPeriodElapsed(), this, trimDelay, Timeout.InfiniteTimeSpan);
     }
@@ -93,7 +93,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         var message = EncodeMessage(datum);
         lock (_lock)
         {
-            // A connection that opens later is not among the recipients, and receives the message as a replay.
+            // A listener that connects later receives the message as a replay. Replays are filtered by peer, but not by topic.
             _core.Append(message, _context.Now, peers);
             if (peers is not null)
                 return Producer.WriteToAsync(_router.GetRecipients(peers), message);
@@ -108,7 +108,10 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
         Producer.TryComplete();
     }
 
-    // A listener is "addressable" if it supports messages to selected recipients, which earlier releases do not.
+    /// <summary>
+    /// Registers a listener's connection, and adds the messages to replay to <paramref name="preamble"/>, which the producer sends first.
+    /// <paramref name="isAddressable"/> is true if the listener supports messages to selected recipients, which earlier releases do not.
+    /// </summary>
     public IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> preamble)
     {
         lock (_lock)
@@ -143,6 +146,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
 
     private ArraySegment<byte> EncodeMessage(T datum)
     {
+        // The size limit allows for the longer header of a replay. The array starts with space for the normal header, which Append fills in.
         var frame = _context.Frames.Encode(datum, _codec, _context.Options.MaxDatumBytes - BroadcastHeader.ReplayHeaderLength);
         var length = BroadcastHeader.MessageHeaderLength + frame.PayloadLength;
         var message = new ArraySegment<byte>(IsPooled(length) ? ArrayPool<byte>.Shared.Rent(length) : new byte[length], 0, length);
@@ -169,6 +173,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<Array
 
         public void OnMessage(ReadOnlySpan<byte> message) => sender._router.OnMessage(sendingLink, message);
 
+        // With isComplete, the listener knows that any sequence numbers it did not receive were for other nodes, and reports no gap.
         public byte[] CreateFinalMessage(bool hasDiscardedMessages) =>
             sender.CreateDepartureFrame(isComplete: sendingLink.IsAddressable && !hasDiscardedMessages);
 
