@@ -74,6 +74,8 @@ public static class MosaikServiceCollectionExtensions
 
         var firstRegistration = (NodeRegistration?)nodeDescriptors.FirstOrDefault()?.KeyedImplementationInstance ?? registration;
         firstRegistration.Nodes.Add(registration); // the first registration lists all nodes of the host
+
+        // Every node has a ServiceKey for its internal services. Key is the application's key, which only AddKeyedMosaik sets.
         services.AddKeyedSingleton(registration.ServiceKey, registration);
         services.AddKeyedSingleton(registration.ServiceKey, static (provider, key) => new NodeStarter(provider, provider.GetRequiredKeyedService<NodeRegistration>(key)));
         if (registration.Key is null)

@@ -55,6 +55,7 @@ internal sealed class InMemoryStream(
 
     public long? AcknowledgedBytes => Volatile.Read(ref _acknowledgedBytes);
 
+    /// <summary>Whether this side opened the stream.</summary>
     internal bool IsLocal { get; } = isLocal;
 
     /// <summary>The peer's side of this stream.</summary>
@@ -409,9 +410,9 @@ internal sealed class InMemoryStream(
         /// <summary>Releases the buffer after the chunk was read. Returns it for reuse, or null if later chunks share it.</summary>
         public byte[]? ReleaseBuffer()
         {
-            var read = _buffer;
+            var releasedBuffer = _buffer;
             _buffer = [];
-            return isLastInBuffer ? read : null;
+            return isLastInBuffer ? releasedBuffer : null;
         }
 
         public void ConvertToAcknowledgement(InMemoryConnection receiver)

@@ -32,6 +32,8 @@ public sealed class JwtKey
         Algorithm = algorithm;
         _verify = verify;
         _sign = sign;
+
+        // The protocol fixes these spellings of the algorithm names (docs/protocol/tickets.md).
         Fingerprint = UniqueId.From(algorithm == EdDsa ? "EdDsa" : algorithm.ToLowerInvariant()).Derive(keyMaterial);
     }
 

@@ -7,7 +7,7 @@ namespace Mosaik;
 /// <content>Shuts the node down.</content>
 public sealed partial class Network
 {
-    // The deadline of each shutdown phase, as a fraction of ShutdownTimeout. At its deadline, an unfinished phase is abandoned.
+    // When each shutdown phase must have finished, as a fraction of ShutdownTimeout since the start of the shutdown.
     private const double LingerFraction = 0.4; // deliver the broadcasts that were already sent
     private const double VoteHandoverFraction = 0.5; // let other members replace this node as a Raft voter (done by the groups subsystem)
     private const double DepartureFraction = 0.8; // drain the queues, and notify the peers
@@ -25,7 +25,7 @@ public sealed partial class Network
         {
             if (_stopTask is not null)
                 return false;
-            _stopTask = _options.Scheduler.StartApplicationCode(() => StopAsync(isGraceful, cause));
+            _stopTask = _options.Scheduler.StartApplicationCode(() => StopAsync(isGraceful, cause)); // it invokes application callbacks
             return true;
         }
     }
@@ -39,7 +39,8 @@ public sealed partial class Network
     /// <summary>Notifies peers while the links still work, and then stops the subsystems in reverse startup order.</summary>
     /// <remarks>
     /// Application callbacks can block a shutdown step, for example a peer filter that waits for a database. Each step therefore runs in
-    /// its own task and is abandoned at its deadline, which reserves time for the remaining steps.
+    /// its own task and is abandoned at its deadline, which reserves time for the remaining steps. <see cref="Abort"/> cancels
+    /// <see cref="_abort"/>, which interrupts the graceful steps but not the disposal.
     /// </remarks>
     private async Task StopAsync(bool isGraceful, Exception? cause)
     {
@@ -47,8 +48,8 @@ public sealed partial class Network
         if (isGraceful && _streams is { } streams && streams.MustLinger())
         {
             // Receivers of a broadcast connect to the sender. Before refusing new connections, give receivers that are still connecting
-            // some time to get the messages that were already sent. If this step overruns its own timeout (LingerFraction), it is abandoned
-            // at the next phase's deadline (VoteHandoverFraction).
+            // some time to get the messages that were already sent.
+            // LingerAsync times out by itself. The next phase's deadline is only a backstop in case the call blocks.
             using var lingerDeadline = CreatePhaseDeadline(VoteHandoverFraction, _abort.Token);
             var lingerStep = RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerFraction));
             await WaitOrAbandonAsync(lingerStep, lingerDeadline.Token).ConfigureAwait(false);
@@ -58,7 +59,7 @@ public sealed partial class Network
         if (isGraceful)
         {
             Local.IsGracefulShutdown = true;
-            Local.BeginLeaving();
+            Local.BeginLeaving(); // the node rejects new API calls from now on
             using var departureDeadline = CreatePhaseDeadline(DepartureFraction, _abort.Token);
 
             // Discovery leaves last: peers disconnect on its leave notification, so the other subsystems must drain first. Part of the remaining

@@ -346,7 +346,7 @@ public sealed partial record NetworkOptions
         ThrowIfNull(BindAddresses, nameof(BindAddresses));
         ThrowIfNull(Discovery, nameof(Discovery));
         ValidatePeers();
-        ParseBackupSettings();
+        ParseBackupSettings(); // only to validate them
         ValidateKey(Key, nameof(Key));
         ValidateKey(PreviousKey, nameof(PreviousKey));
         if (PreviousKey is not null && Key is null)

@@ -13,7 +13,7 @@ namespace Mosaik.AspNetCore.Caching;
 internal sealed class MosaikOutputCacheStore(IOutputCacheStore inner, EvictionBroadcaster evictions)
     : IOutputCacheStore, IStartupFilter, IAsyncDisposable, IDisposable
 {
-    /// <summary>Longer tags are replaced by their digests.</summary>
+    /// <summary>A tag that is longer, or is not valid Unicode, is replaced by its hash.</summary>
     private const int MaxTagBytes = 16 * 1024;
 
     private readonly AsyncLocal<long?> _requestStartVersion = new();

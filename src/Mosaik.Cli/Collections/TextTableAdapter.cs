@@ -8,6 +8,7 @@ using Mosaik.Tables.Protocol;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Converts between the text input and output of <c>mosaik table</c> and a typed, replicated table, whose rows are sorted by key.</summary>
+/// <remarks><c>opener</c> holds the command's options, such as the key prefix and the time to live.</remarks>
 internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, TextType<TKey> keyType, TextType<TValue> valueType, CollectionOpener opener)
     : TextCollection(table)
     where TKey : notnull
@@ -15,6 +16,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
 {
     public override IEnumerable<TextRow> Rows => SelectedRows.Select(CreateRow);
 
+    // Ephemeral rows are not exported, because they exist only as long as the process that wrote them.
     public override IEnumerable<TextRow> ExportedRows => SelectedRows.Where(static row => !row.IsEphemeral)
         .Select(row => new TextRow([keyType.ToField("key", row.Key), valueType.ToField("value", row.Value), .. TextField.CreateExpiryFields(row.Item)]));
 
@@ -33,15 +35,18 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
         }
     }
 
-    /// <summary>For an application-defined (raw) key type, derives the sort key encoder from the members' schema (layout) or the type's name.</summary>
+    /// <summary>
+    /// Sets the encoder that orders keys of an application-defined type (<see cref="RawType"/>), which the CLI cannot load. The key's
+    /// structure comes from <paramref name="layout"/>, the schema that the table's members provide, or else from the type's name.
+    /// </summary>
     public override void ApplyLayout(Layout? layout)
     {
         if (keyType is not RawType)
             return;
-        if (layout?.FindRole("key") is { } role)
-            table.Codec.KeyEncoder = new TableKeyEncoder(layout, role.Type);
-        else if (WireNameLayouts.Parse(keyType.WireName) is { } namedLayout)
-            table.Codec.KeyEncoder = TableKeyEncoder.Create(namedLayout);
+        if (layout?.FindRole("key") is { } keySchema)
+            table.Codec.KeyEncoder = new TableKeyEncoder(layout, keySchema.Type);
+        else if (WireNameLayouts.Parse(keyType.WireName) is { } layoutFromTypeName)
+            table.Codec.KeyEncoder = TableKeyEncoder.Create(layoutFromTypeName);
         else if (keyType.WireName == Primitives.WireNames.Of<Primitives.PeerId>())
             table.Codec.KeyEncoder = TableKeyEncoder.Create<Primitives.PeerId>();
         else if (keyType.WireName == Primitives.WireNames.Of<Primitives.UniqueId>())
@@ -70,13 +75,17 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
             var now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
             import.ExpiredCount += writes.RemoveAll(write => write.Lifetime == LifetimeKind.Until && write.Milliseconds <= now);
             foreach (var chunk in writes.Chunk(TableLimits.MaxTransactionRows))
-                await table.CommitAsync(new Proposal([], chunk), opener.Options.WriteTimeout, cancellation).ConfigureAwait(false);
+            {
+                var transaction = new Proposal(Conditions: [], Writes: chunk);
+                await table.CommitAsync(transaction, opener.Options.WriteTimeout, cancellation).ConfigureAwait(false);
+            }
+
             return table.Revision;
         },
         cancellation);
 
     public override IAsyncEnumerable<TextChange> WatchAsync(CancellationToken cancellation) =>
-        table.WatchAsync(default, cancellation).Select(change => change switch
+        table.WatchAsync(after: default, cancellation).Select(change => change switch
         {
             { Row: { } row } => new TextChange("set", CreateRow(row)),
             { Kind: TableChangeKind.Reset } => new TextChange("reset", new TextRow()),
@@ -86,7 +95,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     private static RowLifetime ReadLifetime(JsonElement item)
     {
         if (!item.TryGetProperty(TextField.ExpiryFieldName, out var json) || json.ValueKind == JsonValueKind.Null)
-            return default;
+            return default; // the row does not expire
         if (ScalarText.NormalizeTime(json, needsZone: true) is { } time)
             return RowLifetime.Until(time.GetDateTimeOffset());
         throw new FormatException($"'{TextField.ExpiryFieldName}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
@@ -122,7 +131,7 @@ internal sealed class TextTableAdapter<TKey, TValue>(Table<TKey, TValue> table, 
     private TextRow CreateRow(TableRow<TKey, TValue> row)
     {
         var revision = row.Revision.Value.ToString(CultureInfo.InvariantCulture);
-        var revisionField = new TextField("revision", revision, revision) { IsStructured = true };
+        var revisionField = new TextField("revision", Text: revision, Json: revision) { IsStructured = true }; // unquoted in JSON output
         return new([keyType.ToField("key", row.Key), valueType.ToField("value", row.Value), revisionField, .. TextField.CreateExpiryFields(row.Item)]);
     }
 }

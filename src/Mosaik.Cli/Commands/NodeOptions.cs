@@ -154,8 +154,8 @@ internal static class NodeOptions
     };
 
     /// <summary>
-    /// Adds the node options, except <see cref="Network"/>, which the caller adds so that the help lists it first. Omit <c>--data</c> if users
-    /// might expect it to select another node's data directory.
+    /// Adds the node options, except <see cref="Network"/>, which the caller adds so that the help lists it first. Pass false for
+    /// <paramref name="hasDataOption"/> if users could mistake <c>--data</c> for the directory of the node that the command inspects.
     /// </summary>
     public static void AddTo(Command command, bool hasDataOption = true)
     {
@@ -183,7 +183,7 @@ internal static class NodeOptions
         command.Validators.Add(static result =>
         {
             var isRelayOnly = result.GetResult(RelayOnly) is { Implicit: false }; // an option is implicit if the user did not pass it
-            if (!isRelayOnly || result.GetResult(BootstrapCommand.NoRelay) is { Implicit: false })
+            if (!isRelayOnly || result.GetResult(BootstrapCommand.NoRelay) is { Implicit: false }) // --no-relay overrides --relay-only
                 return;
             if (result.GetResult(Relays) is not { Tokens.Count: > 0 })
                 result.AddError("--relay-only requires --relay");

@@ -72,8 +72,8 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsCo
     public void Dispose() => Files.Dispose();
 
     /// <summary>
-    /// Appends the cluster id to the group's metadata file. The id is not archived as a separate file, because earlier Mosaik versions
-    /// reject a backup that contains an unknown file.
+    /// Appends the cluster's ids to the group's metadata file. (There are several if several leaders created one concurrently.) The ids are
+    /// not archived as a separate file, because earlier Mosaik versions reject a backup that contains an unknown file.
     /// </summary>
     private static FrozenFile WithClusterId(FrozenFile metadata, NodeDirectory nodeDirectory)
     {

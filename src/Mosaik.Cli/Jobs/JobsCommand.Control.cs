@@ -56,7 +56,8 @@ internal static partial class JobsCommand
 
     private static async Task RequeueOrRemoveAsync(CommandContext context, JobDriver queue, Verb verb, JobState state, CancellationToken cancellation)
     {
-        var consumerGroup = ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption)) is { Length: > 0 } groupName ? groupName : null;
+        var groupName = ValidateGroup(queue, context.ParseResult.GetValue(ConsumerGroupOption));
+        var consumerGroup = string.IsNullOrEmpty(groupName) ? null : groupName;
         var noun = state == JobState.DeadLetter ? "dead letter" : $"{JobsText.FormatState(state)} job";
         var numbers = GetSelectedNumbers(context, queue);
         var counts = await Task.WhenAll(numbers.Select(number => verb == Verb.Requeue
@@ -73,8 +74,8 @@ internal static partial class JobsCommand
                 $"no {noun} has the number {string.Join(" or ", missingNumbers)}; see 'mosaik jobs show', and select another state with --state");
     }
 
-    // The replica has just caught up with the leader, so a local read is current. Querying the leader instead would raise the state machine
-    // version (feature level) that all members of the queue must support.
+    // The replica has just caught up with the leader, so a local read is current. A query to the leader is avoided, because it would
+    // upgrade the queue to a protocol version that all members must then support.
     private static JobStatus GetRequiredJob(JobDriver queue, string id) => queue.Read(replica => JobQueries.FindStatus(replica, id))
         ?? throw new ToolException(
             $"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");

@@ -30,7 +30,7 @@ internal sealed partial class QuicEndpointCore
     private TimeSpan? _lastResetAt;
     private TimeSpan _negotiationBucketFullAt; // the token bucket's only state: taking a token delays this time by one interval
 
-    /// <summary>Queues a datagram of another protocol, or drops it if the queue is full.</summary>
+    /// <summary>Queues a datagram of another protocol that shares the UDP socket, or drops it if the queue is full.</summary>
     public void SendNonQuic(in PathAddress path, byte[] datagram)
     {
         if (_replies.Count < MaxQueuedReplies)
@@ -71,6 +71,7 @@ internal sealed partial class QuicEndpointCore
     private DatagramOutcome TryQueueVersionNegotiation(
         TimeSpan now, in PathAddress path, ReadOnlySpan<byte> datagram, in PacketHeader header)
     {
+        // An endpoint without accepted protocols (ALPN) is only a client, so it does not reply.
         if (datagram.Length < PacketHeader.MinInitialDatagramSize || AcceptedAlpn.Count == 0 || _replies.Count >= MaxQueuedReplies)
             return DatagramOutcome.Dropped;
         var isBucketEmpty = _negotiationBucketFullAt >= now + MaxNegotiationBurst * NegotiationInterval;
@@ -78,7 +79,7 @@ internal sealed partial class QuicEndpointCore
             return DatagramOutcome.Dropped;
         _negotiationBucketFullAt = (_negotiationBucketFullAt > now ? _negotiationBucketFullAt : now) + NegotiationInterval;
         ReadOnlySpan<uint> versions = [PacketHeader.Version1];
-        var destination = datagram.Slice(header.SourceIdRange.Offset, header.SourceIdRange.Length);
+        var destination = datagram.Slice(header.SourceIdRange.Offset, header.SourceIdRange.Length); // a reply swaps the connection ids
         var source = datagram.Slice(header.DestinationIdRange.Offset, header.DestinationIdRange.Length);
         var reply = new byte[7 + destination.Length + source.Length + 4 * versions.Length]; // 7 = first byte, version, two id lengths
         var randomBits = (byte)(_random.NextUInt64() & 0x7f);

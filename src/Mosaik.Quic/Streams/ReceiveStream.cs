@@ -77,11 +77,11 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
             DiscardUnread(ref connectionCredit);
             return null;
         }
-        var wasReadable = IsReadable && !fin; // a FIN counts as new even if data was already readable
+        var wasReadable = IsReadable;
         var previousReadableEnd = _reassembler.ReadableEnd;
         if (!_reassembler.TryInsert(offset, data))
             return QuicError.ProtocolViolation;   // too many disjoint ranges
-        hasMoreToRead = _reassembler.ReadableEnd > previousReadableEnd || (!wasReadable && IsReadable);
+        hasMoreToRead = _reassembler.ReadableEnd > previousReadableEnd || ((!wasReadable || fin) && IsReadable);
         return null;
     }
 

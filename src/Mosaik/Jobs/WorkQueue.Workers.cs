@@ -25,10 +25,11 @@ public sealed partial class WorkQueue<T>
         return RunWorkerAsync(_ => route, options, cancellationToken);
     }
 
-    /// <summary>Runs a worker that selects a handler for each payload. <paramref name="findRoute"/> returns null if there is no handler.</summary>
+    /// <summary>Runs a worker. <paramref name="findRoute"/> returns the handler and retry policy for a payload, or null if there is none.</summary>
     internal async Task RunWorkerAsync(Func<T, JobRoute<T>?> findRoute, WorkerOptions options, CancellationToken cancellationToken)
     {
-        // On a single development node, a crash usually means that the developer has stopped debugging, so lift the default crash limit.
+        // A job becomes a dead letter after MaxCrashes process crashes. On a single development node, a crash usually means that the
+        // developer has stopped debugging, so lift the default limit.
         if (Driver.Context.Policy.IsSoleNode && options.MaxCrashes == new WorkerOptions().MaxCrashes)
             options = options with { MaxCrashes = int.MaxValue };
         ConcurrentDictionary<string, bool> skippedTypes = new(StringComparer.Ordinal);

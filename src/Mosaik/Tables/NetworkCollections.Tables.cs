@@ -41,6 +41,8 @@ public sealed partial class NetworkCollections
             encodeAdd: row => new TableCommand.Copy(EncodeRow(row, lifetime: default)).Encode(),
             encodeClear: static _ => new TableCommand.Clear().Encode(),
             encodeAddWithExpiry: (row, expiresAt) => new TableCommand.CopyExpiring(EncodeRow(row, RowLifetime.Until(expiresAt))).Encode());
+
+        // A table has its own state machine (the last argument), so it needs no core for the state machine that other collections share.
         return new(Open(
             TableKind.Instance, store, options, isWriter: true, createCore: null,
             [typeof(TKey), typeof(TValue)], codec.ValueCodec, [DescribeKeyType<TKey>("key")], migrationPlan,

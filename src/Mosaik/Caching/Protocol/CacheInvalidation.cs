@@ -10,7 +10,7 @@ internal enum KeyMatch : byte
     /// <summary>Matches one key by its full bytes.</summary>
     Exact,
 
-    /// <summary>Matches one long key by its hash.</summary>
+    /// <summary>Matches one long key by its hash, which takes less space.</summary>
     Digest,
 
     /// <summary>
@@ -57,6 +57,6 @@ internal readonly record struct CacheInvalidation(KeyMatch Match, byte[] Pattern
         };
     }
 
-    /// <summary>Returns the UTF-8 bytes of an encoded string, without its varint length prefix.</summary>
+    /// <summary>Returns the UTF-8 bytes of an encoded string. Its length prefix is a varint, which ends at the first byte below 0x80.</summary>
     private static ReadOnlySpan<byte> StripLengthPrefix(ReadOnlySpan<byte> key) => key[(key.IndexOfAnyInRange((byte)0, (byte)0x7F) + 1)..];
 }

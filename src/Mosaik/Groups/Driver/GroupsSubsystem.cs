@@ -33,12 +33,14 @@ internal sealed class GroupsSubsystem : ISubsystem
         _context = context;
         Groups = new NetworkGroups(context);
         _acceptor = new GroupsAcceptor(context, Groups);
+
+        // All groups can share one connection and one heartbeat per peer.
         context.Connections = new SharedConnections(
             node, WireProtocol.SharedGroups, WireProtocol.Groups, _acceptor, idleTimeout: context.Options.HandshakeTimeout);
         context.SharedHeartbeats = new SharedHeartbeatScheduler(context);
-        context.Cluster = new ClusterDriver(context);
+        context.Cluster = new ClusterDriver(context); // maintains the cluster id
         if (context.Options.SharesTraces)
-            context.Traces = new TraceRecordSender(node, context);
+            context.Traces = new TraceRecordSender(node, context); // propagates the commands' distributed tracing context
     }
 
     public string Name => "groups";
@@ -52,13 +54,15 @@ internal sealed class GroupsSubsystem : ISubsystem
             _node.Router.Register(WireProtocol.SharedGroups, _context.Connections);
         if (_context.Traces is not null)
             _node.Router.Register(WireProtocol.Traces, new TraceRecordHandler(_context, Groups));
+
+        // Groups must also react when another process uses this node's id, and when the first catalog exchanges have completed.
         _context.Discovery.Driver.Duplicates.Changed = Groups.WakeAll;
         _context.Discovery.Driver.InitialSync.Changed = Groups.WakeAll;
         _context.Discovery.Driver.ClockSkew.SkewDetected = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
         _backgroundTasks.Add(_context.Scheduler.Start(WatchCatalogAsync));
-        var hasData = TryAnnounceClosedGroups();
-        _context.Cluster.Start(hasData);
-        _backgroundTasks.Add(new BudgetMonitor(_context, Groups).Start(_cancellation.Token));
+        var hasStoredGroups = TryAnnounceClosedGroups();
+        _context.Cluster.Start(hasStoredGroups);
+        _backgroundTasks.Add(new BudgetMonitor(_context, Groups).Start(_cancellation.Token)); // for the memory and disk quotas
         if (_context.Backup is { } backup)
             _backgroundTasks.Add(_context.Scheduler.Start(() => backup.MonitorAsync(_node.Findings, _cancellation.Token)));
         return ValueTask.CompletedTask;
@@ -66,7 +70,7 @@ internal sealed class GroupsSubsystem : ISubsystem
 
     public async ValueTask LeaveAsync(CancellationToken cancellationToken)
     {
-        await Groups.BeforeLeaving().ConfigureAwait(false);
+        await Groups.BeforeLeaving().ConfigureAwait(false); // a callback that performs the final writes
         if (_context.Traces is { } traces)
             await traces.LeaveAsync(cancellationToken).ConfigureAwait(false);
         await Groups.StopAsync(isGraceful: true).ConfigureAwait(false);
@@ -86,7 +90,8 @@ internal sealed class GroupsSubsystem : ISubsystem
         _cancellation.Dispose();
     }
 
-    // Announces the groups that are stored on disk but not open, so that peers do not bootstrap them again. Returns whether there are any.
+    // Announces the groups that are stored on disk, so that peers do not bootstrap them again. Returns whether there are any.
+    // A second announcement later marks the groups that the application has still not opened.
     private bool TryAnnounceClosedGroups()
     {
         var announcer = _context.DataDirectory is { } directory ? new ClosedGroupAnnouncer(_context, directory) : null;
@@ -116,6 +121,7 @@ internal sealed class GroupsSubsystem : ISubsystem
                     await PauseAsync(slice.Length).ConfigureAwait(false);
                 }
 
+                // Pause for the unaffected groups too, so that the total delay before the next update grows with the number of all groups.
                 await PauseAsync(groups.Length - affectedGroups.Length).ConfigureAwait(false);
             }
         }
@@ -127,6 +133,7 @@ internal sealed class GroupsSubsystem : ISubsystem
 
     private async ValueTask PauseAsync(int groupCount)
     {
+        // Nothing sets the signal, so the wait is a delay on the node's scheduler and clock.
         var delay = groupCount * BatchDelayPerGroup;
         if (delay >= MinBatchDelay)
             await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(delay, _cancellation.Token).ConfigureAwait(false);

@@ -4,16 +4,16 @@ using Mosaik.Services.Protocol.Sessions;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Buffers this process's enqueue requests from one <see cref="JobOrigin"/>, such as publishers or job handlers. Requests are sent in batches.
-/// If the work queue replies that it is full, they wait here in order until the local replica shows enough space or a retry is due.
+/// Buffers this process's requests to add jobs to a replicated work queue. Each batch of requests is sent as one Raft command.
+/// If the work queue replies that it is full, the requests wait here in order until the local replica shows enough space or a retry is due.
 /// </summary>
 /// <param name="origin">Who enqueues the jobs. Job handlers may exceed the size limit by a reserve, so that a full queue can drain.</param>
 /// <param name="maxBytes">The work queue's size limit. It also limits the total size of the requests that wait here.</param>
 /// <param name="completedRequests">The list to which completed requests are added.</param>
 internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobRequest> completedRequests)
 {
-    // How often to retry while the work queue appears full. Deduplication ids expire only when a command is applied, so the retry itself
-    // may free enough space.
+    // How often to retry while the work queue appears full. The queue removes the expired ids that it keeps for deduplication only when it
+    // applies a command, so the retry itself may free enough space.
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     private const long MinBufferBytes = 64 * RequestQueue.MaxBatchBytes; // this much may wait here even if maxBytes is smaller
@@ -23,7 +23,7 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
 
     public JobOrigin Origin => origin;
 
-    /// <summary>The waiting requests and the single batch that is in flight.</summary>
+    /// <summary>Holds the waiting requests and the single batch in flight. Calls <see cref="FailRequest"/> on a timeout or cancellation.</summary>
     public SessionCore<JobRequest> Requests => field ??= new(FailRequest);
 
     public void Add(JobRequest request)
@@ -42,10 +42,13 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
     {
         if (Requests.NextRequest is null)
             return TimeSpan.MaxValue;
-        return _retryAt is { } retryAt && replica.Bytes + GetNextJobBytes(replica) > GetSizeLimit(replica) ? retryAt : TimeSpan.Zero;
+        if (_retryAt is not { } retryAt)
+            return TimeSpan.Zero;
+        var isStillFull = replica.Bytes + GetNextJobBytes(replica) > GetSizeLimit(replica);
+        return isStillFull ? retryAt : TimeSpan.Zero;
     }
 
-    /// <summary>Moves requests into the batch, and returns the size limit that the command must carry.</summary>
+    /// <summary>Moves requests into the batch. Returns the size limit to send with it, which the queue's state machine enforces.</summary>
     public long FillBatch(QueueReplicaCore replica)
     {
         // Send the first job even if the local replica shows too little space, because only the state machine can decide whether the job
@@ -55,6 +58,7 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
         var batchBytes = 0;
         while (Requests is { BatchCount: < JobLimits.MaxBatchItems, NextRequest: { } request } && batchBytes < RequestQueue.MaxBatchBytes)
         {
+            // A job needs more space in the queue than in the batch, because each subscribed consumer group counts as a copy.
             freeBytes -= replica.GetRequiredBytes(request.Job, request.Details.Type);
             batchBytes += request.Bytes;
             if (freeBytes < 0 && Requests.BatchCount > 0)
@@ -65,6 +69,7 @@ internal sealed class EnqueueBuffer(JobOrigin origin, long maxBytes, List<JobReq
         return limit;
     }
 
+    /// <summary>Handles the queue's reply to the batch, which has one <see cref="JobReply"/> result code per request.</summary>
     public void OnResults(Func<int, int> getReplyByBatchIndex, TimeSpan now)
     {
         if (Requests.BatchCount == 0)

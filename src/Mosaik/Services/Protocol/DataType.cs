@@ -22,18 +22,20 @@ internal record DataType(string Name, params string[] Roles)
     /// </summary>
     public string? PartitionHazard { get; init; }
 
+    /// <summary>Whether the leader gives each command a timestamp, so that all members apply it with the same time.</summary>
     public bool UsesLeaderTimestamps { get; init; }
 
-    /// <summary>Whether values are serialized as JSON when the node's default format is Postcard.</summary>
+    /// <summary>Whether values are serialized as JSON when the node's default format is Postcard, the built-in binary format.</summary>
     public bool PrefersJson { get; init; }
 
-    /// <summary>The state machine's snapshot settings. They include the state machine name, which is part of the group id.</summary>
-    public SnapshotSync Sync { get; init; } = new(typeof(Unit)) { MachineName = Name };
+    /// <summary>The settings for sending snapshots to lagging members. Their state machine name is part of the group id.</summary>
+    public SnapshotSync Sync { get; init; } = new(typeof(Unit)) { MachineName = Name }; // Unit is a placeholder: MachineName replaces its name
 
-    /// <summary>Returns a fingerprint on which all members must agree. <paramref name="types"/> are the type arguments' wire names.</summary>
+    /// <summary>Hashes the data type and the names of its type arguments. The hash is part of the group id, so all members agree on it.</summary>
     public virtual UniqueId ComputeSignature(StoreId store, string[] types) =>
         types.Aggregate(UniqueId.From(Name), static (id, type) => id.Derive(type));
 
+    /// <summary>Returns the hash of the snapshot settings, which is also part of the group id.</summary>
     public virtual UniqueId ComputeSyncSignature(string[] types) => Sync.Signature;
 
     /// <summary>Returns a description of an instance. The CLI parses the description to find the type arguments.</summary>
@@ -42,7 +44,7 @@ internal record DataType(string Name, params string[] Roles)
     /// <summary>Creates an empty replica into which the CLI can replay a data directory, or returns null if that is unsupported.</summary>
     public virtual OfflineReplica? CreateOfflineReplica() => null;
 
-    /// <summary>Returns an instance's base id. The group id is derived from the base id and the safety mode.</summary>
+    /// <summary>Returns the group id that an instance has with <see cref="Safety.Available"/>. Other modes derive their ids from it.</summary>
     public GroupId ComputeBaseId(StoreId store, string[] types, ReplicationOptions options)
     {
         var signature = ComputeSignature(store, types);
@@ -66,8 +68,8 @@ internal record DataType(string Name, params string[] Roles)
         {
             Safety = safety,
             AgreesOnTime = UsesLeaderTimestamps,
-            Format = DatumFormat.Postcard,
-            IsIdentifiedByKey = true,
+            Format = DatumFormat.Postcard, // for the commands; ResolveFormat selects the format of the values inside them
+            IsIdentifiedByKey = true, // a group with the same name and secret but other ticket validators is a conflict, not an unrelated group
         };
         groupOptions.Validate();
         return groupOptions;

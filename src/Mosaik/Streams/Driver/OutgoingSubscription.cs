@@ -9,15 +9,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>The producer's side of one subscription: the long-lived loop that writes to one consumer's connection (link).</summary>
+/// <summary>The producer's side of one pub/sub subscription: a loop that writes the queued messages to one consumer.</summary>
 /// <remarks>
-/// <para>The loop sends the StartStream response, and then repeatedly writes the queued messages (the backlog) as a batch. It never waits
-/// for a batch to fill. The application sees the subscription's state and counters as a "channel" (<see cref="ChannelInfo"/>).</para>
-/// <para>After an idle period, the sending thread writes its message itself (an inline write) while the loop sleeps, which avoids a thread
-/// switch. The loop completes any write that the transport does not accept immediately.</para>
-/// <para>The subscription closes once, for the first reason that occurs: lag, a close by the consumer, a lost connection, or a drain (the
-/// producer closes after sending the backlog). Closing the link also aborts a pending write. Writes are never cancelled by token, because
-/// the consumer would then receive the close code Cancelled instead of the real reason.</para>
+/// <para>The loop sends the handshake response, and then writes the <see cref="Backlog"/> in batches. It never waits for a batch to fill.</para>
+/// <para>After an idle period, the publishing thread calls <see cref="WriteInline"/> while the loop sleeps, which avoids a thread switch.
+/// The loop completes any such write that the transport does not accept immediately.</para>
+/// <para>The subscription closes when the consumer lags or disconnects, or after a drain (see <see cref="BeginDrain"/>). Closing the link
+/// also aborts a pending write. Writes are never cancelled by token, because the consumer would then receive the close code Cancelled
+/// instead of the real reason.</para>
 /// </remarks>
 internal sealed class OutgoingSubscription<T> : IBacklogOwner
 {
@@ -25,9 +24,9 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private const int ChunkBytes = 256 * 1024;
 
     private readonly ProducerDriver<T> _producer;
-    private readonly Link _link;
-    private readonly StreamId _requestedStreamId;
-    private readonly ChannelInfo _channel;
+    private readonly Link _link; // the connection to the consumer
+    private readonly StreamId _requestedStreamId; // the stream's id or its alias; the handshake response must repeat it
+    private readonly ChannelInfo _channel; // the subscription's state and counters, as the application sees them
     private readonly Signal _wake;
     private readonly Completion _closeCompletion;
 
@@ -35,8 +34,8 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     private ValueTask _inlineWrite;
     private volatile bool _hasInlineWrite;
 
-    private IFramedConnection? _framedConnection; // the framing layer: hooks of a protocol on top of the stream, such as a broadcast
-    private int _preambleBytes; // sent before the backlog: the StartStream response and the framing layer's first messages
+    private IFramedConnection? _framedConnection; // lets a protocol on top of the stream, such as a broadcast, exchange its own messages
+    private int _preambleBytes; // sent before the backlog: the handshake response and the first messages of the protocol hooks
     private int _isClosing;
     private volatile bool _isDraining;
     private volatile bool _isDrainAcknowledged;
@@ -64,6 +63,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <summary>The messages waiting to be written.</summary>
     public Backlog Backlog { get; }
 
+    /// <summary>The flush calls that wait until their messages have been written to this consumer.</summary>
     public FlushWaiters Flushes { get; }
 
     /// <summary>
@@ -71,7 +71,9 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// authorization, because the remaining messages were then not meant to be delivered.
     /// </summary>
     public bool IsDrainIncomplete(CloseCode reason) =>
-        _isDraining && !_isDrainAcknowledged && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
+        _isDraining && !_isDrainAcknowledged
+        && reason == CloseCode.GracefulShutdown
+        && _link.Connection.CloseInfo?.RemoteCode is null; // the consumer did not close the connection
 
     /// <summary>The backlog bytes that the consumer has acknowledged. If the transport cannot tell, all bytes count as acknowledged.</summary>
     public long AcknowledgedBytes => _link.Sender.State.Stream.AcknowledgedBytes is { } total ? total - _preambleBytes : long.MaxValue;
@@ -179,7 +181,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
                 await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
                 _isDrainAcknowledged = true;
                 await _link.CloseAsync(CloseCode.GracefulShutdown).ConfigureAwait(false);
-                Close(CloseCode.GracefulShutdown);
+                Close(CloseCode.GracefulShutdown); // the link is already closed, but the producer must still be notified
             }
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
@@ -195,7 +197,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
     }
 
-    /// <summary>Encodes StartStream, followed by a fixed marker for each supported protocol extension, and the message schema (layout).</summary>
+    /// <summary>Encodes the handshake response, a fixed marker for each supported protocol extension, and the message schema (layout).</summary>
     private byte[] EncodeStartMessage()
     {
         var handshake = new StreamHandshake(_producer.Context.NetworkId, _requestedStreamId);
@@ -235,6 +237,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             }
             else
             {
+                // While another thread is writing inline, TakeBatch returns the negative value InlineWritePending instead of a count.
                 var count = _producer.TakeBatch(Backlog, MaxBatchBytes);
                 if (count > 0)
                     await FinishWriteAsync(BeginWrite()).ConfigureAwait(false);
@@ -256,7 +259,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         _producer.Context.Metrics.RecordSent(_producer.Labels, count, payloadBytes);
         return bytes.Length <= ChunkBytes
             ? _link.Sender.SendFramedAsync(bytes, count, CancellationToken.None)
-            : WriteChunksAsync(bytes);
+            : WriteChunksAsync(bytes); // only a batch with a single message can exceed MaxBatchBytes
     }
 
     /// <summary>Writes a large message in chunks and reports progress after each, so that a slow path is not mistaken for a stall.</summary>
@@ -292,7 +295,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         {
             while (true)
             {
-                // An empty frame reports that the application is reading. Other frames are for the framing layer.
+                // An empty message reports that the consuming application is still reading.
                 var message = await _link.ReceiveAsync().ConfigureAwait(false);
                 if (message.IsEmpty)
                     _producer.OnConsumerProgress(this);

@@ -8,11 +8,15 @@ using PolyType;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// A transactional outbox: stores the jobs that a table's transactions have committed, one per row, until their work queues accept them
-/// (docs/protocol/outbox.md). A forwarder reads a queue's oldest rows, enqueues the jobs, and acknowledges the rows, which deletes them.
-/// Each queue has a cursor: this outbox's random id, and a token that identifies the last acknowledged batch. An acknowledgement is a
-/// compare-and-swap on the cursor, so a stale one has no effect.
+/// A transactional outbox: stores the jobs that a table's transactions have committed until their work queues accept them
+/// (docs/protocol/outbox.md). Each job is an <see cref="OutboxRow"/>, which is kept apart from the table's own rows.
 /// </summary>
+/// <remarks>
+/// <para>A forwarder reads a queue's oldest rows, enqueues the jobs, and acknowledges the rows, which deletes them. Queues are identified
+/// by their address: a string with the queue's name and id.</para>
+/// <para>Each queue has a cursor: a random id for this outbox, and a token that identifies the last acknowledged batch. An acknowledgement
+/// is a compare-and-swap on the cursor, so a stale one has no effect.</para>
+/// </remarks>
 internal sealed class TableOutbox
 {
     public const int RequiredFeatureLevel = 3; // the version of the table's command set that supports the outbox
@@ -26,14 +30,15 @@ internal sealed class TableOutbox
 
     private readonly SortedDictionary<string, (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)> _queues = new(StringComparer.Ordinal);
 
-    // Per queue, the cursor at which an acknowledgement last revealed a restore from backup. It only causes a warning, and is not
-    // replicated.
+    // If an acknowledgement names unknown rows or skips a batch, the table or the queue was probably restored from a backup. This records
+    // the cursor of the last such acknowledgement per queue. It only causes a warning, and is not replicated.
     private readonly Dictionary<string, OutboxCursor> _cursorsAtDetectedRestore = new(StringComparer.Ordinal);
 
     public long HeapBytes { get; private set; }
 
     public bool IsEmpty => HeapBytes == 0;
 
+    /// <summary>Encodes a job as a table write. The sort key holds the queue's address. The content is the row's random id, then the job.</summary>
     public static RowWrite CreateWrite(string queue, UInt128 id, byte[] job)
     {
         var content = new byte[IdBytes + job.Length];
@@ -46,9 +51,10 @@ internal sealed class TableOutbox
 
     public void Add(RowWrite write, long time)
     {
-        // A state machine cannot generate random numbers, so the cursor reuses the first row's random id as its outbox id.
-        var id = BinaryPrimitives.ReadUInt128LittleEndian(write.Content);
-        Append(GetQueueAddress(write), initialCursor: new OutboxCursor(id, Token: 0), [new OutboxRow(id, time, write.Content[IdBytes..])]);
+        // A replicated state machine must be deterministic, so a new cursor reuses the first row's random id as the outbox's id.
+        var rowId = BinaryPrimitives.ReadUInt128LittleEndian(write.Content);
+        var row = new OutboxRow(rowId, time, write.Content[IdBytes..]);
+        Append(GetQueueAddress(write), initialCursor: new OutboxCursor(rowId, Token: 0), [row]);
     }
 
     public Dictionary<string, long> GetOldestJobTimes() => _queues.Where(static entry => !entry.Value.Rows.IsEmpty)

@@ -30,7 +30,7 @@ internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, Windo
         Socket.ExclusiveAddressUse = true;
         DisableIcmpError(WindowsOption.ReportPortUnreachable);
         DisableIcmpError(WindowsOption.ReportTimeToLiveExceeded);
-        _hasSegmentation = TrySetSegmentSize(TestSegmentSize) && TrySetSegmentSize(0);
+        _hasSegmentation = TrySetSegmentSize(TestSegmentSize) && TrySetSegmentSize(0); // tests for support, and turns it off again
         SetOptions(WindowsOption.DontFragmentOptions);
         SetOptions((WindowsOption.LevelIp, WindowsOption.PacketInfo, 1), (WindowsOption.LevelIpv6, WindowsOption.PacketInfo, 1));
         _hasEcnIpv4 = TrySetOption(WindowsOption.LevelIp, WindowsOption.Ecn, 1);

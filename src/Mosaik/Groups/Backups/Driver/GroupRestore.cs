@@ -11,20 +11,24 @@ namespace Mosaik.Groups.Backups.Driver;
 /// Restores a Raft group that has no data from its backup. Downloads run in the background, and all else runs on the group's event loop.
 /// </summary>
 /// <remarks>
-/// First, <see cref="GetDecision"/> looks for a restore point (a snapshot plus later log entries). One voter then calls <see cref="Start()"/>
-/// to load the point into its state machine. Finally, <see cref="CompleteIfLoaded"/> starts a new Raft log (a "history") from that state.
-/// A rollback, in which an operator returns a running group to an earlier time, supplies its own point and uses the last two steps.
+/// <para>1. <see cref="GetDecision"/> looks for a restore point: a snapshot plus later log entries.</para>
+/// <para>2. One voter calls <see cref="Start()"/> to load the point into its state machine.</para>
+/// <para>3. <see cref="CompleteIfLoaded"/> starts a new Raft log from that state, with this member as the only voter.</para>
+/// <para>In a rollback, an operator returns a running group to an earlier time. A rollback skips step 1 and passes its own point to
+/// <see cref="Start(BackupReader, RestorePoint)"/>.</para>
 /// </remarks>
 internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner planner)
 {
     private static readonly TimeSpan LookupInterval = TimeSpan.FromSeconds(2);
     private static readonly BackupLookupResult PendingDecision = new(ShouldRestore: false, "this node is checking whether it has a backup");
 
-    private BackupLookupResult? _decision = PendingDecision; // null lets the group start empty
+    // Null: there is no restore point, so the group may start empty. Otherwise ShouldRestore selects between restoring and waiting.
+    private BackupLookupResult? _decision = PendingDecision;
     private TimeSpan _nextLookupAt; // MaxValue while a lookup runs, and after a lookup has succeeded
     private (RestoredState State, RestorePoint Point)? _loadResult;
     private ExceptionDispatchInfo? _failure;
 
+    /// <summary>The value of <see cref="Suspension"/> during a restore. Its kind means that the member will reconnect automatically.</summary>
     public static GroupSuspension LoadingSuspension { get; } =
         new(SuspensionKind.Rejoining, "this node is restoring it from the backup") { LacksState = true };
 
@@ -75,13 +79,16 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
         var voters = new VoterSet([new GroupMember(context.LocalId, context.Incarnation)], components.Settings.DesiredVoters);
         var state = new RestoredState(components.Machine, components.Sync?.SnapshotStore, voters, components.Settings.MaxLevel);
         Suspension = LoadingSuspension;
-        context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout); // a layout is the schema of the serialized types
-        // A rollback is abandoned on failure if the other voters are still serving. Any other restore retries indefinitely.
+        context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout); // registers the schema with which the backup was serialized
+
+        // A rollback gives up after a failed download if the other voters are still serving. Any other restore retries indefinitely.
         var client = reader.Client with { ShouldRetry = groupBackup.Rollback.AbandonsOnDownloadFailure ? null : LogAndRetry };
         groupBackup.StartBackgroundTask(() => LoadAsync(new BackupReader(client), point, state));
     }
 
-    /// <summary>Once the point is loaded, has <paramref name="gate"/> replace the local log. Runs in each event loop iteration.</summary>
+    /// <summary>Once the point is loaded, replaces the local Raft log. Runs in each event loop iteration.</summary>
+    /// <param name="gate">Tracks the identity (history) of the local log, so that the restored log is never mixed with an older log.</param>
+    /// <param name="effects">Collects Raft's outputs.</param>
     /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
     public void CompleteIfLoaded(HistoryGate gate, RaftEffects effects)
     {
@@ -103,7 +110,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
             return;
         var context = groupBackup.Context;
         var history = point.CreateHistory(state.LastTerm, UniqueId.Random(context.Random), context.TimeProvider.GetUtcNow());
-        gate.StartRestored(groupBackup.Rollback.Complete(history), state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects);
+        history = groupBackup.Rollback.Complete(history); // unchanged unless this restore is a rollback
+        gate.StartRestored(history, state.AppliedPosition, state.Log, state.RecoveryEntry, context.Now, effects);
         _loadResult = null;
         Suspension = null;
         BackupLog.Restored(context.Logger, context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
@@ -136,7 +144,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
             _nextLookupAt = blockedReason is null ? TimeSpan.MaxValue : groupBackup.Context.Now + LookupInterval;
 
             // A node that only joins a running group also finds a point, but does not load it and so has no deviation to report.
-            var isPointUnused = plan?.Source is not null && Suspension is null;
+            var isRestoring = Suspension is not null;
+            var isPointUnused = plan?.Source is not null && !isRestoring;
             DeviationReason = isPointUnused ? null : plan?.DeviationReason;
         }).ConfigureAwait(false);
         return plan;
@@ -149,6 +158,8 @@ internal sealed class GroupRestore(GroupBackup groupBackup, RestorePlanner plann
             List<byte[]> stateChunks = [];
             await foreach (var chunk in reader.ReadStateChunksAsync(point, groupBackup.StopToken).ConfigureAwait(false))
                 stateChunks.AddRange(chunk);
+
+            // A state machine without snapshot support stores log entries as its snapshot. Those are applied with the other entries below.
             if (point.Snapshot is (var name, { ContainsLogEntries: false } manifest))
                 await RunOnLoopAsync(() => state.Load(name, manifest, stateChunks)).ConfigureAwait(false);
             await foreach (var entries in reader.ReadEntriesAsync(point, groupBackup.StopToken).ConfigureAwait(false))

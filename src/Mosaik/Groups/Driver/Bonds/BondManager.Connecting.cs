@@ -9,20 +9,20 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The initiating side of the handshake that creates a bond (a connection between two group members). _dialTable decides when to dial a peer.
-// A background task then opens a link, both nodes prove that they know the group key, and the result is posted to the group's event loop.
-// Dials are numbered, so that the loop recognizes the result of an obsolete dial.
-// An entry is a node's signed discovery record. An extension is the part of the handshake that only .NET nodes send.
-// _membershipEvidence records why each peer is believed to be a member: its entry lists the group, or another member has sent a hint.
+// The initiating side of the handshake that creates a bond (a connection between two group members):
+// 1. _dialTable decides when to dial a peer. It numbers the dials, so that it can recognize the result of an obsolete dial.
+// 2. A background task opens a link, and both nodes prove that they know the group key.
+// 3. The result is posted to the group's event loop, which registers the bond.
 internal sealed partial class BondManager
 {
     /// <summary>The maximum number of consecutive retries after the peer responds with UnknownPeer.</summary>
     private const int MaxUnknownPeerRetries = 3;
 
-    private bool _isExcluded;
+    private bool _isExcluded; // the last result of CheckExclusion
 
     private void StartDial(PeerId peer, long number)
     {
+        // The evidence records why the peer is believed to be a member. Its entry is the peer's signed discovery record, with the address.
         if (!_membershipEvidence.TryGetValue(peer, out var evidence) || evidence.Entry is not { } entry)
         {
             _dialTable.OnDialFailed(peer, number, isPersistentRejection: false, _context.Now);
@@ -39,7 +39,7 @@ internal sealed partial class BondManager
         DialResult outcome;
         try
         {
-            // On a node with many groups, the dials to one peer wait for their turn.
+            // A node with many groups limits its concurrent handshakes with each peer, so this dial may have to wait.
             if (_context.RequiresQuorum && _context.NodeContext.Definitions.Count > DefinitionRegistry.MaxUnbatchedGroups)
             {
                 var admitted = new Completion(_context.Scheduler);
@@ -78,7 +78,7 @@ internal sealed partial class BondManager
             var keepLink = false;
             try
             {
-                if (!dial.TryAttach(link))
+                if (!dial.TryAttach(link)) // fails if the dial was aborted meanwhile
                     throw new OperationCanceledException(dial.Token);
                 var outcome = await HandshakeAsync(dial, link).ConfigureAwait(false);
                 keepLink = outcome.Link is not null;
@@ -86,7 +86,9 @@ internal sealed partial class BondManager
             }
             catch (LinkException error) when (error.RemoteCode == CloseCode.UnknownPeer && retries < MaxUnknownPeerRetries)
             {
-                if (!await _context.Loop.InvokeAsync(() => _dialTable.TrySetRequestSent(dial.Peer, dial.Number, isSent: false)).ConfigureAwait(false))
+                var isCurrentDial = await _context.Loop
+                    .InvokeAsync(() => _dialTable.TrySetRequestSent(dial.Peer, dial.Number, isSent: false)).ConfigureAwait(false);
+                if (!isCurrentDial)
                     throw new OperationCanceledException(dial.Token);
                 await node.CatalogExchanges.ExchangeAsync(node, entry.Entry.Address, dial.Token).ConfigureAwait(false);
             }
@@ -104,12 +106,14 @@ internal sealed partial class BondManager
     private async ValueTask<DialResult> HandshakeAsync(DialAttempt dial, Link link)
     {
         var linkSecret = BondSecrets.Export(link, _context.GroupId);
-        List<SignedPeerEntry> entries = [];
-        BondExtension? extension = null;
+        List<SignedPeerEntry> entries = []; // introduces the other members to the peer
+        BondExtension? extension = null; // the part of the handshake that .NET nodes send and Rust nodes do not
         var isCurrentDial = await _context.Loop.InvokeAsync(() =>
         {
             entries = CollectMemberEntries(link);
             extension = CreateLocalExtension();
+
+            // If both nodes dial each other, the table needs to know whether this request was sent to decide which dial wins.
             return _dialTable.TrySetRequestSent(dial.Peer, dial.Number);
         }).ConfigureAwait(false);
         if (!isCurrentDial)
@@ -123,10 +127,10 @@ internal sealed partial class BondManager
         var payload = await link.ReceiveAsync(deadline).ConfigureAwait(false);
         if (!BondHandshake.TryReadResponse(payload.ToArray(), out var response))
             return await RejectAsync(link, CloseCode.InvalidHandshake).ConfigureAwait(false);
-        response = response with { Extension = FilterExtension(response.Extension) };
+        response = response with { Extension = FilterExtension(response.Extension) }; // null if this node has extensions disabled
         if (!BondProof.Verify(response.Proof, _context.Key, linkSecret, dial.Peer))
             return await RejectAsync(link, CloseCode.InvalidProof).ConfigureAwait(false);
-        if (!HasRequiredExtension(response.Extension))
+        if (!HasRequiredExtension(response.Extension)) // for example, a group with a quorum must know whether the peer votes
             return await RejectAsync(link, CloseCode.GroupNotAllowed).ConfigureAwait(false);
 
         // A peer that sends no DesiredVoters runs an older release, which cannot join a group whose voter count was changed. That check reads
@@ -172,8 +176,8 @@ internal sealed partial class BondManager
             _dialTable.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
             if (outcome.Code == CloseCode.GroupNotFound && _membershipEvidence.TryGetValue(dial.Peer, out var evidence))
             {
-                // The peer has left the group, so another member's hint that the peer belongs to the group was stale. If the peer rejoins,
-                // its peer entry will list the group.
+                // Another member may have hinted that the peer is a member, but the peer has left. If it rejoins, its own discovery record
+                // will list the group again.
                 evidence.IsHinted = false;
                 UpdateDialTarget(dial.Peer, evidence, entryChanged: false);
             }
@@ -190,13 +194,15 @@ internal sealed partial class BondManager
     private bool IsKnownDotNetPeer(PeerId peer) => _membershipEvidence.GetValueOrDefault(peer)?.Entry is { Entry.IsRustPeer: false };
 
     /// <summary>
-    /// Notifies the observer when this node becomes, or stops being, excluded from the group. A node is excluded if it is suspended, or if
-    /// it has no bonds only because the other members have reached their connection limits. An excluded node must not start a separate log
-    /// on its own. Groups that require a quorum already prevent this, so only suspension applies to them.
+    /// Notifies the observer when this node becomes, or stops being, excluded from the group. An excluded node cannot connect to the
+    /// other members, and must not start a separate log on its own.
     /// </summary>
     private void CheckExclusion()
     {
-        var isExcluded = _context.IsSuspended || (All.Length == 0 && !_context.RequiresQuorum && _dialTable.IsRejectedForCapacity);
+        // A suspended group creates no bonds on purpose. A node is also excluded if the other members' connection limits leave it without
+        // bonds. That matters only without a quorum, because a quorum already prevents a separate log.
+        var hasNoBonds = All.Length == 0;
+        var isExcluded = _context.IsSuspended || (hasNoBonds && !_context.RequiresQuorum && _dialTable.IsRejectedForCapacity);
         if (isExcluded == _isExcluded)
             return;
         _isExcluded = isExcluded;
@@ -205,7 +211,7 @@ internal sealed partial class BondManager
 
     private void OnDialSucceeded(DialAttempt dial, Link link, BondHandshake.HandshakeBody response)
     {
-        var number = ++_lastBondNumber;
+        var bondNumber = ++_lastBondNumber;
         var entry = _context.NodeContext.FindPeerEntry(dial.Peer) ?? _membershipEvidence.GetValueOrDefault(dial.Peer)?.Entry;
         var isIncompatible = entry is not null && _dialTable.IsCurrentDial(dial.Peer, dial.Number)
             && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(entry, response.Extension));
@@ -214,9 +220,9 @@ internal sealed partial class BondManager
 
         // The dial table returns false for an obsolete dial, which includes the incompatible dial that was just reported as failed.
         if (!_isStopped && entry is not null
-            && _dialTable.OnDialSucceeded(dial.Peer, dial.Number, number, response.Extension?.ProcessInstanceId, _context.Now))
+            && _dialTable.OnDialSucceeded(dial.Peer, dial.Number, bondNumber, response.Extension?.ProcessInstanceId, _context.Now))
         {
-            Register(new BondConnection(_context, this, link, number, entry, response.Extension), response.Entries);
+            Register(new BondConnection(_context, this, link, bondNumber, entry, response.Extension), response.Entries);
             return;
         }
 

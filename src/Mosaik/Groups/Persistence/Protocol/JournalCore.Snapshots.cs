@@ -3,15 +3,20 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Plans the disk jobs that save snapshots next to the write-ahead log. A snapshot is either optional, to compact the log, or required,
-// because a snapshot received from another member has replaced the log (DependsOnUnsavedSnapshot). Saving has two steps:
+// Plans the disk jobs that save snapshots next to the write-ahead log. Saving has two steps:
 // 1. A SnapshotSaver writes the state to a temporary file. Meanwhile it collects the suffix: the log entries that follow the snapshot.
 // 2. A checkpoint job renames the file into place, and starts a new log file (segment) with the suffix.
-// _snapshotStore provides the state machine's snapshots, and is null if the state machine does not support them.
+//
+// Most snapshots are optional, and only compact the log. A snapshot is required after another member's snapshot has replaced the log in
+// memory: the unwritten changes (_pendingLog) then no longer continue the log on disk, and must wait until the snapshot is saved.
+//
+// _snapshotStore is null if the state machine does not support snapshots.
 internal sealed partial class JournalCore
 {
+    // What a snapshot taken now would cover. Its cursor is the term and index of the last applied entry. IsConsistent is false if the
+    // state machine has diverged from the log, or the group has stopped.
+    private SnapshotPoint _appliedPosition;
     private SnapshotSaver? _snapshotSaver;
-    private SnapshotPoint _appliedPosition; // IsConsistent is false if the state machine has diverged or the group has stopped
     private LogCursor _lastSnapshot;
     private (LogCursor At, int Checkpoints) _requestedCompaction; // where RequestCompaction was last called, and the checkpoints left
     private TimeSpan _snapshotRetryAt;
@@ -22,15 +27,15 @@ internal sealed partial class JournalCore
 
     public bool IsSavingSnapshot => _snapshotSaver is not null;
 
-    // A required snapshot must be saved before the log can be written again. Saving waits while the old log has writes that still await
-    // a merge after a partition, or while the state machine has unloaded its data to free memory.
     private bool IsRequiredSnapshotDue =>
-        _pendingLog.DependsOnUnsavedSnapshot && _snapshotStore is not { NeedsOldLog: true } && !_appliedPosition.IsUnloaded;
+        _pendingLog.DependsOnUnsavedSnapshot
+        && _snapshotStore is not { NeedsOldLog: true } // the old log must stay until its writes from a network partition have been merged
+        && !_appliedPosition.IsUnloaded; // a state machine that has discarded its data to free memory has nothing to save
 
     /// <summary>The size of the log at which a snapshot is due.</summary>
     /// <remarks>
     /// The log must have grown by the size of the last snapshot, which bounds write amplification. If the state machine does not support
-    /// snapshots, compaction only removes the padding between batches, so it waits until at least half of the log is padding.
+    /// snapshots, all entries must be kept. Compaction then only removes the padding after each write, so it waits until half is padding.
     /// </remarks>
     private long CompactionThreshold => Math.Max(
         Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes),
@@ -51,7 +56,7 @@ internal sealed partial class JournalCore
         _snapshotSaver = null;
     }
 
-    /// <summary>Compacts early to free disk space. This takes two checkpoints, because each retains the files of the one before.</summary>
+    /// <summary>Compacts early to free disk space. A checkpoint keeps the previous checkpoint's files, so deleting them takes two.</summary>
     public void RequestCompaction()
     {
         var canFreeSpace = _usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.MinBytes;
@@ -101,7 +106,9 @@ internal sealed partial class JournalCore
     private SnapshotSaver BeginSnapshot()
     {
         var cursor = _appliedPosition.Cursor;
-        var suffix = new JournalBatch { HasEntryKinds = _isSynchronous }; // only Majority mode is synchronous and tags entries with a kind
+
+        // Only Majority mode writes synchronously. In that mode, each entry also starts with a tag that gives its kind.
+        var suffix = new JournalBatch { HasEntryKinds = _isSynchronous };
 
         // The log was replaced, so record a full truncation. Otherwise replay could combine the older snapshot with the new log if the old
         // log happens to contain an entry with this index and term.
@@ -119,8 +126,11 @@ internal sealed partial class JournalCore
 
     private JournalJob.Checkpoint CreateCheckpointJob(SnapshotSaver saver)
     {
-        // The suffix must be replayable without older segments, so it repeats all metadata. Pending changes still go to the old segment.
+        // AddMetadata records how Raft's hard state (such as term and vote) differs from a previous one. The suffix must be replayable
+        // without older segments, so it gets the complete state.
         saver.Suffix.AddMetadata(_latestHardState, previous: HardState.Empty);
+
+        // Pending changes still go to the old segment, which needs only the difference from the last write that was started.
         var changes = _pendingLog.BeginBatch(isCheckpoint: true);
         if (!changes.IsEmpty)
             changes.AddMetadata(_latestHardState, previous: _startedHardState);
@@ -128,7 +138,7 @@ internal sealed partial class JournalCore
         _lastSnapshot = saver.Point.Cursor;
         if (_requestedCompaction.Checkpoints > 0)
             _requestedCompaction.Checkpoints--;
-        _isLastBatchEmpty = false;
+        _isLastBatchEmpty = false; // an empty batch must follow, which proves to a replay that this write was complete
         return new JournalJob.Checkpoint(changes, _latestHardState, saver.Point, saver.Suffix, ContainsLogEntries: _snapshotStore is null);
     }
 }

@@ -3,12 +3,12 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Protocol.Calls;
 
 /// <summary>
-/// The state of one call in the <see cref="CallRetrier"/>. The token identifies the call to the Raft core, and the payload holds its
-/// serialized commands or query.
+/// A write or query that the <see cref="CallRetrier"/> resubmits after a leader change. The token identifies the call to the Raft core, and
+/// the payload holds its serialized commands or query.
 /// </summary>
 internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload, TimeSpan calledAt, RetrySettings settings)
 {
-    private readonly TimeSpan _timeout = settings.Timeout;
+    private readonly TimeSpan _timeout = settings.Timeout; // negative means no timeout
     private readonly Func<ReadOnlyMemory<byte>[]>? _rebuildPayload = settings.Rebuild;
     private ReadOnlyMemory<byte>[] _payload = payload;
     private bool _hasStartedWaiting;
@@ -19,7 +19,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
 
     public RetryPolicy Policy { get; } = settings.Policy;
 
-    /// <inheritdoc cref="RetrySettings.IsCumulative"/>
+    /// <summary>Whether the commands would take effect twice if both sides of a partition executed them and later merged their writes.</summary>
     public bool IsCumulative { get; } = settings.IsCumulative;
 
     /// <summary>Whether the call must not be resubmitted, for example because its caller has canceled it.</summary>
@@ -31,6 +31,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// </summary>
     public Func<OfflineReason?>? GetRetryBlocker { get; set; }
 
+    /// <summary>The order in which the calls were made. Writes are retried in this order.</summary>
     public long SequenceNumber { get; set; }
 
     public RetryPhase Phase { get; set; }
@@ -42,7 +43,8 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     public bool WasSent { get; set; }
 
     /// <summary>
-    /// An exclusive lower bound for the log index of any attempt. The value is <see cref="ulong.MaxValue"/> before the first attempt.
+    /// Any attempt can only have been appended after this log index, so the search for the call in a new leader's log starts there.
+    /// The value is <see cref="ulong.MaxValue"/> before the first attempt.
     /// </summary>
     public ulong IndexLowerBound { get; set; } = ulong.MaxValue;
 
@@ -57,6 +59,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
 
     public void ReleasePayload() => _payload = [];
 
+    /// <summary>Serializes the commands again before a retry, so that a batch can omit canceled operations.</summary>
     public void RebuildPayload() => _payload = _rebuildPayload?.Invoke() ?? _payload;
 
     /// <summary>Called before each attempt.</summary>

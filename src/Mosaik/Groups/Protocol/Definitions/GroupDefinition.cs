@@ -2,12 +2,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>The identifying settings with which a node opens a group or collection (docs/protocol/definitions.md).</summary>
+/// <summary>The settings from which a group's id is derived, such as its name, types and safety mode (docs/protocol/definitions.md).</summary>
+/// <remarks>
+/// Changing such a setting changes the id, which would silently create a second, empty group. Nodes compare definitions to detect this.
+/// </remarks>
 /// <param name="IdWithoutSafety">
-/// The id that the group would have with <see cref="Safety.Available"/>. It is derived from all identifying settings except the safety
-/// mode.
+/// The hash of all those settings except the safety mode. It is also the group's id with <see cref="Safety.Available"/>.
 /// </param>
-/// <param name="Family">An id that all definitions of the same name share.</param>
+/// <param name="Family">An id that all definitions of the same name share. It finds the existing group after a setting has changed.</param>
 /// <param name="Safety">The configured safety mode.</param>
 /// <param name="Description">The kind of group or collection and its data types, for log and error messages.</param>
 internal sealed record GroupDefinition(GroupId IdWithoutSafety, UniqueId Family, Safety Safety, string Description)

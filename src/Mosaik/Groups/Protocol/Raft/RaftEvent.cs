@@ -3,6 +3,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>A diagnostic event for the application's log. No protocol decision depends on it.</summary>
+/// <remarks>A group in Majority mode needs a quorum of its voter set. A group in Available mode accepts writes without a fixed quorum.</remarks>
 internal abstract record RaftEvent
 {
     private RaftEvent()
@@ -52,7 +53,7 @@ internal abstract record RaftEvent
     /// <summary>In Majority mode, a new target size of the voter set was committed.</summary>
     public sealed record Resized(int TargetSize, LogIndex Index) : RaftEvent;
 
-    /// <summary>The entry that raises the feature level was committed.</summary>
+    /// <summary>An entry was committed that raises the feature level: the state machine version that all members must support.</summary>
     public sealed record LevelActivated(int Level, LogIndex Index) : RaftEvent;
 
     /// <summary>An entry that seals the group (makes it read-only for a migration) or unseals it was committed.</summary>
@@ -75,7 +76,8 @@ internal enum VoterRemoval
     Surplus,
 
     /// <summary>
-    /// The voter is shutting down gracefully. Either a standby has replaced it, or it has no disk and is removed without replacement.
+    /// The voter is shutting down gracefully. Either a standby (a member that may become a voter) has replaced it, or it has no disk and is
+    /// removed without replacement.
     /// </summary>
     Leaving,
 

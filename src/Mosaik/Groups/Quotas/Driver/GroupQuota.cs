@@ -9,13 +9,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Quotas.Driver;
 
 /// <summary>
-/// Records one group's memory and disk usage in the node's budget, and suspends the group on this node (disconnects it from the other
-/// members) if its data exceeds the node's quotas. The budget sums the usage of all groups on the node. Members gossip their usage,
-/// so a joining member learns from the leader's report whether the state will fit. The methods in this file run on the group's event loop.
+/// Records one group's memory and disk usage in the node's budget, which sums the usage of all groups on the node.
 /// </summary>
+/// <remarks>
+/// Members gossip their usage, so a joining member learns the size of the state from the leader. If the state would exceed this node's
+/// quotas, the group is suspended on this node: it disconnects from the other members, and rejoins once the state fits.
+/// The methods in this file run on the group's event loop.
+/// </remarks>
 /// <param name="context">The group's context.</param>
 /// <param name="machine">
-/// Reports the size of the state. Null for an application-defined state machine, in which case only the log is counted.
+/// A built-in state machine, which reports its size. Null for an application-defined state machine, in which case only the log is counted.
 /// </param>
 internal sealed partial class GroupQuota(GroupContext context, ILargeState? machine)
 {
@@ -32,7 +35,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     private volatile bool _isLoading = true;
     private MemberUsage? _leaderUsage;
     private PeerId? _leader;
-    private bool _isOnline, _isLearner, _hasFreedStateForSnapshot;
+    private bool _isOnline, _isLearner;
+    private bool _hasFreedStateForSnapshot; // the state machine has discarded its data to make room for an incoming snapshot
 
     public GroupSize Size => new(GroupSize.GetKey(context.GroupId), Volatile.Read(ref _stateBytes), Volatile.Read(ref _snapshotBytes));
 
@@ -46,7 +50,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     private bool IsStoredOnDisk => context.Options.IsStored ?? true;
 
     /// <summary>
-    /// Records the current sizes. Runs at the end of each loop iteration, before completed calls release their reserved capacity.
+    /// Records the current sizes at the end of each loop iteration. A write reserves space in the budget while it is in flight. This method
+    /// runs before completed writes release that space, so their data is counted at all times.
     /// </summary>
     public void Update(RaftCore core, long logBytes, bool isCompactionEnabled, long diskBytes, bool isSavingSnapshot)
     {
@@ -60,6 +65,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
             context.Metrics.RecordStateSize(stateBytes);
 
         // A snapshot references the state as it was when the snapshot began, so removed items stay on the heap until it is saved.
+        // Items that were added later and removed again are not referenced, so the sum of all removals is capped at the peak state size.
         _peakStateBytesDuringSnapshot = isSavingSnapshot ? Math.Max(_peakStateBytesDuringSnapshot, stateBytes) : stateBytes;
         var removedBytes = _removedBytes + Math.Max(0, _stateBytes - stateBytes);
         Budget.RemovedItems.Set(ref _removedBytes, isSavingSnapshot ? Math.Min(_peakStateBytesDuringSnapshot, removedBytes) : 0);
@@ -68,8 +74,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         // partition.
         var historyBytes = (machine?.TombstoneBytes ?? 0) + (isCompactionEnabled && !context.RequiresQuorum ? logBytes : 0);
 
-        // Estimate the snapshot size as the smaller of two upper bounds. The heap size is too high when items are small, and the journal
-        // size is too high when items have been overwritten.
+        // Estimate the snapshot size as the smaller of two upper bounds. stateBytes is too high when items are small, because it includes
+        // heap overhead. diskBytes is too high when items have been overwritten, because it includes the log.
         RecordSizes(stateBytes, historyBytes, Math.Min(stateBytes, diskBytes));
     }
 
@@ -91,8 +97,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         var leaderSize = _leaderUsage?.Size ?? default;
         var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_stateBytes, leaderSize.Memory);
 
-        // Writers ignore a learner's quota, so a learner is also suspended when the group grows beyond that quota. A voter that has
-        // unloaded its state to receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
+        // Only the voters' quotas limit writes, so the group can outgrow a learner at any time. A voter that has freed its state to
+        // receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
         var maySuspend = (mustFetch && !_hasFreedStateForSnapshot) || _isLearner;
         var shortage = maySuspend ? DescribeShortage(leaderSize) : null;
         Budget.IncomingState.Set(ref _incomingBytes, mustFetch && shortage is null ? leaderSize.Memory - _stateBytes : 0);
@@ -158,6 +164,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         return null;
     }
 
+    // A group without a quorum has no learners. In other groups, the member states its role in the handshake's extension.
     private bool CanVote(BondConnection bond) => !context.RequiresQuorum || bond.Extension?.Role == GroupRole.Voter;
 
     private void RecordSizes(long stateBytes, long historyBytes, long snapshotBytes)

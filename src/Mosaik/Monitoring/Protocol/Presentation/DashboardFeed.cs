@@ -11,8 +11,12 @@ namespace Mosaik.Monitoring.Protocol.Presentation;
 /// <summary>
 /// Produces the messages for one open dashboard. The first message is a complete JSON document, and later messages are merge patches.
 /// Health changes are sent immediately. Statistics are rounded and sent every few seconds, which avoids flicker and keeps the messages
-/// small. JsonTree omits null values, so NullIfZero leaves a field out. The field "trouble" is an item's health level, unless it is healthy.
+/// small.
 /// </summary>
+/// <remarks>
+/// The dashboard's scripts depend on the field names, which often differ from the property names. For example, "trouble" is an item's health
+/// level. <see cref="JsonTree"/> omits null values, so <see cref="NullIfZero"/> leaves a field out.
+/// </remarks>
 /// <param name="history">The time series for the first message.</param>
 /// <param name="joinAddress">
 /// The local node's address, which the dashboard shows so that other nodes can connect. Null hides the address.
@@ -56,7 +60,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
             ToKey(overview.Streams.Count),
             ToKey(overview.Paths.Count(static path => path.State == PeerProbeState.Unresponsive)),
             ToKey(overview.Events.Select(static item => item.Number).DefaultIfEmpty().Max()),
-            ToKey(overview.IsSettled ? 1 : 0),
+            ToKey(overview.IsSettled ? 1 : 0), // whether the initial discovery of nodes is complete
         ]);
 
     private static string ToKey(long number) => number.ToString(CultureInfo.InvariantCulture);
@@ -132,8 +136,8 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     }
 
     /// <summary>
-    /// Builds the whole document. The dashboard's scripts depend on the field names. Lists are written as keyed objects, because a merge
-    /// patch cannot update part of an array. A node's key is its short number, by which other items refer to the node.
+    /// Builds the whole document. Lists are written as keyed objects, because a merge patch cannot update part of an array. A node's key
+    /// is its short number, by which other items refer to the node.
     /// </summary>
     private JsonTree BuildDocument(NetworkOverview overview)
     {
@@ -142,9 +146,9 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         var problems = health.Problems.Concat(health.Notices).Index();
         var pathsBySource = overview.Paths.GroupBy(static path => path.From);
         var jobRows =
-            from queue in overview.Groups
-            from consumerGroup in queue.Queue?.ConsumerGroups.Index() ?? []
-            select (Key: $"{queue.Id:S}/{ToKey(consumerGroup.Index)}", Json: ToJson(queue.Name, consumerGroup.Item));
+            from raftGroup in overview.Groups
+            from consumerGroup in raftGroup.Queue?.ConsumerGroups.Index() ?? [] // Queue is null unless the group is a work queue
+            select (Key: $"{raftGroup.Id:S}/{ToKey(consumerGroup.Index)}", Json: ToJson(raftGroup.Name, consumerGroup.Item));
         return new JsonTree()
             .Add("at", overview.At).Add("network", overview.Network.Name ?? overview.Network.ToString("S", null))
             .Add("seenFrom", overview.WatcherName).Add("here", joinAddress).Add("settled", overview.IsSettled ? 1 : 0)

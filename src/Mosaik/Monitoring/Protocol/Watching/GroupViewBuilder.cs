@@ -11,9 +11,9 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// with the highest commit index. Statistics come from a "representative": the leader if it reports, otherwise that same member.
 /// </summary>
 /// <remarks>
-/// A sample is one received report, and <c>CurrentSample</c> is a node's newest sample while the node is up. For each group, a sample has a
-/// basic status (<see cref="GroupFigures"/>) and optional details and configuration. A "reporting member" is a node whose current sample
-/// contains the group. Other members are known only from the peer entry that they publish through discovery.
+/// A sample is one report with its time of receipt. A node's <c>CurrentSample</c> is its newest sample, or null if the node is down.
+/// For each group, a sample has a status (<see cref="GroupFigures"/>), and may also have details and a configuration.
+/// Members without a current sample are listed too, because each node also advertises its groups through discovery (<c>node.Entry</c>).
 /// </remarks>
 internal sealed class GroupViewBuilder
 {
@@ -62,12 +62,12 @@ internal sealed class GroupViewBuilder
             seconds = reportingMembers.Sum(static m => m.Details?.TotalWriteLatency.TotalSeconds ?? 0);
         }
 
-        return count > 0 ? TimeSpan.FromSeconds(Math.Min(seconds / count, int.MaxValue)) : null;
+        return count > 0 ? TimeSpan.FromSeconds(Math.Min(seconds / count, int.MaxValue)) : null; // the cap prevents an overflow
     }
 
     /// <summary>
-    /// Lists the absent voters and whether each voter had a disk. The other members' records take precedence over the voter's own report,
-    /// because the voter may have restarted without its disk.
+    /// Lists the voters that do not currently report as voters, and whether each had a disk. The other members' records take precedence
+    /// over the voter's own report, because the voter may have restarted without its disk.
     /// </summary>
     private static List<(PeerId, bool?)> GetAbsentVoters(
         GroupId id, IReadOnlyList<PeerId> voters, List<Member> reportingMembers, List<ObservedNode> nodes)
@@ -86,8 +86,8 @@ internal sealed class GroupViewBuilder
     }
 
     /// <summary>
-    /// Counts the voters that a member can reach. The member's own count can be too high, because its connection to a failed voter stays
-    /// open for several seconds. The count is therefore capped by the reachability that monitoring has observed.
+    /// Counts the voters that are present, that is, reachable from a member. The member's own count can be too high, because its connection
+    /// to a failed voter stays open for several seconds. The count is therefore capped by what monitoring has observed.
     /// </summary>
     private static int CountReachableVoters(Member member, IReadOnlyList<PeerId> voters, BuildContext context) => Math.Min(
         voters.Count(voter => context.RunningNodes.Contains(voter) && !context.BrokenPaths.IsBrokenBetween(member.Node.Id, voter)),
@@ -99,8 +99,9 @@ internal sealed class GroupViewBuilder
         var isEmpty = member.Status is { Leader: null, LogEnd.Value: 0, Persistence: null or { Voters.Count: 0 } };
         var lacksVoters = member.Details is { } details && details.PresentVoterCount < details.Quorum;
 
-        // Older versions do not report AllowBootstrap. If they may bootstrap, their explanation starts with a count, as in "1 of the 3 ...".
-        var mayBootstrap = member.Configuration?.AllowBootstrap ?? (member.Status.MissingVoters is [>= '0' and <= '9', ..]);
+        // Older versions do not report AllowBootstrap. If they may bootstrap, their explanation starts with a digit, as in "1 of the 3 ...".
+        var explanation = member.Status.MissingVoters;
+        var mayBootstrap = member.Configuration?.AllowBootstrap ?? (explanation is [>= '0' and <= '9', ..]);
         return isEmpty && lacksVoters && mayBootstrap;
     }
 
@@ -115,7 +116,7 @@ internal sealed class GroupViewBuilder
     private static int GetTargetVoterCount(Member? representative, int voterCount, int presentCount)
     {
         if (representative?.Configuration is { TargetVoterCount: > 0 } configuration)
-            return Math.Max(configuration.TargetVoterCount, presentCount);
+            return Math.Max(configuration.TargetVoterCount, presentCount); // avoids showing "4 of 3" while there are surplus voters
 
         // Before the bootstrap there is no voter set, and Quorum is the number of voters that the bootstrap needs.
         return voterCount > 0 ? voterCount : (representative?.Details?.Quorum ?? 0);
@@ -192,7 +193,7 @@ internal sealed class GroupViewBuilder
     private MemberView BuildMemberView(GroupId id, ObservedNode node, ObservedNode? leader, BuildContext context)
     {
         if (node.CurrentSample?.FindGroup(id) is not { } report)
-            return new MemberView(node.Id, "?");
+            return new MemberView(node.Id, "?"); // the role is unknown
         var role = report switch
         {
             _ when report.Leader == node.Id => "leader",
@@ -214,6 +215,7 @@ internal sealed class GroupViewBuilder
         return view with { StuckSince = stuckSince };
     }
 
+    /// <summary>A node whose current sample contains the group.</summary>
     private sealed record Member(ObservedNode Node, GroupFigures Status, GroupDetails? Details, TimeSpan ReceivedAt)
     {
         public GroupConfiguration? Configuration => Node.CurrentSample?.FindConfiguration(Status.Id);

@@ -5,9 +5,12 @@ using Mosaik.Networking.Driver.Sharing;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// One heartbeat for all bonds (per-group connections to a peer) that have the same underlying connection and heartbeat interval. The
-/// protocol calls it a "pulse" (docs/protocol/groups.md#pulses). Thread-safe.
+/// One heartbeat for all groups that share a connection to a peer and have the same heartbeat interval (docs/protocol/groups.md#pulses).
 /// </summary>
+/// <remarks>
+/// Each group has its own stream on the connection, called a bond, and a monitor that detects the bond's timeout. This class drives all
+/// monitors, and sends the heartbeat on only one of the bonds. Thread-safe.
+/// </remarks>
 internal sealed class SharedHeartbeat(GroupsContext context, SharedConnection connection, ConsensusOptions timing)
 {
     private readonly Lock _lock = new();
@@ -18,10 +21,12 @@ internal sealed class SharedHeartbeat(GroupsContext context, SharedConnection co
 
     public SharedConnection Connection => connection;
 
+    /// <summary>The latest sample of the peer's wall clock. It is kept here because the same groups share it.</summary>
     public SharedClockSample PeerClock { get; } = new();
 
     public TimeSpan Interval => timing.HeartbeatInterval;
 
+    /// <summary>When the peer's last heartbeat arrived. Other traffic does not count.</summary>
     public TimeSpan LastReceivedAt => new(Volatile.Read(ref _lastReceivedAt));
 
     /// <summary>When a heartbeat last confirmed that the peer receives this node's messages.</summary>

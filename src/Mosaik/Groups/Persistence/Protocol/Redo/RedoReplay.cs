@@ -38,6 +38,7 @@ internal static class RedoReplay
         var reader = new SegmentReader(bytes, header);
         for (var batchOffset = reader.Position; reader.TryRead(out var batch, out _); batchOffset = reader.Position)
         {
+            // A batch is one write. Each batch of the redo log holds records, and each record wraps a batch of one group's journal.
             var body = bytes.AsMemory((int)batchOffset + BatchHeader.Length, batch.BodyLength);
             for (; RedoRecord.TryRead(body, out var record); body = body[(RedoRecord.HeaderLength + record.Batch.Length)..])
                 records.Add(record);
@@ -68,7 +69,7 @@ internal static class RedoReplay
             using var file = TryOpen(directory, JournalFiles.GetSegmentName(segment.Key));
             if (file is null)
                 continue;
-            foreach (var record in RedoRecord.SelectMatching(segment, file))
+            foreach (var record in RedoRecord.SelectMatching(segment, file)) // skips records if the file was replaced or truncated
                 file.Write(record.Position, record.Batch.Span);
             file.Flush();
         }

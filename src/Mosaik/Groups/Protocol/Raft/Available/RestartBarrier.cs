@@ -3,15 +3,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// Keeps a restarted member out of elections until enough of its last known peers have a bond (connection) to it again. This is needed in
-/// Available mode, which has no fixed quorum: a member with outdated data could start first and accept a write in a higher term, which
-/// would roll back the other members' newer entries (docs/protocol/groups.md#restarting-in-available).
+/// Keeps a restarted member out of elections until enough of its last known peers have a bond (connection) to it again. It also keeps a
+/// member with an empty log from campaigning, unless that member may bootstrap the group.
 /// </summary>
+/// <remarks>
+/// Available mode has no fixed quorum, so a member can elect itself. A member with outdated data could start first and accept a write in a
+/// higher term. That would roll back the other members' newer entries (docs/protocol/groups.md#restarting-in-available).
+/// </remarks>
 internal sealed class RestartBarrier(RaftSettings settings, StepContext step, BondTable bonds)
 {
-    private TimeSpan _deadline;
+    private TimeSpan _deadline; // when this node stops waiting for its peers; zero if it does not wait
     private bool _hasFollowedLeader;
-    private bool _havePeersChanged;
+    private bool _havePeersChanged; // at the next commit
     private bool _hasRaisedEvent;
 
     /// <summary>
@@ -40,6 +43,7 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
         return false;
     }
 
+    /// <summary>Starts waiting for the peers that were saved on disk before the restart. A negative timeout waits indefinitely.</summary>
     public void Restore(IReadOnlyList<PeerId> knownPeers)
     {
         KnownPeers = knownPeers;
