@@ -115,6 +115,8 @@ public sealed class PostcardSerializer
     {
         var converter = (_customConverters.GetValueOrDefault(typeof(T)) ?? BuiltInConverters.Find(typeof(T))) as PostcardConverter<T>;
         converter ??= TryCreateEnumConverter<T>();
+
+        // Under Native AOT a tuple has no shape, so it needs BoxedTupleConverter, which supports only built-in element types and enums.
         converter ??= BoxedTupleConverter<T>.IsNeeded && _customConverters.Count == 0 ? new BoxedTupleConverter<T>() : GetConverter(ShapeOf<T>());
         LastConverterCache<T>.Entry = new CacheEntry<T>(this, converter);
         return converter;

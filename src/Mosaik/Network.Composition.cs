@@ -35,8 +35,7 @@ namespace Mosaik;
 
 /// <content>
 /// The composition root: creates the node's transport and subsystems from its options. A seed is a configured peer through which the node
-/// joins the network, either <c>ID@HOST:PORT</c> or <c>dns:HOST:PORT</c>. The initial sync is the period after startup in which the node
-/// waits for its peers' membership lists (catalogs), before it assumes that a Raft group does not exist yet.
+/// joins the network. It is either one node (<c>ID@HOST:PORT</c>), or a DNS name that resolves to all replicas (<c>dns:HOST:PORT</c>).
 /// </content>
 public sealed partial class Network
 {
@@ -120,6 +119,8 @@ public sealed partial class Network
         _discovery = new NetworkDiscovery(driver);
         ExpectUnconfiguredPeers(driver.InitialSync);
         driver.Seeds.UsesMdnsOrDht = _options.Mdns || _options.DhtNodes.Count > 0;
+
+        // This callback checks whether a seed's host reports the seed's UDP port as closed.
         driver.Seeds.IsPortClosed = _options.PortProbe;
         if (_options.PortProbe is null && UsesSystemSockets)
             driver.Seeds.IsPortClosed = static (endPoint, token) => ClosedPortProbe.IsClosedAsync(endPoint, isStillNeeded: static () => true, token);
@@ -129,8 +130,8 @@ public sealed partial class Network
     }
 
     /// <summary>
-    /// Configures the initial sync to wait for peers that are not known in advance: peers found through DNS, mDNS or the DHT, and peers
-    /// that know this node from an earlier run and may connect to it.
+    /// A starting node waits for its peers' membership lists (the initial sync) before it assumes that a Raft group does not exist yet.
+    /// This method extends the wait to peers whose ids are not configured: those that a search finds, and those that connect to this node.
     /// </summary>
     private void ExpectUnconfiguredPeers(InitialSyncTracker initialSync)
     {
@@ -140,6 +141,8 @@ public sealed partial class Network
             initialSync.ExpectSearch(InitialSyncTracker.ResponseTimeout);
         else if (_options.Mdns)
             initialSync.ExpectSearch(TimeSpan.FromSeconds(2.5)); // the first mDNS query is sent after 0.7 s and may be lost
+
+        // Peers can connect first if they remember this node's id and address from an earlier run, or find it under the shared DNS name.
         var hasStableId = _options.SecretKey is not null || _dataDirectory is not null;
         var hasStableAddress = _options.BindAddresses.Any(static endPoint => endPoint.Port != 0) || _options.Relay.Urls.Count > 0
             || _options.TransportFactory is not null;
@@ -150,6 +153,7 @@ public sealed partial class Network
     /// <summary>Creates the subsystems that search for peers through DNS, mDNS and the DHT, as configured.</summary>
     private IEnumerable<ISubsystem> CreatePeerSearches()
     {
+        // HostNameSearch finds the addresses of known node ids. DnsPeerSearch finds the unknown nodes behind a shared name.
         (PeerId, DnsEndPoint)[] hosts = [.. SeedsWithId.SelectMany(static p => p.Hosts.Select(host => (p.Known.Id, host))).Distinct()];
         if (hosts.Length > 0)
             yield return new HostNameSearch(Local, Discovery, hosts, _options.HostLookup, CreateLogger("Discovery"));
@@ -174,6 +178,8 @@ public sealed partial class Network
             Scheduler = _options.Scheduler,
             Random = _options.Random,
         };
+
+        // SlotChain, which Rust nodes use, lists one node per DHT record. The other scheme lists several nodes in one record.
         yield return _options.DhtScheme == DhtScheme.SlotChain
             ? new SlotSearch(Local, Discovery.Driver, dht, CreateLogger("Discovery"))
             : new SharedRecordSearch(Local, Discovery.Driver, dht, CreateLogger("Discovery"));
@@ -193,7 +199,7 @@ public sealed partial class Network
         var context = new StreamContext(Discovery, CreateLogger("Streams"))
         {
             Options = _options.Streams,
-            IsFormatImplicit = _options.Policy.IsFormatImplicit,
+            IsFormatImplicit = _options.Policy.IsFormatImplicit, // the format is AddMosaikCluster's default, not the user's choice
             RejectsUnsafeTicketValidators = _options.Groups.Policy.IsStrict,
             DefaultFormat = _options.Format,
             Metrics = new StreamMetrics(MosaikDiagnostics.GetMeter(_options.MeterFactory), NetworkId),
@@ -215,6 +221,7 @@ public sealed partial class Network
     /// <summary>Creates the Raft groups and the features that depend on them: backups, collections, work queues and monitoring.</summary>
     private GroupsSubsystem AddGroups()
     {
+        // Under a test's scheduler or fake disk, the quotas must not depend on the real host's memory and disk space.
         var isSimulated = _options.Scheduler is IContinuationScheduler || _options.Disk.Disk is not null;
         var context = new GroupsContext(Discovery, CreateLogger("Groups"))
         {
@@ -225,9 +232,9 @@ public sealed partial class Network
                 QuotaSetting.Parse(_options.MemoryQuota),
                 _dataDirectory is null ? null : QuotaSetting.Parse(_options.DiskQuota),
                 _options.ResourceProbe ?? (isSimulated ? null : new SystemProbe())),
-            Profile = (_options.Zone, _options.SharesStatus ? Local.Name : null),
+            Profile = (_options.Zone, _options.SharesStatus ? Local.Name : null), // announced to the other members
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
-            VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction,
+            VoteHandoverTimeout = _options.ShutdownTimeout * VoteHandoverFraction, // how long a stopping voter waits to be replaced
             DefaultSafety = _options.Replicas is { } replicas ? Safety.Majority(replicas) : Safety.Available,
             Meter = MosaikDiagnostics.GetMeter(_options.MeterFactory),
         };
@@ -253,9 +260,9 @@ public sealed partial class Network
     {
         var peerNames = new PeerNameCache(Local);
         // Status reports include the number of configured ways to find peers. Each host name of a seed counts separately.
-        var seedCount = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count)) + _options.Discovery.BootstrapPeers.Length
-            + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
-        var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, seedCount);
+        var peerSourceCount = DnsSeeds.Count() + SeedsWithId.Sum(static peer => Math.Max(1, peer.Hosts.Count))
+            + _options.Discovery.BootstrapPeers.Length + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
+        var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, peerSourceCount);
         _monitor = new NetworkMonitor(
             Local, source, settings => new Watcher(Discovery, source, settings, UsesSystemSockets ? ClosedPortProbe.IsClosedAsync : null));
         _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobThreshold)); // findings are self-diagnosed health problems
@@ -267,11 +274,12 @@ public sealed partial class Network
                 Local.WaitingLogLevel = LogLevel.Information; // the health reporter already warns about long waits for replicas
         }
 
+        // A named node asks each peer for its name when a connection for gossip, a stream or a group opens.
         if (_options.Name is not null)
             Local.ActivePeerConnected = peerNames.RequestName;
         if (!_options.SharesStatus)
             return;
         Local.Router.Register(WireProtocol.Status, new StatusHandler(NetworkId, source, Local.Links));
-        Local.Router.Register(WireProtocol.Cluster, new ClusterHandler(Groups));
+        Local.Router.Register(WireProtocol.Cluster, new ClusterHandler(Groups)); // serves requests to repair or export a group
     }
 }

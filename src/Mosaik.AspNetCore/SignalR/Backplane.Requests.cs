@@ -5,8 +5,8 @@ namespace Mosaik.AspNetCore.SignalR;
 
 /// <content>
 /// Runs an operation, such as a group join, on a client connection that another server hosts (the owner). The request goes to every server
-/// that may be the owner. The owner accepts it, and the others reply that they lack the connection. A server that fails before it replies
-/// is unconfirmed. If the likely owner is unconfirmed, the call throws. Otherwise a connection without an owner is assumed to be closed.
+/// that may be the owner. The owner accepts it, and the others reply that they lack the connection. If no server accepts it, the connection
+/// is assumed to be closed. But if the last known owner (the likely owner) fails before it replies, the outcome is unknown and the call throws.
 /// </content>
 internal sealed partial class Backplane
 {
@@ -15,7 +15,7 @@ internal sealed partial class Backplane
     /// <summary>The maximum extension of a response timeout while data is being transferred to or from the server.</summary>
     private static readonly TimeSpan MaxTimeoutExtension = TimeSpan.FromMinutes(10);
 
-    /// <summary>Returns the connected servers that may be the owner. <c>IsLikely</c> marks the last known owner.</summary>
+    /// <summary>Returns the connected servers that may be the owner. A server subscribes to a topic for each connection that it hosts.</summary>
     public List<(PeerId Peer, bool IsLikely)> GetCandidateServers(string connectionId) =>
         _broadcast.GetSubscribers(HubNames.GetTopic(HubDatumKind.Connections, connectionId));
 
@@ -54,6 +54,8 @@ internal sealed partial class Backplane
 
         if (await acceptedTask.ConfigureAwait(false))
             return true;
+
+        // No server accepted. UnconfirmedServers are those that failed before they replied.
         if (request.UnconfirmedServers.FindAll(request.IsLikelyOwner) is [var owner, ..])
             throw CreateNoResponseError(owner, connectionId, "has crashed or is unreachable, and did not report");
 
@@ -65,7 +67,7 @@ internal sealed partial class Backplane
             if (_logLimiter.ShouldLog(nameof(SignalRLog.Unconfirmed), out var suppressed))
                 SignalRLog.Unconfirmed(_logger, _broadcast.Name, SettingText.Visible(connectionId), unreachableServer, suppressed);
         }
-        else if (_broadcast.IsIsolated)
+        else if (_broadcast.IsIsolated) // this server has not reached any of its seed nodes
         {
             _metrics.RecordAssumedClosed();
             if (_logLimiter.ShouldLog(nameof(SignalRLog.UnconfirmedInIsolation), out var suppressed))
@@ -103,6 +105,7 @@ internal sealed partial class Backplane
         }
     }
 
+    /// <summary>Stops waiting for results from failed servers. Returns whether any result was pending.</summary>
     private bool CheckOwners()
     {
         var owners = Requests.GetPendingResultOwners();
@@ -137,7 +140,10 @@ internal sealed partial class Backplane
             var health = connectedPeers.Contains(server) ? _detector.Check(server) : PeerHealth.Disconnected;
             isTransferring |= health == PeerHealth.Transferring;
             if (health is PeerHealth.Suspected or PeerHealth.Disconnected)
-                Requests.StopWaiting(request, server, hasLeft: health == PeerHealth.Disconnected && !_broadcast.UnreachablePeers.Contains(server));
+            {
+                var hasLeftGracefully = health == PeerHealth.Disconnected && !_broadcast.UnreachablePeers.Contains(server);
+                Requests.StopWaiting(request, server, hasLeftGracefully);
+            }
         }
 
         return isTransferring;

@@ -10,13 +10,13 @@ namespace Mosaik.Cli.Watching;
 
 /// <summary>
 /// Renders a view of the network for a terminal of any size: the problems first, then the tables. <see cref="ScreenState"/> holds the user's
-/// search and sort order. The number beside each column title is its rank: a narrow terminal drops the highest rank first, and never rank 0.
+/// search and sort order. Rows can be sorted by name, health, load or delay, and each table chooses which values are its load and delay.
 /// </summary>
 internal static class OverviewRenderer
 {
     private const string Unknown = "-";
 
-    /// <summary>Renders the lines, and counts the rows that do not fit. Without a screen state, shows all tables with unhealthy rows first.</summary>
+    /// <summary>Renders the lines that fit. Without a screen state, shows all tables with unhealthy rows first.</summary>
     public static IReadOnlyList<string> RenderLines(
         NetworkOverview overview, int width = int.MaxValue, int height = int.MaxValue, ScreenState? screen = null)
     {
@@ -77,6 +77,7 @@ internal static class OverviewRenderer
 
     private static TextTable BuildNodeTable(NetworkOverview overview, ScreenState screen)
     {
+        // In all tables, a column is (title, drop order). A narrow terminal drops the highest number first, and never drops 0.
         var hasZones = overview.Nodes.Any(static node => node.Zone is not null);
         (string, int)[] zoneColumn = hasZones ? [("ZONE", 3)] : [];
         var table = new TextTable(

@@ -9,8 +9,8 @@ namespace Mosaik.Postcard.Layouts;
 internal enum NodeKind : byte
 {
     /// <summary>
-    /// The root node. Its members are the roles: the named top-level types of a group, collection or stream, such as "key" and "value".
-    /// Each role is tagged with a <see cref="LayoutUse"/>.
+    /// The root node. It has one member for each role that a type plays in a group, collection or stream. For example, a map has the roles
+    /// "key" and "value". Each role is tagged with a <see cref="LayoutUse"/>.
     /// </summary>
     Roles = 0,
 
@@ -65,7 +65,10 @@ internal enum LayoutUse : byte
 /// <param name="Kind">The kind of type.</param>
 /// <param name="Name">The type's name, without its namespace. Compatibility checks ignore the name, except for scalar types.</param>
 /// <param name="Members">The members, cases, or element types.</param>
-/// <param name="Size">The width of an integer in bits, the length of an inline array, or a scalar's variant (<see cref="BuiltInLayouts"/>).</param>
+/// <param name="Size">
+/// The width of an integer in bits, or the length of an inline array. For a scalar, it is a code that tells apart types with the same name
+/// (see <see cref="BuiltInLayouts"/>).
+/// </param>
 internal sealed record LayoutNode(NodeKind Kind, string Name, ImmutableArray<LayoutMember> Members, int Size = 0)
 {
     /// <summary>Whether members are identified by their tags rather than by their positions.</summary>

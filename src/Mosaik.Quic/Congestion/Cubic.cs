@@ -4,13 +4,12 @@ namespace Mosaik.Quic.Congestion;
 /// <summary>CUBIC (RFC 9438), the default controller.</summary>
 /// <remarks>
 /// <para>The formulas measure windows in datagrams. After a reduction the window follows W(t) = C·(t − K)³ + W_max, where t is the time
-/// since congestion avoidance began, W_max is the window before the reduction, and K is the time to reach W_max again. In each round trip,
-/// the window grows toward W(t + RTT), but by at most 50% (§4.2, §4.4, §4.5). If the Reno-friendly estimate W_est exceeds W(t), the window
-/// is set to W_est instead (§4.3). A reduction multiplies the window by β = 0.7. If the window had not reached W_max, W_max becomes (1 +
-/// β)/2 of the window, to release bandwidth (fast convergence, §4.7).</para> <para>§4.6 computes a reduction from the bytes in flight, but
-/// this class computes it from the window. This is safe because the window never grows while it is unused. It also avoids counting a loss
-/// twice, because lost packets have already been subtracted from the bytes in flight. Application-limited time is excluded from t (§5.8).
-/// After persistent congestion, congestion avoidance restarts with K = 0 and W_max = window (§4.8).</para>
+/// since congestion avoidance began, W_max is the window before the reduction, and K is the time to reach W_max again.</para>
+/// <para>In each round trip, the window grows toward W(t + RTT), but by at most 50% (§4.2, §4.4, §4.5). If the window that Reno would have
+/// (W_est) exceeds W(t), the window is set to W_est instead (§4.3).</para>
+/// <para>A reduction multiplies the window by β = 0.7. §4.6 multiplies the bytes in flight instead, but that would count a loss twice here,
+/// because lost packets have already been subtracted from them. Using the window is safe, because it never grows while it is unused.</para>
+/// <para>After persistent congestion, congestion avoidance restarts with K = 0 and W_max = window (§4.8).</para>
 /// </remarks>
 internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(maxDatagramSize)
 {
@@ -47,6 +46,7 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
         var seconds = (now - _epochStart!.Value).TotalSeconds;   // set by StartEpoch
         double step;
 
+        // Once W_est has regained the window before the reduction, it grows at Reno's full rate of one datagram per round trip (§4.3).
         var alpha = _renoWindow >= _priorWindow ? 1 : RenoAlpha;
         _renoWindow += alpha * MaxDatagramSize * bytes / Window;
         if (ComputeCubicWindow(seconds) < _renoWindow)
@@ -71,6 +71,7 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
         _beforeReduction = (_maxWindow, _priorWindow, _renoWindow, _secondsToMaxWindow, _epochStart);
         double window = Window;
         _priorWindow = window;
+        // Fast convergence (§4.7): if the window has not regained W_max, aim lower, to release bandwidth to other flows.
         _maxWindow = window < _maxWindow ? window * (1 + Beta) / 2 : window;
         Window = Math.Max((long)(window * Beta), MinimumWindow);
         SlowStartThreshold = Window;
@@ -86,6 +87,7 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
         _epochStart = null;
     }
 
+    // Shifts the epoch, so that t excludes the time in which the application did not fill the window (§5.8).
     protected override void OnUnusedWindow(TimeSpan now)
     {
         if (_epochStart is null)
@@ -114,7 +116,7 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
 
     private double ComputeCubicWindow(double seconds)
     {
-        var t = seconds - _secondsToMaxWindow;
-        return C * t * t * t * MaxDatagramSize + _maxWindow;
+        var tMinusK = seconds - _secondsToMaxWindow;
+        return C * tMinusK * tMinusK * tMinusK * MaxDatagramSize + _maxWindow;
     }
 }

@@ -58,17 +58,17 @@ internal sealed record ConnectionSettings
     public ulong MaxUnidirectionalStreams { get; init; } = 100;
 
     /// <summary>max_udp_payload_size: the largest datagram that this endpoint accepts.</summary>
-    public ulong MaxUdpPayloadSize { get; init; } = 1472;
+    public ulong MaxUdpPayloadSize { get; init; } = 1472; // Ethernet's 1500 bytes, minus the IPv4 and UDP headers
 
     /// <summary>The upper limit of path MTU discovery.</summary>
-    public int MaxDatagramSize { get; init; } = 1452;
+    public int MaxDatagramSize { get; init; } = 1452; // Ethernet's 1500 bytes, minus the IPv6 and UDP headers
 
     /// <summary>The capacity of the DATAGRAM send queue and receive queue; 0 disables DATAGRAM frames.</summary>
     public int DatagramQueueLength { get; init; }
 
     /// <summary>
     /// Returns whether an address is reached through a relay; null if relays are not used. A connection that starts on a relayed address
-    /// offers the multipath extension.
+    /// offers the multipath extension, so that it can add a direct path later.
     /// </summary>
     public Func<IPEndPoint, bool>? IsRelayed { get; init; }
 
@@ -99,6 +99,7 @@ internal sealed record ConnectionSettings
     /// <summary>Creates a path's congestion controller from its maximum datagram size.</summary>
     public Func<int, CongestionController> CongestionControllerFactory { get; init; } = static size => new Cubic(size);
 
+    /// <summary>The QUIC version that a client tries first. Tests of version negotiation change it.</summary>
     public uint InitialVersion { get; init; } = PacketHeader.Version1;
 
     /// <summary>Test options; never set in production.</summary>

@@ -8,8 +8,9 @@ namespace Mosaik.Quic.Connection;
 
 /// <summary>Coalesces packets into one datagram, then pads, encrypts and records them (RFC 9000 §12.2, §14.1).</summary>
 /// <remarks>
-/// For each level, call <see cref="TryBeginPacket"/>, write the frames and record them in <see cref="Frames"/>, then call <see cref="CompletePacket"/> or
-/// <see cref="DiscardPacket"/>. Packets stay unencrypted until <see cref="Seal"/>, so that the last one can still be padded.
+/// For each encryption level, call <see cref="TryBeginPacket"/>, write the frames and record them in <see cref="Frames"/>, then call
+/// <see cref="CompletePacket"/> or <see cref="DiscardPacket"/>. Packets stay unencrypted until <see cref="Seal"/>, so that the last one can
+/// still be padded.
 /// </remarks>
 internal sealed class DatagramBuilder(
     uint pathId, EncryptionLevelState applicationLevel, EncryptionLevels levels, LossDetector lossDetector, ConnectionIds ids,
@@ -53,6 +54,7 @@ internal sealed class DatagramBuilder(
             : PacketHeaderWriter.WriteLong(
                 remaining, state.PacketType, destination, ids.InitialLocalId,
                 state.Level == EncryptionLevel.Initial ? handshake.Token : default, LengthSize, number, numberLength);
+        // The header writer always writes version 1. A client that tests version negotiation starts with another version.
         if (!isApplication && handshake.IsClient && version != PacketHeader.Version1)
             BinaryPrimitives.WriteUInt32BigEndian(remaining[1..], version); // overwrites the long header's Version field
         payload = remaining[packet.Layout.HeaderLength..^PacketProtection.TagLength];
@@ -155,8 +157,8 @@ internal sealed class DatagramBuilder(
     }
 
     /// <summary>
-    /// Fills a datagram with one padded 1-RTT packet: PATH_CHALLENGE, PATH_RESPONSE or PING, plus an optional extra challenge. The
-    /// <c>Offset</c> of <paramref name="frame"/> holds the challenge or response data.
+    /// Fills a datagram with one padded 1-RTT packet: PATH_CHALLENGE, PATH_RESPONSE or PING, plus an optional extra challenge. For a
+    /// challenge or response, <paramref name="frame"/> reuses its <c>Offset</c> field for the eight data bytes.
     /// </summary>
     public bool TryBuildProbe(
         TimeSpan now, Span<byte> datagram, in ConnectionId destination, in SentFrame frame, bool isOffPath, ulong? challenge = null)

@@ -6,16 +6,19 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// The send path: packs pending frames into encrypted datagrams (RFC 9000 §12–14). One ACK covers everything received since the last poll. A
-// batch is a run of datagrams (segments) that are passed to the socket together. All but the last have the same size.
-// Each poll returns the first of these that is due: a datagram for another path or address, an MTU probe, or a batch for the active path.
+// Packs pending frames into encrypted datagrams (RFC 9000 §12–14). Each poll returns the first of these that is due:
+// 1. With the multipath extension, a datagram for a path other than the active one.
+// 2. An "off-path" datagram, which validates another address of the peer. A path can migrate between addresses (_addresses).
+// 3. An MTU probe.
+// 4. A batch for the current address: datagrams (segments) that go to the socket together. All but the last have the same size.
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>The maximum padding that is added to give a datagram the same size as the other datagrams in its batch.</summary>
     private const int MaxSegmentPadding = 32;
 
-    private bool _blockedByPacer;
-    private bool _blockedByAmplification;
+    // Why the last batch ended. These flags decide which timers are armed.
+    private bool _blockedByPacer; // wake at the pacer's next send time
+    private bool _blockedByAmplification; // do not wake for a delayed ACK, which the anti-amplification limit would block
 
     /// <summary>
     /// Fills <paramref name="buffer"/> with datagrams, of equal size where possible. Returns false if there is nothing to send. After
@@ -49,7 +52,7 @@ internal sealed partial class QuicConnectionCore
         transmit = default;
         if (!OneRttKeys.CanWrite || buffer.Length < PathState.MinDatagramSize || !path.Addresses.TryTakeOffPathPacket(now, out var packet))
             return false;
-        // A client without a direct path adds its own challenge to the response, to test the address that the probe came from.
+        // A client that has only a relayed path adds its own PATH_CHALLENGE to a response, to test whether it can reach the sender directly.
         var challenge = packet.Frame.Kind == SentFrameKind.PathResponse ? _multipath?.GetReverseChallenge(now, packet.To) : null;
         if (!path.Builder.TryBuildProbe(now, buffer[..packet.Size], packet.Destination, packet.Frame, isOffPath: true, challenge))
             return false;
@@ -78,13 +81,13 @@ internal sealed partial class QuicConnectionCore
     private bool PollBatch(TimeSpan now, Span<byte> buffer, out Transmit transmit)
     {
         var path = _addresses.Current;
-        // After a probe timeout, use the minimum size, in case the path MTU has decreased.
+        // After a probe timeout (PTO, the retransmission timeout), use the minimum size, in case the path MTU has decreased.
         var segmentSize = _loss.ProbeTimeoutCount == 0 ? path.MaxDatagramSize : PathState.MinDatagramSize;
         var limit = Math.Min(buffer.Length, Transmit.MaxBytes);
         var pacingBudget = path.Pacer.GetBudget(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, segmentSize, _loss.Congestion.PacingRate);
         _blockedByPacer = false;
         _blockedByAmplification = false;
-        _loss.IsEcnMarking = pacingBudget >= segmentSize && ShouldMarkEcn(segmentSize);
+        _loss.IsEcnMarking = pacingBudget >= segmentSize && ShouldMarkEcn(segmentSize); // tells loss detection that this batch is marked
         var ecn = _loss.IsEcnMarking ? Ecn.Ect0 : Ecn.NotEct;
         // Congestion.BytesSent excludes ACK-only packets, so they do not consume the pacing budget (RFC 9002 §7.7).
         var bytesSentBefore = _loss.Congestion.BytesSent;
@@ -115,7 +118,7 @@ internal sealed partial class QuicConnectionCore
                 break; // only the last datagram of a batch may be shorter
         }
         _loss.IsEcnMarking = false;
-        // This also rearms the probe timer if the path has been validated in the meantime.
+        // This also rearms the PTO timer if the address has been validated in the meantime.
         _loss.SetAmplificationLimited(now, _addresses.IsAmplificationLimited);
         transmit = default;
         if (count == 0)
@@ -146,7 +149,7 @@ internal sealed partial class QuicConnectionCore
         }
         if (_builder.Length == 0)
             return 0;
-        var validatesPath = _addresses.TryClearPaddingFlag(); // path validation needs the same padding
+        var validatesPath = _addresses.TryClearPaddingFlag(); // path validation and migration need the same padding
         var isAlmostFull = datagram.Length - _builder.Length is > 0 and <= MaxSegmentPadding;
         if (validatesPath || padToMinimum)
             _builder.PadTo(datagram, PacketHeader.MinInitialDatagramSize);
@@ -220,7 +223,7 @@ internal sealed partial class QuicConnectionCore
             _addresses.WriteFrames(ref writer, ref frames, maxDatagramSize);
         _ids.WriteFrames(ref writer, ref frames);
         _multipath?.WriteFrames(ref writer, ref frames);
-        _addressReports?.WriteFrame(Path.Remote, ref writer, ref frames);
+        _addressReports?.WriteFrame(Path.Remote, ref writer, ref frames); // tells a client its address as the server sees it
         if (_levels.ApplicationLevel.Crypto.HasPendingFrames)
             _levels.ApplicationLevel.Crypto.WriteFrames(ref writer, ref frames);
         _datagrams?.WriteFrames(ref writer, ref frames);

@@ -12,10 +12,10 @@ namespace Mosaik.Quic.Crypto;
 /// <para>In the notation of RFC 8032, A is the public key, (R, S) is the signature and L is the group order. Verification rejects S ≥ L,
 /// and any A or R that is not the canonical encoding of a prime-order point. Without this check, BouncyCastle would accept an R with a
 /// small-order component. For prime-order points, BouncyCastle's verification is equivalent to the cofactorless equation of RFC 8032
-/// §5.1.7, which Rust peers use.</para> <para>Validating A costs a scalar multiplication, so valid keys are cached in a fixed-size table.
-/// The table needs no lock, because entries are immutable and are published with a single reference write. At worst, concurrent threads
-/// validate the same key twice.</para> <para>Verification takes variable time, which is safe because the key, message and signature are
-/// public. Signing takes constant time.</para>
+/// §5.1.7, which Rust peers use.</para>
+/// <para>Validating A costs a scalar multiplication, so valid keys are cached in a fixed-size table. The table needs no lock, because entries
+/// are immutable and are published with a single reference write. At worst, concurrent threads validate the same key twice.</para>
+/// <para>Verification takes variable time, which is safe because all its inputs are public. Signing takes constant time.</para>
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class Ed25519Strict
@@ -66,7 +66,7 @@ public static class Ed25519Strict
             return false;
         return GetValidatedKey(publicKey) is { } key
             && Ed25519.Verify(signature, key.Point, message)
-            && Ed25519.ValidatePublicKeyFull(signature[..PublicKeyLength]);
+            && Ed25519.ValidatePublicKeyFull(signature[..PublicKeyLength]); // checks R, which is encoded like a public key
     }
 
     /// <summary>Returns whether the bytes decompress to a curve point. Peer ids are parsed with this check.</summary>
@@ -79,7 +79,7 @@ public static class Ed25519Strict
         if (publicKey.Length != PublicKeyLength)
             return false;
         // BouncyCastle's key validation rejects small-order and non-canonical points, so apply RFC 8032 §5.1.3 directly:
-        // x² = (y² − 1) / (d·y² + 1) must have a root.
+        // x² = u / v must have a root, where u = y² − 1 and v = d·y² + 1. Each operation writes to its last argument.
         var (u, v) = (X25519Field.Create(), X25519Field.Create());
         X25519Field.Decode255(publicKey, u);
         X25519Field.Decode255(CurveD, v);

@@ -29,10 +29,10 @@ internal sealed class RemoteConnectionIds
     /// </summary>
     private const int MaxLocalRetirements = MaxRetirements - MaxActiveIds;
 
-    // All ids except the current one, by ascending sequence number. One extra slot holds an id that exceeds the limit.
+    // All ids except the current one, by ascending sequence number.
     private readonly List<Entry> _spares = new(MaxActiveIds);
     private readonly List<Retirement> _retirements = [];
-    private readonly uint _pathId;
+    private readonly uint _pathId; // with the multipath extension, each path has its own ids; 0 is the handshake's path
     private Entry _current;
     private ulong _highestUsedSequence;
     private int _unsentRetirementCount;
@@ -282,7 +282,7 @@ internal sealed class RemoteConnectionIds
 
     private void Retire(ulong sequence)
     {
-        // The list may grow beyond MaxRetirements, so one frame can exceed the limit. OnNewConnectionId then reports the error.
+        // Stop growing only well above MaxRetirements, so that OnNewConnectionId sees the exceeded limit and reports the error.
         if (IndexOfRetirement(sequence) >= 0 || _retirements.Count > MaxRetirements + MaxActiveIds)
             return;
         _retirements.Add(new Retirement(sequence, MustSend: true));

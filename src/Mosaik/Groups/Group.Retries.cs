@@ -73,8 +73,8 @@ public partial class Group<TCommand, TQuery, TResult>
         AwaitRangeAsync(ToNonEmptyArray(commands), SubmitMode.WaitForCommit, RetrySettings.FromOptions(options), cancellationToken);
 
     /// <summary>
-    /// Runs a query, and waits for a leader if necessary. A strong query is retried across leader changes. A weak query waits only if this
-    /// node has not been online in the group yet.
+    /// Runs a query, and waits for a leader if necessary. A strong query (a leader read) is retried across leader changes. A weak query
+    /// (a local read) waits only if this node has not been online in the group yet.
     /// </summary>
     /// <param name="query">The query.</param>
     /// <param name="consistency">Whether to read the local state, which may be stale, or the leader's.</param>
@@ -101,6 +101,7 @@ public partial class Group<TCommand, TQuery, TResult>
         return await QueryAsync(query, consistency, cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>Serializes commands for a caller that rebuilds its batch before each retry.</summary>
     internal ReadOnlyMemory<byte>[] Encode(TCommand[] commands) =>
         CommandEncoder.Encode(_instance.Machine.CommandCodec, commands, Options, deduplicationId: null).Commands;
 
@@ -118,13 +119,13 @@ public partial class Group<TCommand, TQuery, TResult>
             var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.WaitForCommit, retry, deduplicatedCall, cancellationToken);
             var result = await WithTracing(call, call.Result.WaitAsync(cancellationToken)).ConfigureAwait(false);
 
-            // An attempt that seemed to fail may have been applied.
+            // Check first whether this node has applied the command, because even an attempt that seemed to fail may have committed.
             if (deduplicatedCall.Result is { } appliedCommand)
                 return (appliedCommand.Index, appliedCommand);
             if (!result.IsSuccess)
                 ThrowIfDisposed();
             if (result is { IsSuccess: true, AssignedRange: { } range })
-                return (range.Start, Applied: null);
+                return (range.Start, Applied: null); // committed, but skipped as a duplicate
 
             // This node has installed a snapshot that may include the command's effect but no longer its id, so the outcome is unknown.
             if (call.IdMayBeEvicted)
@@ -138,8 +139,8 @@ public partial class Group<TCommand, TQuery, TResult>
     }
 
     /// <summary>
-    /// Creates a function that returns the reason that blocks a retry, or null. While the call waits, the handle may be disposed (reported
-    /// as NoLeader), or a member may be downgraded to a release that cannot decode the commands.
+    /// Creates the check that runs before each retry. The check returns null if the retry is allowed. It returns a reason if this handle
+    /// has been disposed (reported as NoLeader), or if a member now runs an older release that cannot decode the commands.
     /// </summary>
     private Func<OfflineReason?> CreateRetryBlockerCheck(TCommand[] commands) =>
         () => Volatile.Read(ref _disposed) != 0 ? OfflineReason.NoLeader : GetUpgradePendingError(commands)?.Reason;

@@ -54,16 +54,17 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
             {
                 BindAddresses = [new(IPAddress.Loopback, 0)],
                 Key = options.Key ?? _generatedKey,
-                LoggerFactory = options.LoggerFactory is { } loggers ? new QuietLoggerFactory(loggers) : null,
+                LoggerFactory = options.LoggerFactory is { } loggers ? new QuietLoggerFactory(loggers) : null, // demotes Information to Debug
                 Policy = options.Policy with { IsSoleNode = true },
             };
         }
 
-        // Each replica of a project gets a directory named after its port. A replica without a fixed port gets a temporary directory.
+        // Replicas of a project share the content root, so their ports tell their directories apart. A replica without a fixed port could
+        // not find its directory again, and gets a temporary one. A node without peers needs no port in the name.
         var port = options.BindAddresses is [var first, ..] ? first.Port : 0;
-        var hasStableName = port != 0 || !canFindPeers;
+        var hasStableDirectoryName = port != 0 || !canFindPeers;
         var needsLocalDirectory = options.DataDirectory is null || options.Policy.IsSoleNode; // for the data, or for the CLI's address file
-        if (!IsTest && hasStableName && needsLocalDirectory)
+        if (!IsTest && hasStableDirectoryName && needsLocalDirectory)
             _localDirectory = CreateLocalDirectory(port == 0 ? networkName : FormattableString.Invariant($"{networkName}-{port}"));
         if (options.DataDirectory is null && _localDirectory is null)
             _temporaryDirectory = Directory.CreateTempSubdirectory("mosaik-").FullName;

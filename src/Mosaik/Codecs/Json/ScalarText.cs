@@ -7,7 +7,7 @@ namespace Mosaik.Codecs.Json;
 /// <summary>Defines which spellings of numbers and times the CLI accepts, for all serialization formats.</summary>
 internal static class ScalarText
 {
-    /// <summary>Parses a number. Unlike the framework's parsers, it rejects an overflow instead of returning infinity.</summary>
+    /// <summary>Parses a number. Accepts the words "Infinity" and "NaN", but rejects digits that overflow to infinity.</summary>
     public static bool TryParseNumber<T>(string text, out T number)
         where T : struct, INumber<T> =>
         T.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out number) && (T.IsFinite(number) || !text.Any(char.IsAsciiDigit));
@@ -23,7 +23,7 @@ internal static class ScalarText
         return TryParseNumber(text, out number) && (json.ValueKind == JsonValueKind.Number || !text.Contains('.', StringComparison.Ordinal));
     }
 
-    /// <summary>Converts a UTC offset such as <c>+0100</c> to <c>+01:00</c>.</summary>
+    /// <summary>Inserts the missing colon into a trailing UTC offset: <c>12:00+0100</c> becomes <c>12:00+01:00</c>.</summary>
     public static string NormalizeOffset(string time) =>
         time is [.., '+' or '-', _, _, not ':', _] && time.Contains(':', StringComparison.Ordinal) ? time.Insert(time.Length - 2, ":") : time;
 

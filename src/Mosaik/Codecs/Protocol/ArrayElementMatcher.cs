@@ -21,6 +21,7 @@ internal sealed class ArrayElementMatcher(JsonView[] storedElements, JsonView[] 
     /// </summary>
     public JsonView?[]? FindOrigins()
     {
+        // A JSON property named Id identifies an element, even if the element was edited and moved.
         if (HaveUniqueIds(storedElements) && HaveUniqueIds(updatedElements))
             return TryPairByKey(static element => element.Id) ? _origins : null;
 

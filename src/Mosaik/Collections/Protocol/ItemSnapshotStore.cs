@@ -9,14 +9,14 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// Saves and restores a collection's on-disk snapshot (docs/protocol/storage.md#snapshots). The first chunk holds the
-/// <see cref="CausalHistory"/>, which lists the log entries that the state includes, for a merge after a network partition. The other chunks
+/// <see cref="CausalHistory"/>: a record of which writes the items reflect, which a merge after a network partition needs. The other chunks
 /// hold the items in the order of the collection's tree, encoded as in snapshot transfers.
 /// </summary>
 internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 {
     /// <summary>
-    /// True while changes are being merged after a partition. The replaced log must stay on disk, so that a member that restarts during the
-    /// merge can still merge the remaining changes.
+    /// When a partition heals, the winning side's log replaces the other side's log, whose writes are then merged into it. The old log must
+    /// stay on disk until that merge is done, so that a member that restarts can still merge the remaining writes.
     /// </summary>
     public bool NeedsOldLog => replica.MergeHistory?.ActiveMerge is not null;
 
@@ -37,7 +37,13 @@ internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
         }
 
         var tree = items.Build() ?? default;
-        replica.Install(tree, cursor, new PendingSnapshotInstall(tree, []) { CausalHistory = CausalHistory.Read(chunks.First().Span) });
+        var installation = new PendingSnapshotInstall(tree, stepCosts: []) // no steps, because there is no local state to compare with
+        {
+            CausalHistory = CausalHistory.Read(chunks.First().Span),
+        };
+        replica.Install(tree, cursor, installation);
+
+        // A later merge can replay the log from this state.
         replica.MergeHistory?.Checkpoints.OnRestored(replica.Core.Freeze(cursor.Index.Value));
     }
 

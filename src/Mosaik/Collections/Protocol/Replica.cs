@@ -8,10 +8,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Applies committed commands to one member's copy of a collection, and publishes an immutable state after each batch. It also takes and
-/// installs the snapshots with which lagging members catch up. The wall clock is used only to timestamp snapshot requests and to ignore
-/// those older than <paramref name="maxRequestAge"/>.
+/// Applies committed commands to one member's copy of a collection. <paramref name="core"/> holds the mutable items. After each batch, they
+/// are frozen into an immutable state, which is published to readers.
 /// </summary>
+/// <remarks>
+/// A lagging member catches up by requesting a snapshot through the log. The other members take the snapshot when they apply the request,
+/// unless it is older than <paramref name="maxRequestAge"/>. The wall clock is used only for that age.
+/// </remarks>
 internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTimeOffset> clock, TimeSpan maxRequestAge)
 {
     private List<TakenSnapshot> _takenSnapshots = [];
@@ -26,13 +29,15 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
     /// <summary>Called with each new state, before the writes that produced the state complete.</summary>
     public Action<CollectionState>? Publish { get; set; }
 
-    /// <summary>Applies consecutive commands of one term, and stores <see cref="CollectionCore.LastCommandSucceeded"/> for each.</summary>
+    /// <summary>
+    /// Applies consecutive commands of one term. Each result says whether the command's condition held, as in a compare-and-swap.
+    /// </summary>
     public void Apply(ReadOnlySpan<ReadOnlyMemory<byte>> commands, LogCursor firstEntry, Span<bool> results)
     {
         var index = firstEntry.Index.Value;
         for (var i = 0; i < commands.Length; i++)
         {
-            var snapshotRequest = core.Apply(commands[i]);
+            var snapshotRequest = core.Apply(commands[i]); // null for any other command
             MergeHistory?.OnCommandApplied(commands[i], new LogCursor(firstEntry.Term, new LogIndex(index)), snapshotRequest, core);
 
             // Take the snapshot at the request's log index. Batch boundaries differ between members, and all members must offer the same
@@ -64,6 +69,7 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
     /// <summary>Encodes the command that makes all members take a snapshot for the requester.</summary>
     public byte[] EncodeSnapshotRequest(PeerId requester) => core.Encode(new SnapshotRequest(requester, clock()));
 
+    /// <summary>Replaces the items with a snapshot. <paramref name="installation"/> is needed only to update <see cref="MergeHistory"/>.</summary>
     public void Install(Tree<StoredItem> items, LogCursor lastIncluded, PendingSnapshotInstall installation)
     {
         core.Load(items);
@@ -73,7 +79,7 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
     }
 
     /// <summary>
-    /// Releases the items to free memory for an incoming snapshot. Returns false, and keeps the state, if there is at most one item.
+    /// Releases the items to free memory for an incoming snapshot. Returns false if there are too few items for that to be worthwhile.
     /// </summary>
     public bool TryUnload()
     {
@@ -85,7 +91,10 @@ internal sealed class Replica(CollectionCore core, PeerId localPeer, Func<DateTi
     }
 }
 
-/// <summary>A snapshot that was taken for a lagging member. The last log entry that it includes is that member's snapshot request.</summary>
+/// <summary>
+/// A snapshot that was taken for a lagging member. The last log entry that it includes is that member's snapshot request.
+/// <c>CausalHistory</c> records which writes the items reflect, so that a merge after a network partition can find the missing ones.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct TakenSnapshot(PeerId Requester, LogCursor LastIncluded, Tree<StoredItem> Items, CausalHistory? CausalHistory);
 

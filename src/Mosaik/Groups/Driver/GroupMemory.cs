@@ -9,10 +9,12 @@ namespace Mosaik.Groups.Driver;
 internal sealed class GroupMemory
 {
     /// <summary>
-    /// Log tails below this size are neither counted nor trimmed, so that many small groups do not reduce a large group's share of the
-    /// budget.
+    /// A group gets a share of <see cref="TailLimit"/> only once its tail has reached this size. Otherwise many small groups would reduce a
+    /// large group's share.
     /// </summary>
     private const long SmallTailBytes = 128 * 1024;
+
+    private const long MinShareBytes = 2 * SmallTailBytes;
 
     private readonly Lock _lock = new();
     private readonly List<GroupLoop> _loopsSharingLimit = [];
@@ -33,7 +35,8 @@ internal sealed class GroupMemory
     public long MaxLogBytesDuringSnapshot => HeapLimit / 12;
 
     /// <summary>
-    /// The total size of the log tails of all quorum-based groups. This includes memory that both the log and a state machine reference.
+    /// The total size of the log tails that share <see cref="TailLimit"/>, including memory that a state machine also references. Groups with
+    /// <c>Safety.Available</c> are exempt, because they need their entries to merge writes after a network partition.
     /// </summary>
     public long TailBytes => Volatile.Read(ref _tailBytes);
 
@@ -50,7 +53,12 @@ internal sealed class GroupMemory
     /// Returns whether the heap is too full to keep the current state while receiving a snapshot that will replace it.
     /// <paramref name="bytes"/> is the amount of snapshot data received so far.
     /// </summary>
-    public bool IsTooFullForSnapshot(long bytes) => bytes > HeapLimit / 128 && GC.GetTotalMemory(forceFullCollection: false) > HeapLimit / 3 * 2;
+    public bool IsTooFullForSnapshot(long bytes)
+    {
+        var isLargeSnapshot = bytes > HeapLimit / 128;
+        var twoThirdsOfHeap = HeapLimit / 3 * 2;
+        return isLargeSnapshot && GC.GetTotalMemory(forceFullCollection: false) > twoThirdsOfHeap;
+    }
 
     private void UpdateShares(Action change)
     {
@@ -58,7 +66,7 @@ internal sealed class GroupMemory
         lock (_lock)
         {
             change();
-            var share = Math.Max(2 * SmallTailBytes, _tailLimit / Math.Max(1, _loopsSharingLimit.Count));
+            var share = Math.Max(MinShareBytes, _tailLimit / Math.Max(1, _loopsSharingLimit.Count));
             var previousShare = Interlocked.Exchange(ref _tailLimitPerGroup, share);
             var mayNeedTrimming = share < previousShare && share < TailBytes;
             loopsToWake = mayNeedTrimming ? [.. _loopsSharingLimit] : [];

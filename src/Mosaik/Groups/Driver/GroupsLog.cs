@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Log messages of groups; event ids 4xxx.</summary>
+/// <summary>Log messages of Raft groups; event ids 4xxx.</summary>
+/// <remarks>The format <c>:N</c> prints an id with its name. A bond is the connection between two members.</remarks>
 internal static partial class GroupsLog
 {
     [LoggerMessage(4001, LogLevel.Information, "Group {Group:N}: joined. The full group id is {Id}.")]
@@ -166,6 +167,7 @@ internal static partial class GroupsLog
     [LoggerMessage(4322, LogLevel.Error, "Group {Group:N} is offline on this node, because {Reason}.")]
     public static partial void LevelUnsupported(ILogger logger, GroupId group, string reason);
 
+    // State says whether the group is sealed (read-only for a migration) or accepts writes again.
     [LoggerMessage(4442, LogLevel.Information, "Group {Group:N} is {State} from log index {Index}.")]
     public static partial void SealChanged(ILogger logger, GroupId group, string state, LogIndex index);
 

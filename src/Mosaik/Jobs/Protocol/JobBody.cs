@@ -5,12 +5,15 @@ using Mosaik.Postcard;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// A view of a job's immutable headers (id, ordering key, trace context and custom headers) and payload, which share one byte array to save
-/// memory. An empty header is not set. Headers are UTF-8, with up to three bytes per character.
+/// A view of a job's immutable headers and payload, which share one byte array to save memory.
 /// </summary>
+/// <remarks>
+/// The array holds, in this order: the application's custom headers behind a marker, if there are any; four length-prefixed built-in headers
+/// (id, ordering key, trace parent and trace state); and the payload. A built-in header without a value has length 0.
+/// </remarks>
 internal readonly ref struct JobBody
 {
-    private const int MaxHeaderBytes = 3 * JobLimits.MaxTextLength;
+    private const int MaxHeaderBytes = 3 * JobLimits.MaxTextLength; // UTF-8 needs up to three bytes per char
 
     public readonly ReadOnlySpan<byte> Id, Key, TraceParent, TraceState, Payload;
 
@@ -39,7 +42,7 @@ internal readonly ref struct JobBody
             return hash.ToHashCode();
         });
 
-    // The prefix of a body that starts with custom headers. Older releases (feature level 1) reject the prefix as an id that is too long.
+    // Read as the id's length prefix, these bytes exceed the limit. So no other body starts with them, and older releases reject them.
     private static ReadOnlySpan<byte> CustomHeadersMarker => [0xff, 0x7f];
 
     public static bool HasCustomHeaders(byte[] bytes) => bytes.AsSpan().StartsWith(CustomHeadersMarker);

@@ -11,10 +11,14 @@ namespace Mosaik.Networking.Driver;
 /// <remarks>
 /// <para>The client opens the stream and must send first, because the server sees the stream only when data arrives. Normally, the side
 /// that receives the last message closes the link. A side that must close after sending calls <see cref="CloseAsync(CloseCode)"/>, which
-/// first waits for the data to be acknowledged. It must not finish the stream, because the peer treats a FIN as an error.</para> <para>The
-/// link closes itself with code 102 (Cancelled) if its owner's token or an operation is cancelled, or if a deadline expires (groups use
-/// 30408 for deadlines). It uses 103 (UnexpectedClose) if the peer sends a FIN or resets the stream. It uses 400 (ProtocolViolation) for an
-/// oversized or undecodable message or a second stream (the group handshake uses 30400). The link does not interpret messages.</para>
+/// first waits for the data to be acknowledged. It must not finish the stream, because the peer treats a FIN as an error.</para>
+/// <para>The owner is the component that opened or accepted the link. The link closes itself with these codes:</para>
+/// <list type="bullet">
+/// <item>Cancelled: the owner's token or an operation was cancelled, or a deadline expired.</item>
+/// <item>UnexpectedClose: the peer sent a FIN or reset the stream.</item>
+/// <item>ProtocolViolation: the peer sent an oversized or undecodable message, or opened a second stream.</item>
+/// </list>
+/// <para>Raft groups use their own codes for an expired deadline (30408) and for an invalid handshake message (30400).</para>
 /// </remarks>
 internal sealed class Link : IAsyncDisposable
 {
@@ -196,7 +200,7 @@ internal sealed class Link : IAsyncDisposable
     /// <summary>Closes immediately and discards queued data. Does nothing if the link is already closed.</summary>
     public void Abort(CloseCode code) => _state.Abort(code);
 
-    /// <summary>Waits for the link to close. Succeeds if it was closed locally, by its owner's token, or by the peer with code 200.</summary>
+    /// <summary>Waits for the link to close. Succeeds if it was closed locally, by its owner's token, or by the peer with Success.</summary>
     /// <exception cref="LinkException">The link closed for another reason.</exception>
     public async ValueTask WaitClosedAsync(CancellationToken cancellationToken = default)
     {
@@ -209,7 +213,7 @@ internal sealed class Link : IAsyncDisposable
     }
 
     /// <summary>Derives a 32-byte shared secret with the TLS exporter, using the ALPN as context.</summary>
-    /// <param name="label">1 to 249 bytes.</param>
+    /// <param name="label">1 to 249 bytes, which is the limit of TLS 1.3.</param>
     /// <param name="output">32 bytes.</param>
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, Span<byte> output)
     {
@@ -220,7 +224,7 @@ internal sealed class Link : IAsyncDisposable
         Connection.ExportKeyingMaterial(label, System.Text.Encoding.ASCII.GetBytes(Alpn), output);
     }
 
-    /// <summary>Closes the link with code 102 if it is still open, and releases its buffers.</summary>
+    /// <summary>Closes the link with the code Cancelled if it is still open, and releases its buffers.</summary>
     public async ValueTask DisposeAsync()
     {
         _state.Abort(CloseCode.Cancelled);

@@ -14,7 +14,7 @@ namespace Mosaik.Networking.Driver;
 internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposable
 {
     private static readonly TimeSpan LargeFrameStallTimeout = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan LargeFrameTotalTimeout = TimeSpan.FromDays(1);
+    private static readonly TimeSpan LargeFrameTotalTimeout = TimeSpan.FromDays(1); // in effect unlimited while bytes keep arriving
 
     private readonly FrameBuffer _frames = new();
     private FrameBudget.Permit? _largeFramePermit;
@@ -206,7 +206,10 @@ internal sealed class LinkReceiver(LinkState state, int maxPayload) : IDisposabl
                 }
 
                 var bytesRead = await State.Stream.ReadAsync(memory, token).ConfigureAwait(false);
-                ContinuationChain.QueueSuccessor(); // hand off any continuation waiting for this thread: synchronous reads could starve it
+
+                // Another task's continuation may be waiting to run on this thread. Move it to the thread pool, because this loop keeps
+                // the thread for as long as reads complete synchronously.
+                ContinuationChain.QueueSuccessor();
                 if (bytesRead == 0)
                     throw AbortUnexpectedFin();
                 _frames.Advance(bytesRead);

@@ -32,7 +32,7 @@ internal sealed class LinkAuthorizer(
         try
         {
             var response = await subsystem.Discovery.PingAsync(peer, cancellationToken).ConfigureAwait(false);
-            await subsystem.Discovery.FeedAsync(response.Entry, cancellationToken).ConfigureAwait(false);
+            await subsystem.Discovery.FeedAsync(response.Entry, cancellationToken).ConfigureAwait(false); // updates the catalog
             return Evaluate(response.Entry.Entry);
         }
         catch (MosaikException) when (catalogResult is { } rejectedResult)
@@ -95,7 +95,8 @@ internal sealed class LinkAuthorizer(
 
     private LinkAuthorization Evaluate(PeerEntry entry)
     {
-        var peer = new PeerInfo(entry, subsystem.Discovery.PreviewSmoothedRtt(entry.Id, sample: null));
+        var currentRtt = subsystem.Discovery.PreviewSmoothedRtt(entry.Id, sample: null);
+        var peer = new PeerInfo(entry, currentRtt);
         var now = subsystem.Time.GetUtcNow();
         var validUntil = Expiration.Never;
         string? rejectionReason = null;

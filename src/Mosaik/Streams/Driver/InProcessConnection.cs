@@ -107,7 +107,7 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
 
     long? ITransportStream.AcknowledgedBytes => _outgoingPipe.TotalWritten;
 
-    public void CompleteWrites() => Reset(CloseCode.UnexpectedClose);
+    public void CompleteWrites() => Reset(CloseCode.UnexpectedClose); // as on a remote link, where a FIN is an error
 
     public void Reset(CloseCode code) => Abort(code, code.Name);
 

@@ -13,13 +13,13 @@ namespace Mosaik.Streams.Driver;
 /// The implementation of one produced stream, which fans messages out to its subscriptions. All producer handles on the node share it.
 /// </summary>
 /// <remarks>
-/// <para>Publishing runs on the sender's thread. The sender encodes the message, and adds it to each subscription's outgoing queue
-/// (backlog) under the lock. Each subscription has a writer loop (<see cref="OutgoingSubscription{T}"/>) that sends its backlog in batches.
-/// The sender wakes the idle writers, and may write one subscription's batch itself (an inline write). When the buffer is full, senders
-/// wait in a FIFO send queue, which is processed by whichever thread frees space. <see cref="FanOutCore"/> decides which subscriptions get
-/// each message; this class adds the lock, the send queue, the online flag and the lifecycle.</para>
-/// <para>A "channel" is the application's view of one subscription. The producer is online, and accepts messages, while its channels meet a
-/// condition: by default, that one is connected. A consumer stalls if it blocks senders for too long without making progress.</para>
+/// <para>Each subscription has a queue of unsent messages (its backlog), and a writer loop (<see cref="OutgoingSubscription{T}"/>) that sends
+/// them in batches. A sender encodes its message on its own thread, and adds it to the backlogs under the lock. It then wakes the idle
+/// writers, and may write one batch itself (an inline write). <see cref="FanOutCore"/> decides which backlogs get the message.</para>
+/// <para>When the backlogs are full, senders wait in the FIFO send queue. Whichever thread frees space processes that queue. A consumer
+/// stalls if it blocks senders for too long without making progress.</para>
+/// <para>The public API calls a subscription a "channel". The producer is online, and accepts messages, while its channels meet a
+/// condition: by default, that one is connected.</para>
 /// <para>The driver starts with one handle. To close it, call <see cref="MarkClosed"/> and then <see cref="CloseAsync"/>, once each.</para>
 /// <para>Lock order: the channel set's lock, then <see cref="_lock"/>. Do not await or run user callbacks under the lock.</para>
 /// </remarks>
@@ -30,11 +30,11 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private readonly ProducerOptions<T> _options;
     private readonly IDatumCodec<T> _codec;
     private readonly int _maxMessageBytes;
-    private readonly ChannelCounter _onlineCounter;
-    private readonly ConditionSource _onlineSource;
+    private readonly ChannelCounter _onlineCounter; // counts the channels that match the online condition
+    private readonly ConditionSource _onlineSource; // wakes the callers that wait for the producer to go online or offline
     private readonly FanOutCore _core;
-    private readonly CriteriaTable<T> _criteria = new();
-    private readonly ConsumerGate? _authorizationGate;
+    private readonly CriteriaTable<T> _criteria = new(); // the consumers' message filters, which the public API calls criteria
+    private readonly ConsumerGate? _authorizationGate; // rechecks each consumer from TryEnter until Leave; null if all are allowed
     private readonly LogLimiter _undeliveredLogLimiter;
     private readonly LinkedList<PendingSend<T>> _sendQueue = [];
     private readonly List<OutgoingSubscription<T>> _subscriptions = [];
@@ -45,7 +45,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private volatile bool _isOnline;
     private volatile bool _isClosed;
     private int _handleCount = 1;
-    private (long Datums, long Bytes, long Missed) _closedSubscriptionTotals;
+    private (long Messages, long Bytes, long Missed) _closedSubscriptionTotals;
 
     /// <summary>Creates a stream with one open handle. <paramref name="alias"/> is the stream's id for Rust consumers, if it differs.</summary>
     public ProducerDriver(StreamContext context, StreamId streamId, StreamId? alias, ProducerOptions<T> options)
@@ -100,6 +100,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     internal StreamContext Context => _context;
 
+    /// <summary>The conditions that the application can await, such as being online.</summary>
     public StreamWhen When { get; }
 
     public ProducerOptions<T> Options => _options;
@@ -123,7 +124,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             return --_handleCount == 0;
     }
 
-    // Serves one consumer until its subscription closes, or refuses it. isAddressable means that it supports messages to selected recipients.
+    // Serves one consumer until its subscription closes, or refuses it.
+    // isAddressable means that the consumer supports messages that are sent only to selected recipients.
     public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable)
     {
         CriteriaMatcher<T>? matcher = null;
@@ -139,12 +141,13 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         await link.CloseAsync(code).ConfigureAwait(false);
     }
 
+    /// <summary>Checks again whether the current consumers are authorized.</summary>
     public void Reevaluate() => _authorizationGate?.ReevaluateAll();
 
     /// <summary>How long a closing stream waits for consumers to receive its accepted messages.</summary>
     public TimeSpan DrainTimeout => _options.DrainTimeout ?? _context.Options.DrainTimeout;
 
-    /// <summary>Whether messages that were waiting for buffer space were discarded when the stream or a handle was closed.</summary>
+    /// <summary>Whether messages in the send queue were discarded when the stream or a handle was closed.</summary>
     public bool HasDiscardedMessages { get; private set; }
 
     /// <summary>Whether the last handle was disposed or the network has stopped.</summary>
@@ -177,6 +180,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         }
     }
 
+    /// <summary>Stops accepting messages, and fails the sends that are still in the send queue.</summary>
     public override void MarkClosed()
     {
         List<PendingSend<T>> pendingSends = [];
@@ -264,23 +268,28 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         long missedCount;
         lock (_lock)
         {
-            // The consumer has missed the messages that were still queued or were dropped, and, if it was too slow, those still in flight.
+            // Add up the messages that the consumer missed. First, those left in its backlog.
             missedCount = _core.Remove(subscription.Backlog);
+
+            // Second, those dropped because it lagged. LagPolicy.Skip has already reported them.
             if (_options.Lagging != LagPolicy.Skip)
-                missedCount += subscription.Backlog.DroppedCount; // with LagPolicy.Skip, these were counted when they were skipped
-            var lostMessages = reason == CloseCode.TooSlow ? subscription.Backlog.GetUnacknowledged() : default;
-            channel.SetUndelivered(lostMessages.Count, lostMessages.Bytes);
-            missedCount += lostMessages.Count;
+                missedCount += subscription.Backlog.DroppedCount;
+
+            // Third, if it was disconnected as too slow, those sent but not acknowledged.
+            var undelivered = reason == CloseCode.TooSlow ? subscription.Backlog.GetUnacknowledged() : default;
+            channel.SetUndelivered(undelivered.Count, undelivered.Bytes);
+            missedCount += undelivered.Count;
+
             _criteria.Remove(subscription.Backlog.FilterIndex);
             _subscriptions.Remove(subscription);
             channel.SetDropped(reason == CloseCode.TooSlow ? missedCount : subscription.Backlog.DroppedCount);
 
-            // SetUndelivered subtracted the lost messages from the channel's counters. Add them back, because totals must never decrease.
+            // SetUndelivered subtracted these messages from the channel's counters. Add them back, because totals must never decrease.
             var (totalCount, totalBytes, totalMissed) = _closedSubscriptionTotals;
-            _closedSubscriptionTotals = subscription.AddToTotals(totalCount + lostMessages.Count, totalBytes + lostMessages.Bytes, totalMissed);
+            _closedSubscriptionTotals = subscription.AddToTotals(totalCount + undelivered.Count, totalBytes + undelivered.Bytes, totalMissed);
             subscription.Flushes.CompleteAll();
             if (reason == CloseCode.TooSlow)
-                RecordMissed(channel.ConsumerId, missedCount);
+                RecordMissed(channel.ConsumerId, missedCount); // for the status report
         }
 
         _authorizationGate?.Leave(channel.ConsumerId);
@@ -381,7 +390,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         _context.Metrics.OnSubscriptionAccepted(Labels);
         if (_authorizationGate?.IsRevoked(link.RemoteId) == true)
             subscription.Revoke(); // revoked between the authorization and the registration
-        ProcessSendQueue(); // the new subscription has buffer space
+        ProcessSendQueue(); // the new backlog has space
         await subscription.RunAsync(isAddressable).ConfigureAwait(false);
         return null;
     }
@@ -413,7 +422,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _backgroundLoopSignal.Set();
     }
 
-    /// <summary>Starts the stall timer when a sender finds the buffer full. The caller must hold the lock.</summary>
+    /// <summary>Starts the stall timer when full backlogs block a sender. The caller must hold the lock.</summary>
     private void OnSenderBlocked()
     {
         if (_core.StallDeadline is not null)
@@ -429,7 +438,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         while (!_isClosed)
         {
             EntryTracker.ApplyUpdates();
-            PublishEffects effects = default;
+            PublishEffects effects = default; // work to do after the lock is released, such as disconnecting a stalled consumer
             TimeSpan? delay;
             lock (_lock)
             {

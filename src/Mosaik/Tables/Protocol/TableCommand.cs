@@ -7,9 +7,8 @@ using PolyType;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// An entry of a table's log (docs/protocol/tables.md#commands). The tags and the field order are part of the wire and storage formats. A
-/// feature level is a version of the command set. An ephemeral row lives only as long as the lease of the process that owns it. The outbox
-/// holds jobs that were committed with a transaction, until they reach their work queue.
+/// A command in the Raft log of a replicated table (docs/protocol/tables.md#commands). The tags and the field order are part of the wire and
+/// storage formats. Newer commands need a feature level: a version of the command set that all members have agreed on.
 /// </summary>
 [GenerateShape]
 [DerivedTypeShape(typeof(Batch), Tag = BatchTag)]
@@ -56,14 +55,20 @@ internal abstract partial record TableCommand
     }
 
     /// <summary>
-    /// Applies several independent transactions from one process. It also renews the lease that keeps that process's ephemeral rows alive.
+    /// Applies several independent transactions from one process, and renews that process's lease. Rows that the process has written as
+    /// ephemeral live only as long as the lease.
     /// </summary>
+    /// <param name="Number">Identifies the process and the batch, so that a retry is applied only once.</param>
+    /// <param name="Proposals">The transactions.</param>
     internal sealed record Batch(CommandNumber Number, Proposal[] Proposals) : TableCommand
     {
         public bool HasJobs() => Array.Exists(Proposals, static proposal => proposal.HasJobs());
     }
 
-    /// <summary>A batch whose transactions may add jobs to the outbox. The separate tag shows that the batch needs feature level 3.</summary>
+    /// <summary>
+    /// A batch whose transactions may also enqueue jobs. The jobs stay in the table's outbox until they reach their work queue. The separate
+    /// tag shows that the batch needs feature level 3.
+    /// </summary>
     internal sealed record BatchWithJobs(CommandNumber Number, Proposal[] Proposals) : TableCommand;
 
     /// <summary>Deletes jobs from the outbox after their queue has accepted them. The command needs feature level 3.</summary>
@@ -81,17 +86,17 @@ internal abstract partial record TableCommand
     /// <summary>Removes the ephemeral rows of a process that is closing the table.</summary>
     internal sealed record Release(ulong Owner) : TableCommand;
 
-    /// <summary>Adds a row for a migration.</summary>
+    /// <summary>Adds a row that a migration copies from its source.</summary>
     internal sealed record Copy(RowWrite Write) : TableCommand;
 
     internal sealed record Clear : TableCommand;
 
     /// <summary>
-    /// Expires the listed rows regardless of their stored expiration times, which are too late after the table's clock was set back. Rows
-    /// that have changed since are skipped. Requires feature level 2.
+    /// Removes rows whose time to live has passed, but which <see cref="Expire"/> would miss because the table's clock was set back. A row
+    /// that has changed since it was listed is skipped. Requires feature level 2.
     /// </summary>
     internal sealed record ExpireRows(ReadCondition[] Rows) : TableCommand;
 
-    /// <summary>Adds a row with an expiration time for a migration. It needs feature level 2.</summary>
+    /// <summary>Like <see cref="Copy"/>, for a row with an expiration time. It needs feature level 2.</summary>
     internal sealed record CopyExpiring(RowWrite Write) : TableCommand;
 }

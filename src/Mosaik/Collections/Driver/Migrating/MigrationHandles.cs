@@ -18,7 +18,7 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// </param>
 internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<string> ProgressRegister) : IAsyncDisposable
 {
-    /// <summary>Returns the recorded progress, or null if there is none or the register is suspended and cannot be read.</summary>
+    /// <summary>Returns the recorded progress, or null if there is none or the register cannot be read on this node.</summary>
     public MigrationRecord? ReadRecord()
     {
         var hasReadableValue = ProgressRegister.SharedInstance is { BlockingSuspension: null, State.Items.Count: > 0 };
@@ -38,12 +38,13 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
     public List<PeerId> FindWritersWithoutMigration(CollectionInstance collection, GroupsContext context, bool includesUnbonded)
     {
         // Every peer advertises the Raft groups that it has open, one per collection. Writers are voters, and readers are learners.
+        // Suspended means that the peer keeps the group offline. Inferred means that the peer advertises only the group's id.
         var advertisedGroups = context.Definitions.Peers;
         var peersWithMigration = advertisedGroups.Find(ProgressRegister.SharedInstance.Group.Definition, includeInferred: false)
             .Where(static group => !group.HasFlags(GroupStateFlags.Suspended))
             .Select(static group => group.Peer);
 
-        // Earlier releases and Rust nodes announce no role (they send no Extension, or are flagged Inferred). Assume that they write.
+        // Earlier releases and Rust nodes state no role: their handshake has no Extension, and their groups are Inferred. Assume that they write.
         var bondedWriters = collection.Group.Bonds
             .Where(static bond => bond.Connection.Extension is not { Role: GroupRole.Learner })
             .Select(static bond => (PeerId?)bond.PeerId);
@@ -56,11 +57,14 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
     }
 
     /// <summary>
-    /// Whether the source has changed since it was copied. A source that is empty because its data directories were deleted is treated as
-    /// unchanged.
+    /// Whether the source has changed since it was copied. Deleting the source's data directories does not count as a change.
     /// </summary>
-    public static bool HasSourceChanged(CollectionState source, MigrationRecord record) =>
-        (source.Items.Count > 0 || source.Revision >= record.SourceRevision) && MigrationPlan.ComputeDigest(source) != record.Digest;
+    public static bool HasSourceChanged(CollectionState source, MigrationRecord record)
+    {
+        // Such a deletion leaves the source empty, and sets its revision (log index) back.
+        var hasKeptItsData = source.Items.Count > 0 || source.Revision >= record.SourceRevision;
+        return hasKeptItsData && MigrationPlan.ComputeDigest(source) != record.Digest;
+    }
 
     public async ValueTask DisposeAsync() =>
         await Task.WhenAll(Source.DisposeAsync().AsTask(), ProgressRegister.DisposeAsync().AsTask()).ConfigureAwait(false);

@@ -31,10 +31,10 @@ internal sealed class NodeBackup : IDisposable
 
     public BackupSettings Settings { get; }
 
-    /// <summary>The store that <c>Backup</c> names, or null.</summary>
+    /// <summary>The store that backups go to (the <c>Backup</c> setting), or null. Uploads use the reader's <c>Client</c>.</summary>
     public BackupReader? Destination { get; }
 
-    /// <summary>The store that <c>RestoreFrom</c> names, or null. Nothing is ever written through this reader's client.</summary>
+    /// <summary>The store to restore from (the <c>RestoreFrom</c> setting), or null. It is only read.</summary>
     public BackupReader? Source { get; }
 
     public LogLimiter WarningLimiter { get; }
@@ -46,13 +46,13 @@ internal sealed class NodeBackup : IDisposable
 
     private GroupsContext Context => _groups.Context;
 
-    /// <summary>Adjusts the size of the entries that await their upload, and returns the new total.</summary>
+    /// <summary>Adjusts the total size of the log entries that await their upload, and returns the new total.</summary>
     public long AddBufferedBytes(long bytes) => Interlocked.Add(ref _bufferedBytes, bytes);
 
-    /// <summary>Whether this node has opened the group that a directory of the backup belongs to.</summary>
+    /// <summary>Each group has a directory in the store. Returns whether that directory's group is open on this node.</summary>
     public bool IsOpen(string directory) => Array.Exists(_groups.Drivers, driver => driver.Backup?.GroupDirectory == directory);
 
-    /// <summary>Describes the groups in which this node can vote. The other groups are backed up by the services that own them.</summary>
+    /// <summary>Describes the groups in which this node can vote. Backing up any other group is the job of that group's voters.</summary>
     public BackupStatus GetStatus(IEnumerable<GroupDriver> drivers) => new(
         Settings.Backup?.ToString(), Settings.Retention, Settings.Codec.IsEncrypting,
         [.. drivers.Where(driver => Destination is not null && driver.Status.Current.Core.CanVote)
@@ -66,7 +66,7 @@ internal sealed class NodeBackup : IDisposable
         var stopSignal = new Signal(Context.Scheduler, Context.TimeProvider);
         using var stopRegistration = stopToken.Register(stopSignal.Set);
         var interval = Destination is null ? Timeout.InfiniteTimeSpan : MetricInterval;
-        while (!await stopSignal.WaitAsync(interval, CancellationToken.None).ConfigureAwait(false))
+        while (!await stopSignal.WaitAsync(interval, CancellationToken.None).ConfigureAwait(false)) // false when the interval elapses
         {
             if (!lagGauge.Enabled)
                 continue;
@@ -75,7 +75,7 @@ internal sealed class NodeBackup : IDisposable
         }
     }
 
-    /// <summary>Includes groups that cannot start without their backup (blocked), or lack the state that RestoreFrom requests (deviating).</summary>
+    /// <summary>Returns the current backup and restore problems of all groups.</summary>
     public IEnumerable<Finding> GetFindings()
     {
         var drivers = _groups.Drivers;
@@ -99,9 +99,11 @@ internal sealed class NodeBackup : IDisposable
         return driver.Backup?.PopulateStatus(status) ?? status with { ExclusionReason = GroupBackup.GetExclusionReason(driver.Context) };
     }
 
+    /// <summary>Returns why a group can neither be restored nor start empty, or null.</summary>
     private static string? FindBlockedReason(GroupDriver driver) =>
         driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.BlockedReason : null;
 
+    /// <summary>Returns why a group's state differs from the state that <c>RestoreFrom</c> requests, or null.</summary>
     private string? FindDeviationReason(GroupDriver driver)
     {
         if (driver.Backup?.Restore.DeviationReason is { } reason)
@@ -109,7 +111,8 @@ internal sealed class NodeBackup : IDisposable
         if (driver.Status.Current.Core is not { IsLeader: true, History: { } history } || Settings.RestoreFrom?.Time is not { } requestedTime)
             return null;
 
-        // The history describes the current Raft log. A restore would have started a new log after the requested time.
+        // History describes how the current Raft log began. A restore begins a new log, so a log that is older than the requested time
+        // was not restored. The exception is a log that is still marked as restored, because no operator has confirmed the restore yet.
         var hasOriginalLog = history.StartedAt < requestedTime.ToUnixTimeMilliseconds() && !history.IsUnconfirmedRestore;
         return hasOriginalLog ? "the replicas still have their data, which the setting never replaces" : null;
     }

@@ -14,7 +14,7 @@ internal sealed partial class BondManager
     private GroupSuspension? _featureLevelSuspension;
 
     /// <summary>
-    /// Marks the status as suspended if members with a higher feature level have rejected this node since it was last online. The node
+    /// Adds to the status why this node is kept offline (suspended), if it has met members whose feature level it does not support. The node
     /// still tries to connect, because the group may later be restored from a backup with a lower level.
     /// </summary>
     public RaftStatus WithFeatureLevelSuspension(in RaftStatus status)
@@ -27,8 +27,9 @@ internal sealed partial class BondManager
     /// <summary>Returns whether this node and the peer each support the other's active feature level. Logs the reason if they do not.</summary>
     private bool HasCompatibleFeatureLevel(PeerId peer, BondExtension? extension)
     {
+        // A member's profile holds the level that it uses and the highest level that it supports. The peer's comes from its handshake extension.
         var local = _observer.Profile;
-        var remote = extension?.Profile ?? default; // from the peer's handshake
+        var remote = extension?.Profile ?? default;
         if ((remote.ActiveLevel <= local.MaxLevel && local.ActiveLevel <= remote.MaxLevel) || HasDifferentHistory(peer, extension))
             return true;
         if (remote.ActiveLevel > local.MaxLevel)
@@ -48,13 +49,14 @@ internal sealed partial class BondManager
         return false;
     }
 
-    // Members whose Raft logs have different origins (histories) exchange no log entries, so their feature levels need not match. Rejecting
-    // such a bond would hide a split brain. It would also prevent nodes with old data from learning that a restored backup supersedes their
-    // data.
+    // Each bootstrap or restore starts an independent Raft log, called a history. Members with different histories exchange no log entries,
+    // so their feature levels need not match. They must still connect, to detect a split brain or to learn that a restore replaced their data.
     private bool HasDifferentHistory(PeerId peer, BondExtension? extension)
     {
         if (extension is not { History: { } remoteHistory, Incarnation: { } incarnation } || _observer.History is not { } localHistory)
             return false;
+
+        // A peer id and an incarnation together identify a member. Compatible means that nothing shows the histories to differ.
         var relation = HistoryRule.Compare(localHistory, new(_context.LocalId, _context.Incarnation), remoteHistory, new(peer, incarnation));
         return relation is not (HistoryRelation.Compatible or HistoryRelation.Same);
     }

@@ -6,13 +6,15 @@ namespace Mosaik.Groups.Driver.Calls;
 /// The FIFO queue of application calls to a group. The queue applies backpressure by limiting the number and size of commands in flight
 /// (submitted but not yet committed). Calls beyond the limits stay queued.
 /// </summary>
-/// <remarks>Any thread may add calls. Only the group's loop dequeues and completes them.</remarks>
+/// <remarks>
+/// Any thread may add calls. Only the group's loop dequeues and completes them. The loop can also pause commands, for example during a
+/// leadership transfer. A call without commands, such as a query, waits only for the calls ahead of it.
+/// </remarks>
 internal sealed class CallQueue(int maxCommands, Action wakeLoop)
 {
     /// <summary>
-    /// The maximum size of this member's commands in flight. It is half the size at which the send queue to a member
-    /// (<see cref="BondQueue"/>) starts to drop log entries, because commands forwarded by other members are replicated through the same
-    /// send queues.
+    /// The maximum size of this member's commands in flight. The leader's send queue to each member (<see cref="BondQueue"/>) drops log
+    /// entries above its soft limit. Half of that limit is left for the commands that other members forward.
     /// </summary>
     internal const long MaxBytes = BondQueue.SoftLimitBytes / 2;
 
@@ -36,8 +38,8 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     private bool _areCommandsPaused;
 
     /// <summary>
-    /// Whether calls are dequeued regardless of the limits. This is set while the group has no leader. Dequeued calls are not sent then:
-    /// they either fail or start their retry timeout.
+    /// Whether calls are dequeued regardless of the limits. This is set while a call without a timeout waits, for example for a leader.
+    /// That call may never release its capacity, and must not keep later calls from failing or timing out.
     /// </summary>
     public bool IgnoresLimits
     {
@@ -46,8 +48,8 @@ internal sealed class CallQueue(int maxCommands, Action wakeLoop)
     }
 
     /// <summary>
-    /// Returns whether a call can be dequeued now. While <paramref name="areCommandsPaused"/> is true, calls with commands stay queued, and adding
-    /// such a call does not wake the loop.
+    /// Returns whether a call can be dequeued now. Also stores <paramref name="areCommandsPaused"/>, so that adding a command during a pause
+    /// does not wake the loop.
     /// </summary>
     public bool HasWork(bool areCommandsPaused)
     {

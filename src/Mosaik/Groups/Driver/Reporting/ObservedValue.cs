@@ -14,6 +14,7 @@ internal sealed class ObservedValue<T>(T initialValue, TaskScheduler scheduler)
     private T _current = initialValue;
     private Exception? _error;
 
+    /// <summary>The clock for callers that add a timeout to their wait.</summary>
     public TimeProvider Clock { get; init; } = TimeProvider.System;
 
     public T Current => Volatile.Read(ref _current);

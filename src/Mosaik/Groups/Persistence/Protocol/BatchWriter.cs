@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// </summary>
 internal static class BatchWriter
 {
-    /// <summary>Writes with one system call, and returns the size of the batch.</summary>
+    /// <summary>Writes with one system call, and returns the size of the batch including the padding.</summary>
     public static long Write(IDiskFile file, long position, JournalBatch batch, BatchHeader header)
     {
         var buffer = ArrayPool<byte>.Shared.Rent(checked((int)BatchHeader.GetBatchSize(batch.MaxBodyBytes)));

@@ -7,7 +7,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// Records the last index of each term in a log. Comparing two term histories gives the exact point at which the logs diverge, even after
 /// compaction. For example, a log whose entries have the terms 1, 1, 4, 4, 4 has the (term, index) cursors (0, 0), (1, 2) and (4, 5).
 /// </summary>
-/// <remarks>In a group with Rust members, two leaders can share a term, so the logs may actually diverge before the computed point.</remarks>
+/// <remarks>The Rust implementation can elect two leaders in one term. With such members, logs may diverge before the computed point.</remarks>
 internal sealed class TermHistory
 {
     /// <summary>The type code of the type-length-value (TLV) message field that carries a term history.</summary>
@@ -86,7 +86,8 @@ internal sealed class TermHistory
         if (Last.Index < start || Last.Index > last.Index)
             ResetTo(Create(GetCursor(start)));
 
-        // Each iteration finds where the last recorded term ends in the log, and then records the first entry of the next term.
+        // Each iteration records where the last recorded term ends, and then the first entry of the next term.
+        // FindLastCommonEntry serves as a binary search: it returns the last entry that exceeds neither the given term nor the given index.
         while (Last.Term < last.Term && LogDivergence.FindLastCommonEntry(log, new LogCursor(Last.Term, last.Index)) is { } end)
         {
             Advance(end);
@@ -120,7 +121,10 @@ internal sealed class TermHistory
         return index > 0 && _termEnds[index - 1].Index < entry.Index ? new([.. _termEnds[..index], entry]) : Create(entry);
     }
 
-    /// <summary>Returns the last entry that two logs from the same bootstrap have in common, or null if their histories share no term.</summary>
+    /// <summary>
+    /// Returns the last entry that two logs have in common, or null if their histories share no term. The logs must have the same origin,
+    /// because groups that were bootstrapped separately reuse term numbers.
+    /// </summary>
     public LogCursor? FindLastCommonEntry(TermHistory other)
     {
         for (var i = _termEnds.Count - 1; i >= 0; i--)

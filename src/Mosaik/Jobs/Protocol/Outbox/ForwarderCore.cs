@@ -5,7 +5,7 @@ namespace Mosaik.Jobs.Protocol.Outbox;
 /// <summary>
 /// Decides when this process forwards the rows of a transactional outbox (jobs committed with application data) to their work queues, and
 /// when the outbox counts as stuck (docs/protocol/outbox.md). A queue becomes due when rows are committed for it, or when a periodic poll
-/// finds rows. The caller takes the due queues, forwards their rows and reports each result. A blocker is the reason for a failure.
+/// finds rows. The caller takes the due queues, forwards their rows and reports each result.
 /// </summary>
 internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
 {
@@ -21,7 +21,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     public void OnRowsCommitted(string queue)
     {
         // After a failure only polls cause retries, so that a busy application does not flood a full queue with batches.
-        if (GetOrAdd(queue) is { Blocker: null } destination)
+        if (GetOrAdd(queue) is { FailureReason: null } destination)
             destination.IsDue = true;
     }
 
@@ -44,39 +44,43 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
             var destination = GetOrAdd(queue);
             var waitingSince = now - TimeSpan.FromMilliseconds(Math.Clamp(wallTime - createdAt, 0, JobLimits.MaxDelayMs));
             if (destination.OldestRow is { } knownRow && knownRow.CreatedAt == createdAt)
-                waitingSince = TimeMath.Min(knownRow.Since, waitingSince);
+                waitingSince = TimeMath.Min(knownRow.WaitingSince, waitingSince);
             destination.OldestRow = (createdAt, waitingSince);
             destination.IsDue = true;
         }
     }
 
-    public void OnPollFailed(string blocker, TimeSpan now) => (NextPollAt, PollFailureReason) = (now + pollInterval, blocker);
+    public void OnPollFailed(string blocker, TimeSpan now)
+    {
+        NextPollAt = now + pollInterval;
+        PollFailureReason = blocker;
+    }
 
-    /// <summary>Returns the queues to forward to now, each with the reason why its last attempt failed.</summary>
+    /// <summary>Returns the queues to forward to now. <c>Blocker</c> is the reason why a queue's last attempt failed, or null.</summary>
     public List<(string Queue, string? Blocker)> TakeDueQueues()
     {
         List<(string, string?)> dueQueues = [];
         foreach (var (queue, destination) in _queues.Where(static entry => entry.Value is { IsDue: true, IsRunning: false }))
         {
-            dueQueues.Add((queue, destination.Blocker));
+            dueQueues.Add((queue, destination.FailureReason));
             (destination.IsDue, destination.IsRunning) = (false, true);
         }
 
         return dueQueues;
     }
 
-    /// <summary>Records the end of an attempt. <paramref name="blocker"/> is the reason why it failed, or null if no rows were left.</summary>
+    /// <summary>Records the end of an attempt. <paramref name="blocker"/> is why it failed, or null if all rows were forwarded.</summary>
     public void OnAttemptFinished(string queue, string? blocker)
     {
         var destination = _queues[queue];
-        (destination.IsRunning, destination.Blocker) = (false, blocker);
+        (destination.IsRunning, destination.FailureReason) = (false, blocker);
         if (blocker is null)
             destination.OldestRow = null;
     }
 
     /// <summary>Returns the queues whose rows are overdue. A null queue means that the outbox itself cannot be read.</summary>
     public IEnumerable<(string? Queue, TimeSpan Age, string? Blocker)> FindStuckQueues(TimeSpan now) => _queues
-        .Select(entry => (Queue: (string?)entry.Key, Age: now - (entry.Value.OldestRow?.Since ?? now), Blocker: entry.Value.Blocker))
+        .Select(entry => (Queue: (string?)entry.Key, Age: now - (entry.Value.OldestRow?.WaitingSince ?? now), Blocker: entry.Value.FailureReason))
         .Prepend((Queue: null, Age: now - _lastPollAt, Blocker: PollFailureReason))
         .Where(static candidate => candidate.Age >= StuckThreshold);
 
@@ -88,8 +92,9 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
 
         public bool IsRunning { get; set; }
 
-        public string? Blocker { get; set; }
+        public string? FailureReason { get; set; }
 
-        public (long CreatedAt, TimeSpan Since)? OldestRow { get; set; }
+        /// <summary><c>CreatedAt</c> is a wall time, and <c>WaitingSince</c> is on the monotonic clock.</summary>
+        public (long CreatedAt, TimeSpan WaitingSince)? OldestRow { get; set; }
     }
 }

@@ -6,10 +6,11 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 
 // Health rules for nodes that disagree on a Raft group's definition (its types and options), and for voters that lack disks or share a zone.
 // Each rule reads _overview (the status reports of all nodes), and adds a Problem: a level, summary, cause, impact and fix.
-// - If two nodes open "stock" as Map<string, int> and a third as Map<string, long>, the first definition is the "baseline", and the second
-//   is an "outlier". The third node normally "suspends" its group: it stays offline instead of starting a second, empty copy.
-// - A group has a Store (a collection id) if it is a replicated collection. Its OriginalName is empty if the name is unknown or secret.
-// - A group is "unexplained" until some problem accounts for its state. This keeps one root cause from being reported several times.
+//
+// Example: two nodes open "stock" as Map<string, int> (the baseline), and a third opens it as Map<string, long> (an outlier). The third node
+// normally suspends its group: the group stays offline there, instead of starting a second, empty copy.
+//
+// To report each root cause only once, some rules read only UnexplainedGroups: the groups that no earlier Problem accounts for.
 internal sealed partial class HealthAnalyzer
 {
     private const string SafetyOptionHint = "If the code sets a Safety option for the group, correct that instead.";
@@ -38,6 +39,7 @@ internal sealed partial class HealthAnalyzer
 
     private IEnumerable<Definition> GetDefinitions()
     {
+        // Matching needs a collection's id (Store), or the name that the application gave the group (OriginalName, empty if unknown).
         var runningDefinitions =
             from @group in _overview.Groups
             let members = @group.Members.Where(static member => member.Status is not null).ToList()
@@ -77,10 +79,11 @@ internal sealed partial class HealthAnalyzer
             else if (baseline is not null && outlier.VoterCount != baseline.VoterCount)
                 difference = Difference.VoterCount;
 
-            // Some differences are intentional: state machines with different Signature values, and collections with different secrets, are
-            // meant to form separate groups. So are definitions that one node runs side by side.
+            // Separate groups may be intentional: one node runs them side by side, or they differ in something that no report shows.
+            // That is a custom state machine's Signature, or the secret of a collection whose name is unknown.
+            var isCustomStateMachine = outlier.Store is null;
             var mayHaveSecret = outlier.Group is { OriginalName: "" } || baseline?.Group is { OriginalName: "" };
-            var mayDifferInSignatureOrSecret = difference == Difference.Unknown && (outlier.Store is null || mayHaveSecret);
+            var mayDifferInSignatureOrSecret = difference == Difference.Unknown && (isCustomStateMachine || mayHaveSecret);
             var mayBeIntentional = hasNodeWithSeveralDefinitions || mayDifferInSignatureOrSecret;
             var isSuspended = outlier.Group is null;
             if (isSuspended || !mayBeIntentional)
@@ -185,6 +188,7 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindQuorumsWithoutDisks()
     {
+        // Persistence is null if a voter does not report its storage. Disk is null if it reports that it has none.
         var affectedGroups =
             from @group in UnexplainedGroups
             let voters = @group.Members.Where(member => member.Status?.Persistence is not null && @group.Voters.Contains(member.Node)).ToList()
@@ -217,7 +221,7 @@ internal sealed partial class HealthAnalyzer
         {
             var groups = zone.Select(static entry => entry.Group).ToList();
             var (_, example, voters) = zone.MinBy(static entry => entry.Group.Name, Phrases.NaturalOrder);
-            var level = zoneCount >= MinZonesForRedundancy ? Level.Degraded : Level.Healthy;
+            var level = zoneCount >= MinZonesForRedundancy ? Level.Degraded : Level.Healthy; // Healthy makes the problem a mere notice
             _problems.Add(new Problem(
                 level,
                 $"Zone {zone.Key} holds a quorum of the voters of {FormatNames(groups)}.",
@@ -231,7 +235,10 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>A definition of a group, and the nodes that use it. <c>VoterCount</c> is 0 if the group needs no quorum.</summary>
+    /// <summary>
+    /// A definition of a group, and the nodes that use it. <c>Store</c> is a collection's id, or null for a custom state machine.
+    /// <c>VoterCount</c> is 0 if the group needs no quorum.
+    /// </summary>
     private sealed record Definition(string Name, string Type, StoreId? Store, int VoterCount, List<PeerId> Nodes)
     {
         /// <summary>The running group, or null if the group is suspended.</summary>

@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Raft.Durability;
 internal sealed class WriteRequest
 {
     private readonly List<LogEntry> _entries = [];
-    private bool _isIssued;
+    private bool _isIssued; // the storage has been given the current contents
 
     /// <summary>The current hard state, whether or not it has changed.</summary>
     public HardState HardState { get; private set; }

@@ -5,9 +5,11 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>The randomized election timeout, with the bootstrap delay and backoff (docs/protocol/groups.md#elections).</summary>
 /// <remarks>
-/// The <i>bootstrap delay</i> postpones a node's first candidacy, so that the node can connect to the other members first. Less suitable
-/// leaders wait longer: a node with a low leadership preference, a node that is leaving or failed to catch up, and an <i>outsider</i>,
-/// which is a node that may campaign but is not in the current voter set.
+/// <para>The <i>bootstrap delay</i> postpones a node's first candidacy, so that the node can connect to the other members first
+/// (<c>bonds</c> holds those connections). Less suitable leaders also wait longer: a node with a low leadership preference, a node that is
+/// leaving or failed to catch up, and an outsider.</para>
+/// <para>An <i>outsider</i> is not in the current voter set. It still campaigns, because it may be the only node with the longest log. If
+/// it wins, it replicates that log and steps down.</para>
 /// </remarks>
 internal sealed class ElectionTimer(
     RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy, RandomSource random)
@@ -16,6 +18,7 @@ internal sealed class ElectionTimer(
     private const int MaxOutsiderElections = 4;
     private const int MaxAbortedCatchUps = 4;
     private const int CrashTimeoutDivisor = 50;
+    private const int ShortTimeoutJitterDivisor = 4;
     private static readonly TimeSpan MinShortenedRange = TimeSpan.FromMilliseconds(100);
 
     private TimeSpan _joinedAt;
@@ -25,7 +28,7 @@ internal sealed class ElectionTimer(
     // How many times this node was elected as an outsider since a member of the voter set was last the leader.
     private int _outsiderElections;
 
-    // The number of consecutive catch-ups that were aborted because the connection to a Rust leader closed.
+    // How many times in a row this node lost the connection while catching up with a leader that runs the Rust implementation.
     private int _abortedCatchUps;
 
     /// <summary>When the timer fires; <see cref="TimeSpan.MaxValue"/> if it is stopped.</summary>
@@ -50,6 +53,7 @@ internal sealed class ElectionTimer(
         && CanRelyOnPreVote
         && quorumPolicy is { IsVoter: true, IsWillingToCampaign: true };
 
+    // Without connections, AllSupportPreVote is trivially true. It is then trusted only in an established group that requires a majority.
     private bool CanRelyOnPreVote => bonds.AllSupportPreVote && (bonds.Count > 0 || (settings.IsMajorityMode && IsBootstrapDelaySkipped));
 
     private bool IsBootstrapDelaySkipped => _firstCandidacyDelay == TimeSpan.Zero;
@@ -89,7 +93,7 @@ internal sealed class ElectionTimer(
     }
 
     /// <summary>
-    /// Shortens the timeout after a vote request from a candidate with an outdated log, so that a more up-to-date member is elected sooner.
+    /// Shortens the timeout to just its jitter. Called when a candidate's log is outdated, so that a more up-to-date member is elected sooner.
     /// </summary>
     public void Shorten()
     {
@@ -142,7 +146,10 @@ internal sealed class ElectionTimer(
     /// </summary>
     public void OnCatchUpAborted() => _abortedCatchUps = Math.Min(_abortedCatchUps + 1, MaxAbortedCatchUps);
 
-    /// <summary>Cancels the bootstrap delay once this node has caught up with a leader, unless the delay was configured explicitly.</summary>
+    /// <summary>
+    /// Cancels the bootstrap delay once this node has caught up with a leader. An explicitly configured delay (<c>MayStartEarly</c> is false)
+    /// is kept.
+    /// </summary>
     public void SkipBootstrapDelay()
     {
         if (!settings.MayStartEarly || IsBootstrapDelaySkipped)
@@ -157,6 +164,6 @@ internal sealed class ElectionTimer(
     private TimeSpan GetRandomDelay(TimeSpan max) => TimeSpan.FromTicks((long)random.NextBelow((ulong)max.Ticks + 1));
 
     private TimeSpan GetRandomTimeout() => UsesShortTimeout
-        ? settings.ElectionTimeout + GetRandomDelay(settings.ElectionTimeoutJitter / 4)
+        ? settings.ElectionTimeout + GetRandomDelay(settings.ElectionTimeoutJitter / ShortTimeoutJitterDivisor)
         : settings.FallbackElectionTimeout + GetRandomDelay(settings.ElectionTimeoutJitter);
 }
