@@ -13,7 +13,7 @@ namespace Mosaik.AspNetCore.RateLimits;
 /// </remarks>
 internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit limit, int queueLimit) : RateLimiter
 {
-    private const long NoWait = 0; // a decision is the number of ticks to wait before retrying, so this value means granted
+    private const long NoWait = 0; // Decision.Wait is the number of ticks to wait before retrying, so this value means granted
 
     private readonly Lock _lock = new();
     private readonly TimeProvider _time = batcher.Time;
@@ -21,7 +21,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
     private Decision _lastDecision = new(Bucket: default, batcher.Time.GetUtcNow().UtcTicks, Wait: 0);
     private long _decidedAt = batcher.Time.GetTimestamp();
     private long _lastUsedAt = batcher.Time.GetTimestamp();
-    private bool _isLocalDecision;
+    private bool _isLocalDecision; // the group was unavailable, so it does not know of the last decision
     private int _activeCallCount;
     private long _queuedPermits;
     private (long Granted, long Refused) _leaseCounts;
@@ -77,7 +77,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
     {
         _isDisposed = true;
         lock (_lock)
-            _queue.First?.Value.Set();
+            _queue.First?.Value.Set(); // each rejected request wakes the next
         base.Dispose(disposing);
     }
 
@@ -135,6 +135,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
                 return waitTicks;
         }
 
+        // Ask the group to take the permits from the bucket. The result is null if the group is unavailable.
         var groupDecision = await batcher.TryDecideAsync(new Take(key, limit, permits), cancellationToken).ConfigureAwait(false);
         lock (_lock)
         {
@@ -149,6 +150,7 @@ internal sealed class SharedLimiter(PermitBatcher batcher, BucketKey key, Limit 
     {
         lock (_lock)
         {
+            // A request for zero permits still occupies one place in the queue.
             if (_queuedPermits + Math.Max(permits, 1) > queueLimit)
                 return null;
             _queuedPermits += Math.Max(permits, 1);

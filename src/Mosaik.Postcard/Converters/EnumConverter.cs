@@ -72,6 +72,7 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
                 break;
         }
 
+        // Converting the value back detects a number that was truncated to the enum's size.
         return number < _denseCount || (IsValid(number) && ToNumber(value) == number) || reader.Fail(PostcardError.InvalidVariant, start);
     }
 
@@ -90,7 +91,7 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
     }
 
     // The schema of a flags enum lists only single bits. Combined members such as All are omitted, because their values change whenever a
-    // flag is added.
+    // flag is added. A bit that occurs only in a combined member gets a generated name.
     internal override LayoutNode Describe(LayoutBuilder builder)
     {
         var unnamedBits = Enumerable.Range(0, 64).Where(bit => ((_allBits >> bit) & 1) != 0 && Array.BinarySearch(_values, 1UL << bit) < 0);

@@ -7,10 +7,12 @@ namespace Mosaik.Postcard.Layouts;
 /// <remarks>
 /// <para>A layout has one node per type. The check pairs the roles, which are the named top-level types such as "key" and "value", and then
 /// the types nested in them. The other layout is untrusted, so the traversal is iterative and its work is bounded.</para>
-/// <para>A role's tag holds its <see cref="LayoutUse"/>, which selects the rules. In a Key, only names may change. A Value is stored, so
+/// <para>Each role has a <see cref="LayoutUse"/>, which selects the rules. In a Key, only names may change. A Value is stored, so
 /// each release must be able to read the other's data. A Message is sent by the other release, so only this release must read it.</para>
 /// <para>Fields are encoded by position, without names. For example, a stored Order(Id) may become Order(Id, Note = null), but not
-/// Order(Note, Id). A layout also remembers the members that other releases had (<c>IsRemoved</c>) or lacked (<c>MayBeAbsent</c>).</para>
+/// Order(Note, Id). Only the outermost record can gain or lose fields, because only the end of the data reveals a missing field.</para>
+/// <para>A node's members are its fields, cases or element types. A layout also records history: a member <c>IsRemoved</c> if only
+/// other releases had it, and <c>MayBeAbsent</c> if some release lacked it.</para>
 /// </remarks>
 /// <param name="localLayout">This release's layout.</param>
 /// <param name="otherLayout">The layout that was stored with the data or received from a peer.</param>
@@ -29,6 +31,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
     {
         foreach (var role in localLayout.Roles)
         {
+            // A role stores its use in the Tag field.
             if (otherLayout.FindRole(role.Name) is { } otherRole)
                 EnqueueOnce(new TypePair(role.Type, otherRole.Type, (LayoutUse)role.Tag, IsOutermost: true, $"the {role.Name}"));
         }
@@ -112,7 +115,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
     private static string? FindMovedField(LayoutNode localNode, LayoutNode otherNode)
     {
         var otherPositions = new Dictionary<string, int>(StringComparer.Ordinal);
-        for (var i = otherNode.Members.Length - 1; i >= 0; i--)
+        for (var i = otherNode.Members.Length - 1; i >= 0; i--) // backwards, so that a duplicate name keeps its first position
             otherPositions[otherNode.Members[i].Name] = i;
         for (var i = 0; i < localNode.Members.Length; i++)
         {
@@ -169,7 +172,7 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         if (pair.Use == LayoutUse.Message && !isExtraLocal)
             return null; // the receiver ignores the sender's trailing fields
 
-        // Every extra field needs a default. A layout omits the defaults before a required field, so the last field without one is at fault.
+        // Every extra field needs a default. Default is null for a required field and for all fields before it, so report the last null.
         if (extraMembers.LastOrDefault(static member => member.Default is null) is not { } requiredMember)
             return null;
         return $"{DescribeExtra(requiredMember)} It is neither nullable nor has a constant default, "
@@ -205,6 +208,8 @@ internal sealed class LayoutCompatibilityChecker(Layout localLayout, Layout othe
         var otherNamesAndTags = otherNode.Members.Select(static member => (member.Name, member.Tag)).ToHashSet();
         var otherTagsByName = otherNode.Members.DistinctBy(static member => member.Name, StringComparer.Ordinal)
             .ToDictionary(static m => m.Name, static m => m.Tag, StringComparer.Ordinal);
+
+        // Several enum names can share a tag. A tag counts as unchanged if any of its names is the same in both releases.
         var unchangedMembers = localNode.Members.Where(member => otherNamesAndTags.Contains((member.Name, member.Tag))).ToList();
         var unchangedNames = unchangedMembers.Select(static m => m.Name).ToHashSet(StringComparer.Ordinal);
         var unchangedTags = unchangedMembers.Select(static m => m.Tag).ToHashSet();

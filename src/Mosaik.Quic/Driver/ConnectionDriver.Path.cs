@@ -3,8 +3,9 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Quic.Driver;
 
-// Path operations: migration, detection of an unresponsive path, and discovery of our public address. Each call posts an operation to the
-// endpoint's event loop (a turn is one run of that loop). The operation completes at once, or waits for an event of Core, the state machine.
+// Path operations: migration, detection of an unresponsive path, and discovery of our public address. Core is the connection's state
+// machine, and Driver is the endpoint's driver, which runs the event loop (a turn is one run of that loop). Each call posts an operation to
+// the loop. The operation completes immediately, or waits for an event from Core.
 internal sealed partial class ConnectionDriver
 {
     private readonly List<WaitUnresponsiveOperation> _unresponsiveWaiters = [];
@@ -12,6 +13,7 @@ internal sealed partial class ConnectionDriver
     private WaitObservedAddressOperation? _observedAddressWaiter;
     private int _probeTimeoutCount;
 
+    /// <summary>The number of consecutive probe timeouts (PTOs, RFC 9002 §6.2) without an acknowledgement.</summary>
     public int ProbeTimeoutCount => Volatile.Read(ref _probeTimeoutCount);
 
     public ValueTask<bool> TryMigrateAsync(IPEndPoint remote, CancellationToken cancellationToken)
@@ -43,7 +45,7 @@ internal sealed partial class ConnectionDriver
 
     private void OnPathChanged()
     {
-        _nextRttSampleAt = TimeSpan.Zero;
+        _nextRttSampleAt = TimeSpan.Zero; // sample the new path's RTT without delay
         OnProbeTimeoutCountChanged();
     }
 
@@ -77,7 +79,7 @@ internal sealed partial class ConnectionDriver
 
     private sealed class MigrateOperation(ConnectionDriver connection, IPEndPoint remote) : DriverOperation<bool>(connection.Driver)
     {
-        // A connection has a dedicated socket when TLS key logging is enabled. Keep using that socket after the migration.
+        // With TLS key logging, each outgoing connection has its own socket, so that Wireshark can tell them apart. Keep that socket.
         private readonly PathAddress _target = connection.Core.Path.DedicatedSocketId is var socketId and not 0
             ? new PathAddress(remote, local: null, socketId)
             : connection.Driver.SelectPath(remote);

@@ -5,8 +5,10 @@ namespace Mosaik.Quic.Scheduling;
 /// <para>An endpoint has no send thread. Instead, any thread that holds the endpoint's lock may run a <em>turn</em>: one run of the event
 /// loop, which sends all pending data. Running a turn inline is usually faster than waking another thread, but one turn per write would
 /// cost one system call per write. Isolated small writes are therefore sent inline, and all other writes are batched in a scheduled
-/// turn.</para> <para>A <em>pending reader</em> is an application read that has completed but whose continuation has not run yet. This
-/// class has no clock or threads of its own. See docs/internals/architecture.md#send-scheduling.</para>
+/// turn.</para>
+/// <para>A <em>pending reader</em> is an application read that has completed but whose continuation has not run yet. Most readers write a
+/// response. While many readers are pending, even isolated writes are therefore held back, and sent with the last reader's write.</para>
+/// <para>This class has no clock or threads of its own. See docs/internals/architecture.md#send-scheduling.</para>
 /// </remarks>
 internal sealed class SendSchedulingPolicy
 {
@@ -22,15 +24,12 @@ internal sealed class SendSchedulingPolicy
     /// </summary>
     private const int MaxConsecutiveWrites = 8;
 
-    /// <summary>
-    /// The number of pending readers at which writes are batched. Most readers write a response, so the responses are held back and sent
-    /// together with the last reader's write.
-    /// </summary>
+    /// <summary>The number of pending readers at which responses are held back.</summary>
     private const int BatchingThreshold = 4;
 
     /// <summary>
-    /// Batching stops this long after the most recent read completed, so that responses are not delayed by readers that are still waiting
-    /// for a thread.
+    /// Responses are held back for at most this long after the most recent read completed, because the remaining readers may still be
+    /// waiting for a thread.
     /// </summary>
     private static readonly TimeSpan BatchingTimeout = TimeSpan.FromMilliseconds(5);
 
@@ -46,6 +45,7 @@ internal sealed class SendSchedulingPolicy
     /// <summary>The spin iterations between retries, about 37 ns each on any CPU.</summary>
     public const int SpinIterations = 10;
 
+    // The initial times lie in the past, so that the first write follows an idle gap.
     private TimeSpan _lastWriteStartedAt = -MinIdleGap;
     private long _lastWriteEndTicks = -MinIdleGap.Ticks - 1;
     private int _consecutiveWrites;
@@ -66,6 +66,8 @@ internal sealed class SendSchedulingPolicy
     /// </summary>
     public SendAction DecideAfterWrite(TimeSpan now, int byteCount, int pendingReaders, bool hasDataToSend)
     {
+        // A write is consecutive if it closely follows the end of the previous write. It still counts as isolated if the two writes
+        // started far enough apart, but only up to MaxConsecutiveWrites.
         var followsPause = now.Ticks > _lastWriteEndTicks + MinIdleGap.Ticks;
         _consecutiveWrites = followsPause ? 0 : Math.Min(_consecutiveWrites + 1, MaxConsecutiveWrites);
         var isIsolated = now > _lastWriteStartedAt + MinIdleGap && _consecutiveWrites < MaxConsecutiveWrites;
@@ -103,7 +105,7 @@ internal sealed class SendSchedulingPolicy
 
     private bool AreMoreResponsesExpected(TimeSpan now, int pendingReaders)
     {
-        // Once batching has started, it continues until the last reader has run.
+        // Once responses are held back, they stay so until the last reader has run.
         var requiredReaders = _isBatching ? 1 : BatchingThreshold;
         return pendingReaders >= requiredReaders && now < _lastReaderNotifiedAt + BatchingTimeout;
     }

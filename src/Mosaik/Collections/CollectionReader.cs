@@ -21,7 +21,8 @@ namespace Mosaik.Collections;
 public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 {
     // Despite its name, this class also has the write path of the read-write subclasses. Every Submit method takes the same steps:
-    // 1. Call "encode" to turn the caller's "arguments" into a command. The arguments are passed on only to be included in exceptions.
+    // 1. Call "encode" to turn the caller's "arguments" into a command. Later steps need the arguments only for exceptions. The overloads
+    //    with a "codec" pass it to "encode", so that the caller needs no closure.
     // 2. Reserve memory quota for the command.
     // 3. Wait for a running migration, which fills this collection with the items of an older collection.
     // 4. Commit the command in the collection's Raft group. The command's log index is the collection's new revision.
@@ -82,6 +83,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     private RetrySettings WriteRetry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: HasCumulativeWrites);
 
+    /// <summary>The local state for an application's read. Unlike <c>Instance.PublishedState</c>, it throws if reads are not allowed.</summary>
     internal CollectionState State => Instance.ReadState();
 
     private protected DecodedValueCache DecodedCache => _handle.Collections.DecodedCache;
@@ -117,7 +119,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         GC.SuppressFinalize(this);
         if (Interlocked.Exchange(ref _disposed, 1) != 0)
             return;
-        Instance.AdjustWriterCount(_handle.Preference, -1);
+        Instance.AdjustWriterCount(_handle.Preference, -1); // does nothing for a read-only handle, whose preference is null
         await _handle.Collections.Services.ReleaseAsync(Instance).ConfigureAwait(false);
     }
 
@@ -144,7 +146,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         return State;
     }
 
-    /// <summary>Encodes and submits a write for a read-write subclass, synchronously. Returns a task for the commit.</summary>
+    /// <summary>Encodes and submits a write before returning. The task completes when the write is committed.</summary>
     private protected ValueTask<Revision> SubmitAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, arguments), arguments, cancellationToken);
@@ -153,13 +155,16 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> codec, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, codec, arguments), arguments, cancellationToken);
 
-    /// <summary>Submits a write that is already encoded inside a log entry, which the leader can append without copying.</summary>
+    /// <summary>Submits a write that <paramref name="encode"/> places in a log entry's buffer, so that the leader need not copy it.</summary>
     private protected ValueTask<Revision> SubmitAsLogEntryAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, ReadOnlyMemory<byte>> encode, ValueCodec<TValue> codec, TArguments arguments,
         CancellationToken cancellationToken) =>
         ExecuteAsync(EncodeAndValidate(encode, codec, arguments), arguments, cancellationToken);
 
-    /// <summary>Submits a conditional write and returns whether it took effect. <paramref name="rebuild"/> re-encodes a retry.</summary>
+    /// <summary>
+    /// Submits a conditional write and returns whether it took effect. <paramref name="rebuild"/> supplies the command for each retry, so
+    /// that the caller can replace a write that is no longer wanted.
+    /// </summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments>(
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
         GetReplyAsync(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));
@@ -196,10 +201,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             var currentState = Instance.PublishedState;
             if (currentState == CollectionState.Unloaded)
             {
-                // The replica has discarded its state to free memory until a snapshot is loaded. A table (the data type with a custom
-                // state machine) can resume its watch without the previous state, so release that state too. Other collections need
-                // the previous state to report old values.
-                if (Instance.CustomStateMachine is not null)
+                // The replica has discarded its state to free memory until a snapshot is loaded. Most watches must keep the previous
+                // state, to report old values. A table's watch can resume without that state, and releases it.
+                var isTable = Instance.CustomStateMachine is not null;
+                if (isTable)
                 {
                     previousState = null;
                     yield return (null, currentState);
@@ -234,10 +239,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
             throw new ObjectDisposedException($"{GetType().Name.Split('`')[0]} {StoreId:S}");
     }
 
-    private long ReserveQuota(ReadOnlyMemory<byte> command, int items)
+    private long ReserveQuota(ReadOnlyMemory<byte> command, int itemCount)
     {
         // If this cheap upper bound does not fit, the quota calls getGrowth, which estimates more closely on a scratch state machine.
-        var maxGrowthBytes = command.Length + ((long)items * CollectionCore.MaxItemOverhead);
+        var maxGrowthBytes = command.Length + ((long)itemCount * CollectionCore.MaxItemOverhead);
         return Instance.Group.Quota.Reserve(maxGrowthBytes, state: (Instance, command), getGrowth: static write =>
             write.Instance.CreateCore!().EstimateGrowth(write.command, write.Instance.PublishedState)); // null only for tables, which never get here
     }
@@ -273,9 +278,9 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<Revision> ExecuteAsync<TArguments>(
-        ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, int items = 1)
+        ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, int itemCount = 1)
     {
-        var reservedBytes = ReserveQuota(command, items);
+        var reservedBytes = ReserveQuota(command, itemCount);
         try
         {
             var write = Instance.IsMigrating
@@ -297,7 +302,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private async ValueTask<ReplyAt<bool>> ExecuteWithReplyAsync<TArguments>(
         ReadOnlyMemory<byte> command, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null)
     {
-        var reservedBytes = ReserveQuota(command, items: 1);
+        var reservedBytes = ReserveQuota(command, itemCount: 1);
         try
         {
             var retry = WriteRetry with { Rebuild = rebuild };

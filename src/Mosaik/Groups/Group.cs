@@ -49,14 +49,15 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     }
 
     /// <summary>
-    /// Gets the id of the group. It can change before the group is first online, if the node finds that the group
-    /// already exists with a different voter count.
+    /// Gets the id of the group, which is derived from its configuration. The id can change before the group is first online: if the group
+    /// already exists with a different voter count, this node joins the existing group.
     /// </summary>
     public GroupId Id => _driver.GroupId;
 
     /// <summary>The name and configuration with which the application opened the group.</summary>
     internal Protocol.Definitions.GroupDefinition Definition => _driver.Context.Definition;
 
+    /// <summary>Answers the node's readiness probe for this group.</summary>
     internal GroupReadiness Readiness => _instance.Readiness;
 
     /// <summary>Gets the options in effect. They come from the first <c>Join</c> call for this group on this node.</summary>
@@ -85,7 +86,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <summary>Gets the position of the last entry in this node's log.</summary>
     public LogCursor LogPosition => Status.LogPosition;
 
-    /// <summary>Gets whether the group is running, has diverged or has stopped on this node.</summary>
+    /// <summary>Gets whether the group is running, has diverged (its local state is invalid) or has stopped on this node.</summary>
     public GroupState State => Status.State;
 
     /// <summary>
@@ -147,7 +148,10 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         return WithTracing(call, AwaitIndexAsync(command, call, cancellationToken));
     }
 
-    /// <summary>Executes an encoded command, including its headers, and retries the command only until this handle is disposed.</summary>
+    /// <summary>
+    /// Executes an encoded command, and retries it only until this handle is disposed. <paramref name="encoded"/> must already include any
+    /// header, such as the placeholder for the leader's timestamp.
+    /// </summary>
     internal ValueTask<LogIndex> ExecuteEncodedWhileOpenAsync(TCommand command, byte[] encoded, CallOptions options)
     {
         ThrowIfDisposed();
@@ -236,6 +240,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         ThrowIfDisposed();
         if (consistency == Consistency.Weak)
         {
+            // A local query normally waits until this node is online. Fail it now if the group cannot even elect a leader.
             if (!Options.AnswersBeforeOnline && IsAwaitingReplicas)
                 return ValueTask.FromException<QueryResultAt<TResult>>(CreateNotYetOnlineError(query));
             var machine = _instance.Machine;
@@ -260,7 +265,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// Closes the handle. Disposing the node's last handle leaves the group, usually within milliseconds.
     /// </summary>
     /// <remarks>
-    /// In-flight calls complete first. If this node is a voter, it then waits for a standby member to replace it, for at most half of
+    /// In-flight calls complete first. If this node is a voter, it then waits for a non-voting member to replace it, for at most half of
     /// <see cref="NetworkOptions.ShutdownTimeout"/>.
     /// </remarks>
     /// <returns>A task that completes when the handle is closed and, for the last handle, the group is left.</returns>
@@ -285,6 +290,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         return array.Length > 0 ? array : throw new ArgumentException("At least one command is required.", nameof(commands));
     }
 
+    /// <summary>Submits a batch and awaits its log indices. The default <paramref name="retry"/> means no retries.</summary>
     private ValueTask<LogRange> AwaitRangeAsync(TCommand[] commands, SubmitMode mode, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(commands, mode, retry, deduplicatedCall: null, cancellationToken);
@@ -300,6 +306,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <summary>Wraps the result so that the call's tracing span, if any, is closed when the call completes.</summary>
     private protected static ValueTask<T> WithTracing<T>(CommandCall call, ValueTask<T> result) => call.Trace?.ObserveAsync(result) ?? result;
 
+    /// <summary>Encodes the commands and queues a new call. <paramref name="deduplicatedCall"/> adds an id for detecting duplicates.</summary>
     private protected CommandCall Submit(
         ReadOnlySpan<TCommand> commands, SubmitMode mode, RetrySettings retry = default, DeduplicatedCall? deduplicatedCall = null,
         CancellationToken cancellationToken = default)
@@ -318,6 +325,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         return call;
     }
 
+    /// <summary>Queues an existing call with retries enabled.</summary>
     private protected TCall Submit<TCall>(TCall call, RetrySettings retry, CancellationToken cancellationToken)
         where TCall : CommandCall
     {
@@ -326,6 +334,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         return Submit(call);
     }
 
+    /// <summary>Starts the call's tracing span and queues the call for the driver.</summary>
     private protected TCall Submit<TCall>(TCall call)
         where TCall : CommandCall
     {
@@ -421,9 +430,9 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     public bool IsDurable => Status.Core.AreAllVotersDurable;
 
     /// <summary>
-    /// Gets a diagnostic message (not a list of members) that explains why the group has no quorum or is suspended, such as "1 of 3 voters
-    /// are reachable, 2 are needed". It is null if enough voters are reachable. With <see cref="Safety.Available"/> it is null unless the
-    /// group is suspended.
+    /// Gets a diagnostic message (not a list of members) that explains why the group has no quorum, such as "1 of 3 voters are reachable,
+    /// 2 are needed". In any safety mode, the message also explains why this node is suspended from the group, for example because of a
+    /// configuration conflict. Otherwise the value is null. <see cref="Safety.Available"/> never lacks a quorum.
     /// </summary>
     public string? MissingVoters => UnavailabilityText.Describe(Status.Core);
 

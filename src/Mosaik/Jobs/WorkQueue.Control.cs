@@ -4,6 +4,7 @@ using Mosaik.Groups;
 namespace Mosaik.Jobs;
 
 // The methods that inspect and manage jobs. Each consumer group processes a job independently, so a job has one state per group.
+// The queue gives every job a number; the id is optional and comes from the application. DriverOrThrow throws if this handle is disposed.
 public sealed partial class WorkQueue<T>
 {
     private const int AllJobs = 0; // passed instead of a job's number
@@ -17,7 +18,10 @@ public sealed partial class WorkQueue<T>
     public ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken = default) =>
         DriverOrThrow.GetStatusAsync(id, cancellationToken);
 
-    /// <summary>Waits until a job has left the queue or is a dead letter, in every consumer group. The wait follows a replacement of the job.</summary>
+    /// <summary>
+    /// Waits until a job has left the queue or is a dead letter, in every consumer group. If another job with the same id replaces the job,
+    /// the call waits for the new job.
+    /// </summary>
     /// <returns>The final status, which is not necessarily <see cref="JobState.Completed"/>, or null if the id is unknown.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/param|/exception"/>
     public ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken = default) => DriverOrThrow.WaitAsync(id, cancellationToken);

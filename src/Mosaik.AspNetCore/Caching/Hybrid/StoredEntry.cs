@@ -12,7 +12,7 @@ internal sealed record StoredEntry(long CreatedAt, long ExpiresAt, string[] Tags
 {
     private const uint Magic = 0x0143484D; // "MHC", version 1
 
-    /// <summary>Reads the rest of a stream. Returns null for another format or another key, and throws for corrupted data.</summary>
+    /// <summary>Reads an entry, which must end the stream. Returns null for another format or key, and throws for corrupted data.</summary>
     public static StoredEntry? Read(BinaryReader reader, string key)
     {
         if (!BinaryPrimitives.TryReadUInt32LittleEndian(reader.ReadBytes(sizeof(uint)), out var magic) || magic != Magic)
@@ -30,6 +30,7 @@ internal sealed record StoredEntry(long CreatedAt, long ExpiresAt, string[] Tags
         return new StoredEntry(createdAt, expiresAt, [.. tags], valueLength < 0 ? null : reader.ReadBytes(valueLength));
     }
 
+    /// <summary>Encodes the entry after an optional header. The caller must consume that header before it calls <see cref="Read"/>.</summary>
     public byte[] Encode(string key, Action<BinaryWriter>? writeHeader = null)
     {
         using var stream = new MemoryStream();

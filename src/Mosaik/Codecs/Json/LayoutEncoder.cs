@@ -58,7 +58,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
 
         var value = unchecked((ulong)number);
         var isKnown = node.Kind == NodeKind.Enum
-            ? value == 0 || node.Members.Any(member => member.Tag == value)
+            ? value == 0 || node.Members.Any(member => member.Tag == value) // 0 is the value of an uninitialized field
             : (value & ~node.Members.Aggregate(0UL, static (mask, bit) => mask | bit.Tag)) == 0;
         return isKnown ? value : throw new FormatException($"{node.Name} has no value {text}");
     }
@@ -146,7 +146,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
 
     private void EncodeElement(JsonElement json, int typeIndex, ref PostcardWriter writer)
     {
-        // A null string in a collection has a special encoding. A scalar's Size is not a size, but selects a variant of the type.
+        // A null string in a collection has a special encoding. The layout marks a string that allows null with a code in its Size field.
         if (json.ValueKind == JsonValueKind.Null
             && layout.Nodes[typeIndex] is { Kind: NodeKind.Scalar, Name: "string", Size: BuiltInLayouts.NullableString })
             writer.WriteRaw(LayoutDecoder.NullString);
@@ -176,6 +176,7 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
             EncodeElement(element, typeIndex, ref writer);
     }
 
+    // A map with string keys is a JSON object. Any other map is an array of [key, value] pairs.
     private void EncodeMap(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
         var (keyType, valueType) = (node.Members[0].Type, node.Members[1].Type);
@@ -203,10 +204,10 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
 
     private void EncodeRecord(JsonElement json, LayoutNode node, ref PostcardWriter writer, bool isOutermost)
     {
-        Dictionary<string, JsonElement> properties = new(StringComparer.Ordinal);
+        Dictionary<string, JsonElement> unwrittenProperties = new(StringComparer.Ordinal);
         foreach (var property in json.EnumerateObject())
         {
-            if (!properties.TryAdd(GetMember(node, property.Name).Name, property.Value))
+            if (!unwrittenProperties.TryAdd(GetMember(node, property.Name).Name, property.Value))
                 throw new FormatException($"'{property.Name}' is given twice");
         }
 
@@ -214,10 +215,10 @@ internal sealed class LayoutEncoder(Layout layout, bool allowsRemovedMembers = f
         {
             var member = node.Members[i];
             // Removed fields can be omitted only at the end of the outermost record, where no other data follows.
-            if (isOutermost && properties.Count == 0 && node.Members.Skip(i).All(static laterMember => laterMember.IsRemoved))
+            if (isOutermost && unwrittenProperties.Count == 0 && node.Members.Skip(i).All(static laterMember => laterMember.IsRemoved))
                 break;
             _path.Add(member.Name);
-            if (properties.Remove(member.Name, out var value))
+            if (unwrittenProperties.Remove(member.Name, out var value))
                 Encode(value, member.Type, ref writer);
             else if (member.Default is { } bytes)
                 writer.WriteRaw(bytes);

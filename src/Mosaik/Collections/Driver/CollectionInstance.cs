@@ -12,14 +12,13 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// This node's replica of a collection: the Raft group and the latest state, which all handles (such as a <c>Map</c>) share. It rejects
-/// reads while the state is still loading, is being migrated from another collection, or was unloaded to free memory. It also rejects reads
-/// during most <i>suspensions</i>, in which this node takes no part in the group, for example because of a configuration conflict.
+/// This node's replica of a collection: the Raft group and the latest state, which all handles (such as a <c>Map</c>) share.
+/// Application reads go through <see cref="ReadState"/>, which rejects them while the local state is unusable.
 /// </summary>
 internal sealed class CollectionInstance(ServiceDefinition definition, CollectionOptions options) : ServiceInstance(definition)
 {
-    // Counts the open writer handles that allow this node to lead, keyed by LeadershipPreference.Factor. A lower factor means more willing
-    // to lead. _lowestFactor is the first key, or 0 if there are no such handles.
+    // Nodes that write to the collection are preferred as its leader. Each writer handle requests a factor for this node's election
+    // timeout, so a lower factor means more willing to lead. _lowestFactor is the lowest factor of the open handles, or 0 without any.
     private readonly SortedDictionary<int, int> _writerCountsByFactor = [];
     private CollectionState _state = CollectionState.Empty;
     private int _lowestFactor;
@@ -27,19 +26,22 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>The options of the first handle, which apply to all handles.</summary>
     public CollectionOptions Options => options;
 
+    /// <summary>The Raft group. Its commands are encoded writes, and the Boolean reply says whether a conditional write took effect.</summary>
     public Group<byte[], Unit, Unit, bool> Group { get; set; } = null!; // set before the instance is shared
 
     /// <summary>The codec of the values; null for a set.</summary>
     public ValueCodec? Codec { get; init; }
 
-    /// <summary>Creates an empty state machine of this kind; null for a table.</summary>
+    /// <summary>Creates an empty state machine of this kind; null if the collection has a <see cref="CustomStateMachine"/>.</summary>
     public Func<CollectionCore>? CreateCore { get; init; }
 
+    /// <summary>Formats the items as text for the data browser.</summary>
     public required Lazy<ItemRenderer> Renderer { get; init; }
 
+    /// <summary>Waits until this replica has all acknowledged writes (Raft's ReadIndex).</summary>
     public ReadBarrier ReadBarrier { get; set; } = null!; // set before the instance is shared
 
-    /// <summary>Blocks calls until the collection's migration is complete; null if it has none.</summary>
+    /// <summary>Blocks calls until a migration has copied an older collection's items into this one; null without a migration.</summary>
     public MigrationGate? MigrationGate { get; init; }
 
     /// <summary>The custom state machine of a data type such as a table, or null for an ordinary collection.</summary>
@@ -50,6 +52,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     public bool IsMigrating => MigrationGate is { IsOpen: false };
 
+    /// <summary>Whether reads fail until this node has been online in the group.</summary>
     public bool RejectsEarlyReads { get; init; }
 
     /// <summary>Whether local reads are rejected because the replica may not have all of its data yet.</summary>
@@ -58,6 +61,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>The latest state, or <see cref="CollectionState.Unloaded"/> if the items were dropped to free memory.</summary>
     public CollectionState PublishedState => Volatile.Read(ref _state);
 
+    /// <summary>The published state, which must be loaded.</summary>
     /// <exception cref="CollectionOfflineException">The state is unloaded.</exception>
     public CollectionState State => PublishedState is var state && state != CollectionState.Unloaded ? state : ThrowUnloaded();
 
@@ -69,7 +73,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     {
         get
         {
-            var requiresQuorum = options.Safety.Digest is not null;
+            var requiresQuorum = options.Safety.Digest is not null; // only Safety.Available, the mode without a quorum, has no digest
             if (requiresQuorum)
                 return LeadershipPreference.Normal;
             var factor = Volatile.Read(ref _lowestFactor);
@@ -84,8 +88,8 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public OfflineWarnings Warnings { get; set; } = null!; // set before the instance is shared
 
     /// <summary>
-    /// The group's current suspension if it prevents reads; otherwise, null. A member that is suspended while it rejoins keeps serving its
-    /// existing items, as it does during a partition, unless its history has been replaced.
+    /// Why this node takes no part in the group (a configuration conflict, for example), if that prevents reads; otherwise, null. A node
+    /// that is only rejoining and still has the group's state keeps serving its items, as it does during a partition.
     /// </summary>
     public GroupSuspension? BlockingSuspension => Group.When.Status.Current.Suspension switch
     {
@@ -152,8 +156,8 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     }
 
     /// <summary>
-    /// Whether this replica contains the write with the given revision. Comparing revisions is not enough, because a restore skips the
-    /// revisions of the writes that it discards.
+    /// Whether this replica contains the write with the given revision. Comparing revisions is not enough: restoring a backup discards
+    /// later writes, and the revision then jumps past theirs.
     /// </summary>
     public bool ContainsRevision(ulong revision)
     {
@@ -177,7 +181,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
             Volatile.Write(ref _lowestFactor, _writerCountsByFactor.Keys.FirstOrDefault());
         }
 
-        Group?.Loop.Wake(); // the first writer is counted before Group is set
+        Group?.Loop.Wake(); // makes the group read the new Preference; Group is still null for the first writer
     }
 
     private CollectionState ThrowUnloaded() => throw new CollectionOfflineException<Unit>(StoreId, default, GroupSuspension.Unloaded.Reason);

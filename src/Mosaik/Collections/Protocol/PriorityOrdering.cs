@@ -4,7 +4,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Orders encoded priorities: first by a 64-bit rank, and then by a tie-breaker.</summary>
+/// <summary>Orders the serialized priorities of a priority queue: first by a 64-bit rank, and then by a tie-breaker.</summary>
 internal abstract class PriorityOrdering
 {
     public abstract CanonicalCodec Codec { get; }

@@ -8,8 +8,8 @@ using PolyType.Abstractions;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Builds order-preserving encodings for priority types. The order is the same in every process: numbers by value, strings by their UTF-8
-/// bytes, sequences and records lexicographically, and null first.
+/// Builds order-preserving encodings for the priorities of a priority queue. The order is the same in every process: numbers by value,
+/// strings by their UTF-8 bytes, sequences and records lexicographically, and null first.
 /// </summary>
 /// <remarks>
 /// A string ends with two zero bytes, and a zero inside it is escaped as 0, 1. A sequence has a 1 before each element and a 0 at the end.
@@ -17,8 +17,8 @@ namespace Mosaik.Collections.Protocol;
 /// </remarks>
 internal sealed class SortKeyEncoders : TypeShapeVisitor
 {
-    private const byte NoneTag = 0; // also terminates a sequence or a string
-    private const byte SomeTag = 1; // also precedes an element, and follows an escaped zero
+    private const byte NoneTag = 0, SomeTag = 1;
+    private const byte Terminator = 0, ElementPrefix = 1, EscapedZeroSuffix = 1;
 
     private static readonly Dictionary<Type, object> SimpleEncoders = new object[]
     {
@@ -80,6 +80,7 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         return new SortKeyEncoder<TEnum>(
             (ref w, v) =>
             {
+                // Encode and decode the value to get its number, sign-extended to 64 bits whatever the underlying type.
                 var reader = new PostcardReader(converter.Encode(in v));
                 _ = reader.TryReadUInt64(out var number); // cannot fail on the converter's own output
                 if (typeof(TUnderlying) == typeof(ulong))
@@ -93,18 +94,19 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
     public override object? VisitEnumerable<TEnumerable, TElement>(
         IEnumerableTypeShape<TEnumerable, TElement> enumerableShape, object? state = null)
     {
-        if (enumerableShape.IsSetType && enumerableShape.SupportedComparer != CollectionComparerOptions.Comparer)
+        var isUnsortedSet = enumerableShape.IsSetType && enumerableShape.SupportedComparer != CollectionComparerOptions.Comparer;
+        if (isUnsortedSet)
             throw CreateUnsupportedException(typeof(TEnumerable), "the order of its elements is not defined");
         var (elementEncoder, enumerate) = (Create(enumerableShape.ElementType), enumerableShape.GetGetEnumerable());
         return new SortKeyEncoder<TEnumerable>((ref w, v) =>
         {
             foreach (var item in enumerate(v))
             {
-                w.WriteByte(SomeTag);
+                w.WriteByte(ElementPrefix);
                 elementEncoder.Write(ref w, item);
             }
 
-            w.WriteByte(NoneTag);
+            w.WriteByte(Terminator);
         });
     }
 
@@ -159,11 +161,11 @@ internal sealed class SortKeyEncoders : TypeShapeVisitor
         {
             writer.WriteByte(value);
             if (value == 0)
-                writer.WriteByte(SomeTag);
+                writer.WriteByte(EscapedZeroSuffix);
         }
 
-        writer.WriteByte(NoneTag);
-        writer.WriteByte(NoneTag);
+        writer.WriteByte(Terminator);
+        writer.WriteByte(Terminator);
     }
 
     private SortKeyEncoder<T> Create<T>(ITypeShape<T> shape)

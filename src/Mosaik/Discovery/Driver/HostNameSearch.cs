@@ -61,8 +61,7 @@ internal sealed partial class HostNameSearch(
                 if (await ResolveAsync(host, shutdown).ConfigureAwait(false))
                     await discovery.DialAsync([new EndpointAddress(host.Peer)], shutdown).ConfigureAwait(false);
 
-                // Keep resolving even if the peer is in the catalog. After its container is replaced, the outdated entry remains for
-                // minutes.
+                // Keep resolving even if discovery knows the peer. After its container is replaced, the outdated entry remains for minutes.
                 var isKnown = discovery.Catalog.Get(host.Peer) is not null;
                 await timer.WaitAsync(isKnown ? DelayWhileKnown : delay, shutdown).ConfigureAwait(false);
                 delay = isKnown ? InitialDelay : TimeMath.Min(delay * 2, MaxDelayWhileMissing);

@@ -61,12 +61,13 @@ internal sealed partial class HealthReporter(LocalNode node, Func<WatchSettings,
     private void Publish(HealthAssessment health)
     {
         RecordMetrics(health);
-        var (confirmedProblems, resolvedProblems) = _tracker.Update(health, node.Now);
+        var (lastingProblems, resolvedProblems) = _tracker.Update(health, node.Now); // brief problems are not logged
         foreach (var problem in resolvedProblems)
             LogResolved(logger, problem.Code, problem.Summary);
-        foreach (var problem in confirmedProblems)
+        foreach (var problem in lastingProblems)
         {
-            var logLevel = problem.Level == Level.Healthy ? LogLevel.Information : LogLevel.Warning;
+            var isNotice = problem.Level == Level.Healthy;
+            var logLevel = isNotice ? LogLevel.Information : LogLevel.Warning;
             LogFinding(logger, logLevel, problem.Code, problem.Summary, problem.Cause, problem.Impact, problem.Fix);
         }
     }

@@ -65,8 +65,8 @@ internal sealed class Watcher : IAsyncDisposable
     }
 
     /// <summary>
-    /// How long each polled node is asked to keep probing its peers. The duration exceeds the polling interval, so probing continues
-    /// between requests.
+    /// How long each polled node is asked to keep testing its connections to its own peers. The duration exceeds the polling interval, so
+    /// the tests continue between requests.
     /// </summary>
     private TimeSpan ProbeDuration => _settings.ProbesPeers ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
 
@@ -98,7 +98,7 @@ internal sealed class Watcher : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        var delayTimer = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider);
+        var delayTimer = new Signal(_node.Links.Scheduler, _node.Links.TimeProvider); // never set, so each wait runs to its timeout
         Exception stopReason = new NetworkClosedException();
         try
         {
@@ -149,7 +149,9 @@ internal sealed class Watcher : IAsyncDisposable
         lock (_lock)
         {
             _core.OnReport(localReport, now);
-            return _core.BuildOverview(observations, now, _node.Links.TimeProvider.GetUtcNow(), _discovery.Driver.Poller?.Catalogs);
+            var wallTime = _node.Links.TimeProvider.GetUtcNow();
+            var otherNodesCatalogs = _discovery.Driver.Poller?.Catalogs; // only a node that does not gossip downloads these
+            return _core.BuildOverview(observations, now, wallTime, otherNodesCatalogs);
         }
     }
 
@@ -164,8 +166,8 @@ internal sealed class Watcher : IAsyncDisposable
     }
 
     /// <summary>
-    /// Selects the members of this node's groups whose ids follow this node's id, wrapping around. If all nodes of a large cluster selected
-    /// the same members, these members would serve every request, and the failure of any other member would go unnoticed.
+    /// Selects from the peers that share a Raft group with this node, starting after this node's id and wrapping around. Each node thus
+    /// polls different peers, which spreads the load in a large cluster and leaves no member unwatched.
     /// </summary>
     private IEnumerable<PeerInfo> SelectMembers(List<PeerInfo> sortedPeers) => sortedPeers
         .Where(peer => peer.Groups.Any(_discovery.Driver.Local.Entry.Groups.Contains))
@@ -193,7 +195,7 @@ internal sealed class Watcher : IAsyncDisposable
         }
 
         if (polledPeer.Entry.Version != peer.Version)
-            polledPeer.Poller.RetryNow();
+            polledPeer.Poller.RetryNow(); // the peer has published a new entry, so it may be reachable again
         polledPeer.Entry = peer.Entry;
         ProbePort(polledPeer);
         return polledPeer.Poller;
@@ -237,7 +239,7 @@ internal sealed class Watcher : IAsyncDisposable
     {
         lock (_lock)
             _core.OnReport(report, _node.Now);
-        return true;
+        return true; // tells the poller to keep its connection open
     }
 
     private sealed class PolledPeer(StatusPoller poller, PeerEntry entry)

@@ -6,7 +6,10 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Uses reflection to distinguish properties and fields that store a value from properties that compute their value.</summary>
+/// <summary>
+/// Uses reflection to distinguish properties and fields that store a value from properties that compute their value. Serialization uses
+/// this to restore read-only properties through their backing fields, and to detect values that a round trip would lose.
+/// </summary>
 [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = TrimmingJustification)]
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = TrimmingJustification)]
 [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = TrimmingJustification)]

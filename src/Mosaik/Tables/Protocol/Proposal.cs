@@ -2,7 +2,10 @@ using Mosaik.Collections;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>A table transaction as it is stored in the log. Its writes are applied atomically if all its conditions hold.</summary>
+/// <summary>
+/// An optimistic transaction on a table (a replicated, sorted key-value store), as it is stored in the Raft log. Its writes are applied
+/// atomically if all its conditions hold. A row is identified by its sort key, which is its key in an order-preserving encoding.
+/// </summary>
 /// <param name="Conditions">The keys and ranges that the transaction has read, which must still be unchanged.</param>
 /// <param name="Writes">The transaction's writes.</param>
 /// <param name="Conflicts">
@@ -74,7 +77,10 @@ internal enum WriteKind
     Remove = 1,
     Touch = 2, // changes only the row's lifetime
 
-    /// <summary>Adds a job to the outbox. The sort key is the queue's address, and the content is a random id followed by the job.</summary>
+    /// <summary>
+    /// Adds a job to the table's outbox, from which it is forwarded to a work queue. The sort key identifies that queue, and the content is
+    /// a random id followed by the job.
+    /// </summary>
     Enqueue = 3,
 }
 

@@ -3,8 +3,8 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The outcome of merging the local changes into the winning log after a network partition. Public types such as <c>MapDivergence</c> are
-/// built from it. It does not change after it is published.
+/// The outcome of a merge. When a network partition heals, one side's log wins, and a member of the other side reapplies its local changes
+/// to that log. Public types such as <c>MapDivergence</c> are built from the report, which does not change after it is published.
 /// </summary>
 internal sealed class MergeReport
 {
@@ -17,7 +17,7 @@ internal sealed class MergeReport
     /// </summary>
     public List<TreeChange<StoredItem>> Conflicts { get; } = [];
 
-    /// <summary>The local state of a <c>Vec</c> if it had changes other than appends, which cannot be merged; otherwise, null.</summary>
+    /// <summary>The local state of a list (<c>Vec</c>) that could not be merged; otherwise, null. Only appends to a list can be merged.</summary>
     public CollectionState? UnmergeableVecState { get; set; }
 
     /// <summary>False if the member could not determine or propose all local changes.</summary>
@@ -32,7 +32,7 @@ internal sealed class MergeReport
 
     public bool IsEmpty => MergedCount == 0 && ConflictCount == 0 && IsComplete;
 
-    /// <summary>Records that another write has replaced a pending change.</summary>
+    /// <summary>Records that another write has replaced a local change that was counted as merged but not yet committed.</summary>
     public void OnPendingChangeReplaced(StoredItem? pendingValue, StoredItem? winningValue)
     {
         MergedCount = Math.Max(0, MergedCount - 1);
@@ -42,7 +42,7 @@ internal sealed class MergeReport
     /// <summary>Adds the results of an earlier, unfinished merge that this merge has taken over.</summary>
     public void Include(MergeReport earlierReport)
     {
-        MergedCount = Math.Max(MergedCount, earlierReport.MergedCount);
+        MergedCount = Math.Max(MergedCount, earlierReport.MergedCount); // not the sum, because both merges may count the same changes
         Conflicts.InsertRange(0, earlierReport.Conflicts);
         UnmergeableVecState ??= earlierReport.UnmergeableVecState;
         HasAllChanges &= earlierReport.HasAllChanges;

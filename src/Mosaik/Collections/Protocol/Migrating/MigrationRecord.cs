@@ -3,12 +3,15 @@ using System.Globalization;
 namespace Mosaik.Collections.Protocol.Migrating;
 
 /// <summary>
-/// The progress of a migration from a source collection to a target collection. It is stored as text in a dedicated register
-/// (docs/protocol/migrations.md).
+/// The progress of a migration, which converts the items of a source collection and copies them to a target collection. The record is
+/// stored as text in a register (a replicated single value). See docs/protocol/migrations.md.
 /// </summary>
 /// <param name="IsComplete">Whether the target has all items.</param>
-/// <param name="Term">The term of the target's leader that wrote the record.</param>
-/// <param name="Digest">A hash of the converted items while copying, and of the source once complete. Initially <see cref="NoDigest"/>.</param>
+/// <param name="Term">The Raft term of the target's leader that wrote the record. Writing it fences off earlier leaders.</param>
+/// <param name="Digest">
+/// Initially <see cref="NoDigest"/>. While copying, a hash of the converted items, which tells a new leader whether it can resume the copy.
+/// Once complete, a hash of the source, which reveals later writes to the source.
+/// </param>
 /// <param name="SourceRevision">The source's revision when it was copied. Set once the copy is complete.</param>
 /// <param name="TargetRevision">The revision at which the target had all items, once complete.</param>
 internal sealed record MigrationRecord(bool IsComplete, ulong Term, string Digest, ulong SourceRevision = 0, ulong TargetRevision = 0)

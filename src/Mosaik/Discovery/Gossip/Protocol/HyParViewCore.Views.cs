@@ -24,7 +24,7 @@ internal sealed partial class HyParViewCore
         /// <summary>A reply to a Join message. The peer confirms it with its own Neighbor message.</summary>
         ToJoin,
 
-        /// <summary>A reply to a neighbor request. The peer sends nothing further, unless its request is no longer pending.</summary>
+        /// <summary>A reply to a neighbor request, which normally completes the handshake.</summary>
         ToRequest,
     }
 
@@ -116,8 +116,8 @@ internal sealed partial class HyParViewCore
         else
             effects.DisconnectPeer(peer);
 
-        // Keep the peer as a replacement if it is known to be alive. A closed connection normally means that the peer has failed, but
-        // one close is expected after a deliberate disconnect. _livePassivePeers lists the peers for which that close is still to come.
+        // Keep the peer as a replacement if it is known to be alive. After a deliberate disconnect, the peer is alive although its
+        // connection will close. _livePassivePeers remembers this, so that the next close is not mistaken for a failure.
         if (reason is RemovalReason.Evicted or RemovalReason.Disconnected)
         {
             AddPassive(peer, _peerData.GetValueOrDefault(peer));
@@ -143,7 +143,7 @@ internal sealed partial class HyParViewCore
 
     private void SendDisconnect(PeerId peer, bool isAlive)
     {
-        AddBounded(_disconnectSentTo, peer);
+        AddBounded(_disconnectSentTo, peer); // further messages from the peer then trigger no second Disconnect
         SendShuffleReply(peer, ReplacementPeerCount);
         effects.Send(peer, new DisconnectMessage(isAlive));
         effects.DisconnectPeer(peer);
@@ -152,6 +152,7 @@ internal sealed partial class HyParViewCore
     /// <summary>Sends a neighbor request to one passive peer if the active view has a free slot.</summary>
     private void RefillActiveView(PeerId? excludedPeer)
     {
+        // A pending request reserves a slot. iroh-gossip counts a peer twice if it is both pending and active.
         var usedSlots = _activeView.Count + (emulatesIrohGossip ? _pendingPeers.Count : _pendingPeers.Count(p => !_activeView.Contains(p)));
         if (usedSlots >= options.ActiveViewCapacity)
             return;

@@ -10,15 +10,18 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// Tracks the Raft groups that are open on this node, and publishes them in the node's peer entry (the record that it gossips). Thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>A group's id is a hash of its <i>definition</i>: its name and configuration. Groups with the same name form a <i>family</i>. A node
-/// may join an existing group of the family instead of the one that it configured, so each group has a configured id and a current id.</para>
-/// <para>The peer entry has two parts for groups, which are updated atomically. It <i>lists</i> the current ids, so that other members
-/// connect to this node. A ticket (a data attachment) <i>announces</i> each group's definition and state, so that peers do not bootstrap a
-/// group that already exists.</para>
+/// <para>A group's id is a hash of its <i>definition</i>: its name and configuration. Two nodes that configure the same name differently
+/// therefore compute different ids. <c>Family</c> identifies the name alone.</para>
+/// <para>A node may join an existing group of that name instead of the group that it configured. The current id
+/// (<c>registration.Id</c>) then differs from the configured id (<c>registration.Definition.Id</c>).</para>
+/// <para>The peer entry has two parts for groups, which are updated atomically:</para>
+/// <para>1. The list of current ids, so that other members connect to this node.</para>
+/// <para>2. An <i>announcement</i> of each group's definition and state, so that peers do not bootstrap a group that already exists. For
+/// the same reason, closed groups (stored on disk but not open) are announced too.</para>
 /// </remarks>
 internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvider time)
 {
-    /// <summary>The maximum number of closed groups (stored on disk but not open) that the peer entry announces.</summary>
+    /// <summary>The maximum number of closed groups that the peer entry announces.</summary>
     public const int MaxClosedGroups = 16;
 
     private const int MaxPreviouslyOpenIds = 4096;
@@ -35,20 +38,25 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _announcements = [];
     private readonly SortedDictionary<GroupId, (UniqueId Family, DiscoveredGroup Group)> _closedGroups = [];
     private readonly SortedDictionary<GroupId, OpenGroupRegistration> _anchorCandidates = [];
+
+    // A group that this node had open itself is not reported as a configuration conflict.
     private readonly HashSet<GroupId> _previouslyOpenIds = [];
     private readonly Queue<GroupId> _previouslyOpenIdQueue = []; // the same ids, oldest first, for eviction
+
     private (IReadOnlyList<Guid> Ids, bool IsConfirmed) _cluster = ([], false);
     private ITimer? _batchTimer;
-    private Ticket? _definitionsTicket;
+    private Ticket? _definitionsTicket; // the encoded announcements; a ticket is an attachment to the peer entry
     private bool _isStopped;
 
+    /// <summary>The decoded announcements of the other nodes.</summary>
     public PeerDefinitions Peers { get; } = new();
 
+    /// <summary>Limits concurrent elections and handshakes, and detects a burst: a period in which many groups are starting.</summary>
     public StartupPacing Pacing { get; } = new(discovery.Driver.Node.Id, time);
 
     /// <summary>
-    /// The anchor: a running group whose quorum this node must reach before it bootstraps another group, so that the minority side of a
-    /// partition bootstraps nothing. It is the smallest-id group that is bootstrapped and sized by the <c>Replicas</c> setting, or null.
+    /// A running group whose quorum this node must reach before it bootstraps another group, or null. This keeps the minority side of a
+    /// partition from bootstrapping. The candidates are the bootstrapped groups that use the <c>Replicas</c> setting; the smallest id wins.
     /// </summary>
     public GroupDriver? Anchor
     {
@@ -90,7 +98,10 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>Announces the ids of this node's cluster. An unconfirmed id is known only from the node's configuration.</summary>
+    /// <summary>
+    /// Announces the ids of this node's cluster. There can be several, because the leaders of different groups may each create one at the
+    /// same time. An unconfirmed id is known only from the node's configuration.
+    /// </summary>
     public void AnnounceCluster(IReadOnlyList<Guid> ids, bool isConfirmed)
     {
         lock (_lock)
@@ -118,11 +129,11 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             var registration = new OpenGroupRegistration(this, definition);
             foreach (var id in _closedGroups.Where(closed => closed.Value.Family == definition.Family).Select(static closed => closed.Key).ToList())
                 _closedGroups.Remove(id);
-            UpdateAnnouncement(registration, definition.Id, initialAnnouncement);
+            UpdateAnnouncement(registration, idToPublish: definition.Id, initialAnnouncement);
             _byCurrentId[definition.Id] = _byConfiguredId[definition.Id] = registration;
             if (!_byFamily.TryGetValue(definition.Family, out var family))
                 _byFamily[definition.Family] = family = [];
-            family.ForEach(static sibling => sibling.OnSiblingOpened());
+            family.ForEach(static sibling => sibling.OnSiblingOpened()); // the new group may resolve their configuration conflicts
             family.Add(registration);
             return registration;
         }
@@ -136,13 +147,13 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             if (!IsRegistered(registration))
                 return;
 
-            // Keep announcing a Majority group whose data remains on disk.
+            // Keep announcing a group with a majority quorum if its data remains on disk.
             const GroupStateFlags ClosedOnDisk =
                 GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended | GroupStateFlags.Closed;
             if (_announcements.TryGetValue(registration.Definition.Id, out var last)
                 && last.Group.Safety is Safety.MajorityProfile && last.Group.HasFlags(GroupStateFlags.Stored))
                 TryAddClosed(last.Family, last.Group with { Flags = ClosedOnDisk });
-            UpdateAnnouncement(registration, listedId: null, group: null);
+            UpdateAnnouncement(registration, idToPublish: null, announcement: null);
             _byCurrentId.Remove(registration.Id);
             _byConfiguredId.Remove(registration.Definition.Id);
             _anchorCandidates.Remove(registration.Id);
@@ -185,7 +196,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>Updates a group in the peer entry. <paramref name="group"/> is the state to announce, or null to announce nothing.</summary>
+    /// <summary>Sets whether the peer entry lists the group's id, and announces <paramref name="group"/> (nothing if null).</summary>
     public void Announce(OpenGroupRegistration registration, bool isListed, DiscoveredGroup? group, bool canBeAnchor)
     {
         lock (_lock)
@@ -225,26 +236,27 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         return true;
     }
 
-    private void UpdateAnnouncement(OpenGroupRegistration registration, GroupId? listedId, DiscoveredGroup? group)
+    // In the peer entry's list, idToPublish replaces registration.PublishedId. A null argument removes the id or the announcement.
+    private void UpdateAnnouncement(OpenGroupRegistration registration, GroupId? idToPublish, DiscoveredGroup? announcement)
     {
-        var key = registration.Definition.Id;
-        if (group is null)
-            _announcements.Remove(key);
+        var configuredId = registration.Definition.Id;
+        if (announcement is null)
+            _announcements.Remove(configuredId);
         else
-            _announcements[key] = (registration.Definition.Family, group);
+            _announcements[configuredId] = (registration.Definition.Family, announcement);
         try
         {
-            var hasOnlyStateChanged = listedId is not null && listedId == registration.PublishedId;
+            var hasOnlyStateChanged = idToPublish is not null && idToPublish == registration.PublishedId;
             if (!_isStopped && hasOnlyStateChanged && _announcements.Count > MaxUnbatchedGroups)
                 _batchTimer ??= time.CreateTimer(_ => PublishBatch(), null, BatchDelayPerGroup * _announcements.Count, Timeout.InfiniteTimeSpan);
             else
-                Publish(registration.PublishedId, listedId);
-            registration.PublishedId = listedId;
-            Pacing.UpdateBurst(key, isStarting: group is not null && !group.HasFlags(GroupStateFlags.Bootstrapped));
+                Publish(registration.PublishedId, idToPublish);
+            registration.PublishedId = idToPublish;
+            Pacing.UpdateBurst(configuredId, isStarting: announcement is not null && !announcement.HasFlags(GroupStateFlags.Bootstrapped));
         }
         catch (EntryLimitException)
         {
-            _announcements.Remove(key);
+            _announcements.Remove(configuredId);
             if (registration.Driver is null) // the group is still being opened
                 throw;
 

@@ -18,7 +18,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
     private TimeSpan _sampleStartedAt;
     private long _pendingSinceTicks = NothingPending;
 
-    public string? Name => name; // null if the name is private to this node
+    public string? Name => name; // null if the name is private, which means that status reports must not reveal it
 
     /// <summary>The name that other nodes may see. For a group with a private name, this is the start of its id.</summary>
     public string SharedName => name ?? $"{Group:S}";
@@ -111,6 +111,7 @@ internal sealed class GroupStatistics(GroupsContext context, GroupId group, stri
         }
     }
 
+    /// <summary>Records that committed entries were rolled back (TakenBack). The event's Number is the number of entries.</summary>
     public void OnRollback(in RaftDivergence divergence) => RecordEvent(new NodeEvent(NodeEventKind.TakenBack, divergence.Leader)
     {
         Number = (long)(divergence.From.Index.Value - Math.Min(divergence.To.Index.Value, divergence.From.Index.Value)),

@@ -7,30 +7,29 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>
-/// The result of searching the data directory for stored groups that conflict with the group being opened: they have the same name but
-/// different settings, and therefore a different id (docs/protocol/definitions.md#on-the-disk). For example, a map that was stored in the
-/// safety mode Available (no quorum) gets a new id in the mode Majority, and would otherwise silently start empty. Stored groups are
-/// recognized by the fingerprints (hashes) of their key and name in their metadata file (<see cref="GroupFile"/>).
+/// The result of searching the data directory for stored groups that conflict with the group being opened
+/// (docs/protocol/definitions.md#on-the-disk). A conflicting group has the same name but different settings, and therefore a different id.
+/// <para>For example, a map was stored in Available mode (no quorum) and is now opened in Majority mode. Without the scan, the map would
+/// silently start empty. Here the stored group can be the <i>seed</i>: its data is converted into the new group's initial state.</para>
+/// <para>Each group's directory has a metadata file (<see cref="GroupFile"/>). The scan compares the fingerprints (hashes) in that file:
+/// KeyFingerprint for the group key, which members need in order to join, and DefinitionFingerprint for the name.</para>
 /// </summary>
 /// <param name="ConflictingGroups">The conflicting groups, plus the group being opened if it is stored too. Empty if there is no conflict.</param>
-/// <param name="SeedMembers">
-/// The last known members of the seed group, or empty if there is none. The seed group is a stored group in Available mode whose data can
-/// be converted to Majority mode.
-/// </param>
+/// <param name="SeedMembers">The last known members of the seed, or empty if there is no seed.</param>
 /// <param name="RelatedGroups">The ids of all other stored groups that have the same key or name, whether or not they conflict.</param>
 internal sealed record DirectoryScan(
     IReadOnlyList<DiscoveredGroup> ConflictingGroups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
 {
     /// <summary>Scans the data directory, skipping the groups that are currently open on this node. The call blocks.</summary>
     /// <remarks>
-    /// <paramref name="earlierListings"/> is <see cref="GroupFileIndex.ListingCount"/> when the scan was requested. Any later directory
-    /// listing is recent enough to be reused.
+    /// Scans share directory listings. <paramref name="earlierListings"/> is the number of listings made before this scan was requested
+    /// (<see cref="GroupFileIndex.ListingCount"/>). Only a later listing is recent enough to be reused.
     /// </remarks>
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public static DirectoryScan Run(NodeDataDirectory dataDirectory, GroupContext context, ILocalGroups localGroups, long earlierListings)
     {
         var definition = context.Definition;
-        var metadata = context.Metadata;
+        var metadata = context.Metadata; // the metadata file that the group being opened would write
         var related = dataDirectory.GroupFiles.Find(
             file => HasDifferentSecret(context, file) || file.KeyFingerprint == metadata.KeyFingerprint || HasSameName(file, metadata),
             earlierListings);
@@ -54,7 +53,7 @@ internal sealed record DirectoryScan(
         return new DirectoryScan(groups, restored.HardState.KnownPeers, relatedIds);
     }
 
-    /// <summary>Compares the fingerprints of the name and, for a group registered with the .NET host, of the name plus state machine.</summary>
+    /// <summary>Compares the names. A group registered with the .NET host has a second fingerprint, which survives a change of its key.</summary>
     private static bool HasSameName(GroupFile file, GroupFile metadata) =>
         file.DefinitionFingerprint == metadata.DefinitionFingerprint
         || (metadata.RegistrationFingerprint is not null && file.RegistrationFingerprint == metadata.RegistrationFingerprint);
@@ -62,6 +61,7 @@ internal sealed record DirectoryScan(
     /// <summary>Whether a directory may hold this collection under another collection secret, which changes the fingerprints.</summary>
     private static bool HasDifferentSecret(GroupContext context, GroupFile file)
     {
+        // FamilyWithoutSecret is the DefinitionFingerprint that this collection would have without its secret.
         if (context.Definition.FamilyWithoutSecret is { } fingerprintWithoutSecret && file.DefinitionFingerprint == $"{fingerprintWithoutSecret}")
             return true; // the collection was stored before its secret was added
 
@@ -75,7 +75,7 @@ internal sealed record DirectoryScan(
     {
         var metadata = context.Metadata;
         if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.IdWithoutSafety, safety) == id)
-            return true; // the same group, apart from its safety mode
+            return true; // the group being opened, in the same or another safety mode
 
         // Files from earlier releases have no definition fingerprint and were matched by group key alone. For a collection that proves a
         // conflict, because the key is derived from the name. Other groups can share a key without being related.
@@ -87,7 +87,7 @@ internal sealed record DirectoryScan(
         var probe = DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file);
         var safety = Safety.TryParse(file.Safety);
         var flags = probe.HasEntries ? GroupStateFlags.Bootstrapped | GroupStateFlags.Stored : GroupStateFlags.None;
-        if (probe.HasTerm && safety == Safety.Available)
+        if (probe.HasTerm && safety == Safety.Available) // in this mode, a stored Raft term suffices even if the log is empty
             flags |= GroupStateFlags.Bootstrapped;
         if (file.ConvertedFrom is not null)
             flags |= GroupStateFlags.Converted;

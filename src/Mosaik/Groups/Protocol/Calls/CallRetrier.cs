@@ -5,14 +5,13 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Groups.Protocol.Calls;
 
 /// <summary>
-/// Retries this node's commands and strong queries (leader reads) across leader changes (docs/protocol/groups.md#writes-during-a-failover).
-/// The class performs no I/O, and needs no support from the state machine or from other members.
+/// Retries this node's calls across leader changes (docs/protocol/groups.md#writes-during-a-failover). A call is a write (one or more
+/// commands) or a strong query (a leader read). The class performs no I/O, and needs no support from the state machine or other members.
 /// </summary>
 /// <remarks>
-/// <para>A call is in doubt if the leader may or may not have appended it. With <see cref="RetryPolicy.IfNotExecuted"/>, such a call is
-/// resubmitted only if it is provably not in the log. This applies even to a command that only sets a value, because a retry could
-/// overwrite another client's newer value. For the proof, the call is looked up in the <i>surviving entries</i>: the old leader's entries
-/// that are still in the log under the new leader.</para>
+/// <para>A write is <i>in doubt</i> if the old leader may or may not have appended it. With <see cref="RetryPolicy.Idempotent"/>, it is
+/// simply resubmitted. With <see cref="RetryPolicy.IfNotExecuted"/>, it is resubmitted only if it is provably not among the log entries that
+/// survived the leader change. Even setting a value twice is unsafe, because the retry could overwrite another client's newer value.</para>
 /// <para>Calls keep their order. While one call is waiting, all later calls wait too, and an IfNotExecuted call is not retried once a later
 /// call has been executed.</para>
 /// <para>The owner submits commands through <see cref="Submit"/> instead of directly to the Raft core, passes each completion to
@@ -20,11 +19,13 @@ namespace Mosaik.Groups.Protocol.Calls;
 /// <see cref="NextDeadline"/>. Calls that this class completes are added to the core's effects (its list of outputs).</para>
 /// </remarks>
 /// <param name="core">The Raft core.</param>
-/// <param name="isCommitFinal">True in Majority mode. False in Available mode, where a healing partition can roll back commits.</param>
+/// <param name="isCommitFinal">
+/// True in Majority mode (standard Raft). False in Available mode, where both sides of a partition commit, and one is later rolled back.
+/// </param>
 /// <param name="resubmitLimit">The maximum number of commands and bytes to resubmit at a time.</param>
 internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Commands, long Bytes) resubmitLimit)
 {
-    // The minimum interval limits the cost of scanning all waiting calls. The maximum limits how long an abandoned call stays in the queue.
+    // The minimum limits the cost of scanning all waiting calls. The maximum limits how long an abandoned (canceled) call stays queued.
     private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(50), MaxCheckInterval = TimeSpan.FromSeconds(1);
 
     private readonly List<RetriedCall> _waitingWrites = [], _waitingQueries = [];
@@ -40,20 +41,23 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private int _inDoubtCount;
     private bool _hasCallWithoutTimeout;
     private TimeSpan _inDoubtSince;
-    private TimeSpan? _stalledSince; // when a call first had to wait; null again after any attempt succeeds
+
+    // When a write first had to wait; null again after any write succeeds. A write's timeout starts no earlier than this, so time spent
+    // behind successful writes does not count.
+    private TimeSpan? _stalledSince;
 
     /// <summary>When the waiting calls have to be checked for timeouts, or MaxValue if no call is waiting.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>The earliest time at which a call's timeout starts to run.</summary>
+    /// <summary>No timeout starts before this time. The owner advances it, for example, while a starting node waits for its peers.</summary>
     public TimeSpan TimeoutsStartAt { get; set; }
 
     /// <summary>Whether waiting calls can be submitted again.</summary>
     public bool HasWork => CanResumeWrites || (_waitingQueries.Count > 0 && CanSendToLeader);
 
     /// <summary>
-    /// Whether a call without a timeout is waiting for a leader, for more voters, or for the end of a migration that has sealed the group
-    /// (made it read-only). Such a call may never free its queue slot, so later calls must not block on that slot.
+    /// Whether a write without a timeout is waiting for a leader, for more voters, or for a sealed (read-only) group. Such a write may
+    /// occupy the owner's bounded call queue indefinitely, so the owner lifts the queue's limits.
     /// </summary>
     public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.HasTooFewVotersForWrites || _core.IsSealed);
 
@@ -66,8 +70,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     // In-doubt calls are looked up in the entries that survived the leader change. If the leader has not changed after all, they fail.
     private bool CanDecideInDoubtCalls => _inDoubtCount == 0 || IsSameLeaderAlive || _core.FindSurvivingEntries(_submissionTerm) is not null;
 
-    // Retries wait until all entries from earlier terms are applied, which reveals whether a deduplicated call survived the leader change.
-    // A retry sent sooner could be applied after the call's id was evicted from the deduplication table.
+    // Some calls carry an id, which the group remembers for a while to detect duplicates. Applying all entries from earlier terms reveals
+    // whether such a call survived the leader change. A retry sent sooner could be applied after the group has forgotten the id.
     private bool HasAppliedEarlierTerms => !isCommitFinal || _core.Committed.Term == _core.Term;
 
     // Whether the leader that received the in-doubt calls is still active. It may yet append them, so their outcome cannot be determined.
@@ -136,7 +140,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         if (now >= query.Deadline || query.IsAbandoned)
             return false;
-        EnqueueForRetry(_waitingQueries, query, stalledSince: TimeSpan.Zero, now);
+        EnqueueForRetry(_waitingQueries, query, stalledSince: TimeSpan.Zero, now); // a query's timeout runs from the time of the call
         return true;
     }
 
@@ -170,8 +174,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     private void Send(RetriedCall call, TimeSpan now, RaftEffects effects)
     {
-        // Use the local commit index as a lower bound for the call's position only if it is reliable. In Available mode, the log of an
-        // offline member may have diverged from the leader's log.
+        // A later search for the call starts after IndexLowerBound, normally the local commit index. In Available mode, an offline
+        // member's log may differ from the leader's, so the search must start at 0.
         call.IndexLowerBound = Math.Min(call.IndexLowerBound, isCommitFinal || _core.IsOnline ? _core.Committed.Index.Value : 0);
         call.Term = _core.Term;
         call.OnSubmitting();
@@ -215,7 +219,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         var (commands, bytes) = (0L, 0L);
         foreach (var call in _waitingWrites.Where(static call => call.Phase == RetryPhase.Waiting))
         {
-            call.RebuildPayload(); // must run first, because rebuilding can refill an abandoned call with a new batch
+            call.RebuildPayload(); // lets the caller update its batch; this can clear IsAbandoned, so it must precede CannotRetry
             commands += call.Payload.Length;
             foreach (var command in call.Payload)
                 bytes += command.Length;
@@ -267,7 +271,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         call.Phase = RetryPhase.Waiting;
         call.AssignedRange = null;
         if (isCommitFinal)
-            call.Failure = call.Failure with { Outcome = OfflineOutcome.Lost };
+            call.Failure = call.Failure with { Outcome = OfflineOutcome.Lost }; // no longer unknown: the attempt was not executed
         return true;
     }
 

@@ -27,10 +27,13 @@ internal sealed partial class RaftCore
     /// </summary>
     public EntrySearch? FindSurvivingEntries(Term term)
     {
+        // Only in Majority mode (standard Raft) does each entry start with a prefix that gives its EntryKind.
         if (_settings.IsMajorityMode)
             return Committed.Term > term ? new EntrySearch(_log.Store, Committed.Index, hasKindPrefix: true) : null;
         if (!IsOnline || _term <= term)
             return null;
+
+        // A follower's log matches the leader's up to the index that it last reported. The leader searches its whole log.
         var lastMatchingIndex = _acceptedLeader is { } leader ? new LogIndex(leader.ReportedIndex) : _log.Last.Index;
         return new EntrySearch(_log.Store, lastMatchingIndex, hasKindPrefix: false);
     }
@@ -61,7 +64,7 @@ internal sealed partial class RaftCore
         BeginInput(now, effects);
         EndQuiescence(); // resumes the heartbeats, which an idle group pauses
         if (!_isAuthorized)
-            Reject(OfflineReason.Unauthorized);
+            Reject(OfflineReason.Unauthorized); // the other members do not admit this node
         else if (ShouldPauseCalls) // leadership is being transferred; the caller resubmits a redirected call afterwards
             effects.CommandCompletions.Add(new CommandCompletion(token, CommandFailure.Redirected, AssignedRange: null));
         else if (_election is not null)
@@ -70,7 +73,7 @@ internal sealed partial class RaftCore
             Reject(IsOnline ? OfflineReason.UpgradePending : OfflineReason.NoLeader);
         else if (IsSealed)
             Reject(OfflineReason.MigrationPending);
-        else if (HasTooFewVotersForWrites || !_syncProvider.TryPrepareCall(commands[0])) // the catch-up mechanism may veto a call
+        else if (HasTooFewVotersForWrites || !_syncProvider.TryPrepareCall(commands[0])) // after a partition, older writes are merged first
             Reject(OfflineReason.NoLeader);
         else if (_leadership is { } leadership)
             leadership.Submit(token, from: null, requestId: null, commands, mode);
@@ -103,7 +106,7 @@ internal sealed partial class RaftCore
             _log.ExecuteQuery(token, query);
         else if (ShouldPauseCalls)
             effects.QueryCompletions.Add(QueryCompletion.Redirected(token));
-        else if (HasTooFewVotersForWrites)
+        else if (HasTooFewVotersForWrites) // the application then sees no leader, so strong queries fail too
             Reject(QueryOutcome.Offline);
         else if (_leadership is { } leadership)
             leadership.Submit(new QueuedRead(token, Sender: null, RequestId: 0, query, deadline));
@@ -155,7 +158,9 @@ internal sealed partial class RaftCore
     private void ForwardCommandsToLeader(BondView bond, object token, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode, TimeSpan deadline)
     {
         var requestId = _pendingCalls.AddForwardedCall(token, commands.Length, mode, bond, deadline);
-        _step.Send(bond, RaftFrames.EncodeForwardCommand(commands, requestId, bond.SupportsExtensions ? _term : null)); // no term for Rust peers
+
+        // The term is an extension of the wire protocol, which members that run the Rust implementation do not support.
+        _step.Send(bond, RaftFrames.EncodeForwardCommand(commands, requestId, bond.SupportsExtensions ? _term : null));
     }
 
     private void ForwardQueryToLeader(BondView bond, object token, ReadOnlySpan<byte> query, TimeSpan deadline)
@@ -196,6 +201,7 @@ internal sealed partial class RaftCore
         return _acceptedLeader?.Member != bond.Member || OnForwardResponse(bond, message, _term);
     }
 
+    // Runs on the leader. A forwarded call has a null token, because the bond and the request id identify it.
     private bool OnForwardedRequest(Leadership leadership, BondView bond, ForwardMessage message)
     {
         // A query that was sent in this term also counts as its sender's confirmation of this leader, which a ReadIndex read needs.
@@ -228,6 +234,7 @@ internal sealed partial class RaftCore
     }
 
     // A response shows that the leader is making progress, so it also extends the deadlines of requests that are still pending.
+    // A request's sequence is its position in the send order.
     private bool OnForwardResponse(BondView bond, ForwardMessage message, Term term)
     {
         if (message is ForwardMessage.QueryResponse response && _pendingCalls.FindSequence(response.RequestId) is { } querySequence)

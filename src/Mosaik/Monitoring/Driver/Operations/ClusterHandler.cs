@@ -16,9 +16,10 @@ using Mosaik.Services.Protocol;
 namespace Mosaik.Monitoring.Driver.Operations;
 
 /// <summary>
-/// Serves cluster repair and export requests, one per connection (docs/protocol/cluster.md). To modify or export a group, the client needs
-/// the same group key as a joining member. It must also send the id of the group's current history (one continuous log, of which a split
-/// brain has several), so that a request based on an outdated report is rejected.
+/// Serves an operator's requests to repair or export a Raft group, one per connection (docs/protocol/cluster.md). The client needs the
+/// same group key as a joining member.
+/// <para>A history is one continuous log of a group; after a split brain, each side has its own. A request names the history that it
+/// expects, so that a request based on an outdated report is rejected.</para>
 /// </summary>
 internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHandler
 {
@@ -62,7 +63,9 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
     private static string? FindRejectionReason(Link link, ClusterRequest request, GroupDriver group)
     {
         if (group.Options.Tickets.Count > 0)
-            return "the group admits only nodes with a ticket"; // a ticket is a credential, such as a JWT
+            return "the group admits only nodes with a ticket"; // a credential such as a JWT, which this protocol does not check
+
+        // As in the handshake between members, the proof combines the group key with a secret exported from this TLS session.
         if (group.Context.Key is { IsSecret: true } key
             && !BondProof.Verify(request.Proof, key, BondSecrets.Export(link, request.Group), link.RemoteId))
             return "the collection secret or group key is missing or wrong";
@@ -115,7 +118,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
                 return ([], RejectionReason: await group.KeepHistoryAsync(request.HistoriesToDiscard).ConfigureAwait(false));
             case ClusterOperation.PlanRestore or ClusterOperation.Restore:
                 return await RestoreRequestHandler.HandleAsync(link, request, group).ConfigureAwait(false);
-            case ClusterOperation.GetUndoTime: // the restore time that reverts this node's last rollback, in Unix milliseconds, or 0
+            case ClusterOperation.GetUndoTime: // restoring to this time (Unix milliseconds, or 0 for none) undoes this node's last rollback
                 return ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, ExclusionReason: null)], RejectionReason: null);
             case ClusterOperation.Export:
                 if (group.Status.Current.Committed.IsZero || (group.Options.OwningService as ServiceInstance)?.Export() is not { } state)

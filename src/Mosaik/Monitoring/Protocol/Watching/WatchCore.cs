@@ -31,7 +31,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     private NetworkOverview? _lastOverview;
     private DateTimeOffset _wallTimeAtStart;
     private TimeSpan _lastNodeAddedAt;
-    private int _lastNodeNumber;
+    private int _lastNodeNumber; // each node gets a small number, which identifies it for as long as it is monitored
 
     public TimeSeriesHistory History { get; } = new();
 
@@ -43,7 +43,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         GetOrAddSamples(report.Peer).Add(report, now);
         if (report.Name.Length > 0)
             _nodeNames[report.Peer] = report.Name;
-        foreach (var probe in report.Details?.Probes ?? [])
+        foreach (var probe in report.Details?.Probes ?? []) // the reporter's connection tests, one per peer
             AddReportedName(probe.Peer, probe.Name);
         foreach (var item in report.Details?.Events ?? [])
         {
@@ -89,9 +89,9 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
             Paths = paths,
             Streams = StreamViewBuilder.Build(nodes, builder),
             Groups = _groupViewBuilder.Build(nodes, paths, builder),
-            Faults = ConfigurationViewBuilder.BuildFaults(reports, builder),
+            Faults = ConfigurationViewBuilder.BuildFaults(reports, builder), // why nodes cannot connect
             Conflicts = [.. nodes.SelectMany(static node => node.CurrentSample?.Status.Details?.Conflicts.Where(report => report.Node == node.Id) ?? [])],
-            Suspensions = ConfigurationViewBuilder.BuildSuspensions(nodes, builder),
+            Suspensions = ConfigurationViewBuilder.BuildSuspensions(nodes, builder), // open groups in which a node takes no part
             SeparateClusters = ConfigurationViewBuilder.FindClusters(nodes, catalogs ?? [], now),
             GetNodeName = id => names.GetValueOrDefault(id) ?? id.ToString("S", null),
             UserSuppliedNames = _userSuppliedNames,
@@ -106,6 +106,7 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
     // The order matters: the event texts need the overview's nodes and groups, and the health analysis needs the events.
     private NetworkOverview AddEventsAndHealth(NetworkOverview overview)
     {
+        // The events are sorted newest first. Transient events are the joins and departures of short-lived nodes, such as CLI commands.
         var events = _events.Read(overview, _wallTimeAtStart);
         overview = overview with { Events = events.FindAll(static e => !e.IsTransient), TransientEvents = events.FindAll(static e => e.IsTransient) };
         var mergedEvents = _events.CombineAcrossSubjects(overview); // joins similar events of different groups or streams
@@ -149,6 +150,8 @@ internal sealed class WatchCore(NetworkId network, PeerId localId, string localN
         foreach (var removedNode in _nodes.Values.Where(node => !isIsolated && !presentIds.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
         {
             _nodes.Remove(removedNode.Id);
+
+            // Forgotten means that the node's catalog entry has expired, and Left that the node has shut down gracefully.
             var kind = removedNode.View.State == NodeState.Unresponsive ? NodeEventKind.Forgotten : NodeEventKind.Left;
             if (!builder.HasLeft(removedNode, _events)) // no node has reported the departure yet
                 _events.Add(localId, new NodeEvent(kind, removedNode.Id), now);

@@ -7,8 +7,9 @@ namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
 /// The election rules of Available mode. Unlike in standard Raft, the quorum is a majority of the connected members (<c>bonds</c>), so every
-/// side of a partition stays available (docs/protocol/groups.md#elections). A member can abstain, which removes it from the count; an observer
-/// always does. The restart barrier keeps a restarted member out of elections until enough of its former peers have reconnected.
+/// side of a partition stays available (docs/protocol/groups.md#elections). A member can abstain, which removes it from the count.
+/// <para>Every member answers vote requests, but an observer (a member that only replicates the log) never grants a vote. The restart
+/// barrier keeps a restarted member out of elections until enough of its former peers have reconnected.</para>
 /// </summary>
 internal sealed class AvailableQuorumPolicy(
     RaftSettings settings, BondTable bonds, IRaftMachine machine, RandomSource random, RestartBarrier restartBarrier)
@@ -17,7 +18,7 @@ internal sealed class AvailableQuorumPolicy(
     private const int TermSuffixBits = 20;
 
     private readonly ulong _termSuffix = random.NextBelow(1UL << TermSuffixBits);
-    private BootstrapPermit _permit;
+    private BootstrapPermit _permit; // whether this node may start the group with an empty log
 
     public override bool IsVoter => true;
 
@@ -26,7 +27,8 @@ internal sealed class AvailableQuorumPolicy(
     /// <inheritdoc/>
     /// <remarks>
     /// Two sides of a partition can each elect a leader, and their terms should differ. Each node therefore fills the low bits of its terms
-    /// with a fixed random suffix. The result is the next higher term with that suffix, except that the first term is always 1.
+    /// with a fixed random suffix. The result is the next higher term with that suffix. The first term is always 1, so that a new node
+    /// cannot outrank an existing group with a high random term.
     /// </remarks>
     public override Term GetNextTerm(Term current)
     {
@@ -46,6 +48,7 @@ internal sealed class AvailableQuorumPolicy(
 
     public override bool ShouldWithholdVote(LogCursor last) => restartBarrier.IsWaiting;
 
+    // Called only if the candidate's log is up to date, so unequal logs mean that this member is behind.
     public override Vote DecideVote(bool areLogsEqual, bool isRecentlyJoined) =>
         isRecentlyJoined || !areLogsEqual || Preference.IsObserver ? Vote.Abstained : Vote.Granted;
 

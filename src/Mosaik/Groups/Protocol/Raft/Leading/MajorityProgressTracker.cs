@@ -4,11 +4,14 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Computes the leader's quorums in Majority mode, from the responses received in the current term. Standbys (members with the voter role
-/// outside the voter set) are tracked too, so that their progress counts as soon as they join the set. A bond is the connection to a member.
-/// <para>The commit index, the confirmed ReadIndex round and the last contact time are all computed alike: take one value per voter, and
-/// pick the highest that a quorum has reached. For example, match indices 9, 7 and 4 give 7. For rounds and contact times, the leader's own
-/// value is MaxValue, because the leader is always up to date. With Booleans, the result is true if it is true for a quorum.</para>
+/// Computes the leader's quorums in Majority mode (standard Raft), from the responses received in the current term. A bond is the
+/// connection to a member. Standbys (members that can become voters) are tracked too, so that their progress counts once they are voters.
+/// <para>Each quorum is computed alike: take one value per voter, and pick the highest that a quorum has reached. For example, match
+/// indices 9, 7 and 4 give the commit index 7. With Booleans, the result is true if it is true for a quorum.</para>
+/// <para>A round is a numbered heartbeat that confirms the leadership before a read (ReadIndex). For rounds and contact times, the leader's
+/// own value is MaxValue, because the leader is always up to date.</para>
+/// <para>Until a new group's first entry is committed, <c>BootstrapRule</c> is active. It requires an additional, larger quorum, so that
+/// two sets of nodes cannot both bootstrap the group.</para>
 /// </summary>
 internal sealed class MajorityProgressTracker : ProgressTracker
 {
@@ -20,8 +23,8 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     private readonly StepContext _step;
     private readonly BondTable _bonds;
     private readonly VoterProgress _progress;
-    private readonly VoterReplacement _voterReplacement;
-    private readonly VoteHandover _leavingVoterHandover;
+    private readonly VoterReplacement _voterReplacement; // chooses the membership changes
+    private readonly VoteHandover _leavingVoterHandover; // decides when a leaving voter is released (allowed to stop)
     private TimeSpan? _belowMajoritySince;
 
     public MajorityProgressTracker(
@@ -41,6 +44,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override int TrackedCount => _progress.Count;
 
+    /// <summary>The entry that the leader appends first in its term.</summary>
     public override ReadOnlyMemory<byte>? FirstEntry { get; }
 
     public override bool UsesReadIndex => true;
@@ -51,7 +55,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override ulong ConfirmedRound => GetQuorumValue(ulong.MaxValue, static (self, member) => self._progress.GetRound(member));
 
-    // The fastest quorum consists of the voters that answered a ReadIndex round before that round was confirmed.
+    // The fastest quorum consists of the voters that answered a round before it was confirmed. The next read needs to ask only those voters.
     public override bool HasFastestQuorum =>
         GetQuorumValue(leaderValue: true, static (self, member) => self._bonds.Find(member) is { IsInFastestQuorum: true });
 
@@ -72,6 +76,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override ulong? GetMatchIndex(BondView bond) => _configs.Current?.Contains(bond.Member) == true ? _progress.GetMatchIndex(bond.Member) : null;
 
+    /// <summary>Records an AppendEntries response. Here <see cref="Vote.Granted"/> means that the member has the entries.</summary>
     public override void OnResponse(BondView bond, Vote vote, ulong index, ulong round)
     {
         if (round > _progress.GetRound(bond.Member))
@@ -83,6 +88,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override void OnActivity(BondView bond) => _progress.RecordContact(bond.Member, _step.Now, round: 0);
 
+    /// <summary>Records a heartbeat of the underlying connection, which counts as contact just like a Raft response.</summary>
     public override void OnSharedHeartbeat(BondView bond, TimeSpan contactAt) => _progress.ExtendContact(bond.Member, contactAt);
 
     public override void OnBondDown(BondView bond)
@@ -129,8 +135,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     }
 
     /// <summary>
-    /// The highest value that the larger quorum required during bootstrap has reached. All members with the voter role count, even outside
-    /// the voter set.
+    /// The highest value that the larger bootstrap quorum has reached. Standbys count as well as voters.
     /// </summary>
     private T GetBootstrapQuorumValue<T>(T leaderValue, Func<MajorityProgressTracker, GroupMember, T> getValue)
         where T : unmanaged, IComparable<T>

@@ -8,6 +8,7 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 /// </summary>
 /// <remarks>
 /// The destination is a bond (one specific connection) instead of a peer id, so that a delayed frame never reaches a restarted peer.
+/// Bonds are numbered in ascending order, so a broadcast can exclude the bonds that were opened after it.
 /// </remarks>
 /// <param name="BondNumber">The destination bond's number. For a broadcast, the highest bond number at the time of sending.</param>
 /// <param name="IsBroadcast">Whether the frame is broadcast to all bonds whose number is at most <paramref name="BondNumber"/>.</param>
@@ -32,15 +33,15 @@ internal enum FrameKind
     /// </summary>
     Entries,
 
-    /// <summary>A repeat of a recent response, which the leader needs for no read or membership change. The driver drops it.</summary>
+    /// <summary>An acknowledgement that repeats a recent one, while the leader awaits no response. The driver does not send it.</summary>
     RedundantResponse,
 }
 
 internal static class FrameKinds
 {
     /// <summary>
-    /// Whether a bond with a long send queue may drop the frame. This requires a peer with the .NET extensions, because a Rust member
-    /// terminates its group if it finds a gap in the leader's messages during a catch-up.
+    /// Whether a bond with a long send queue may drop the frame. The peer must support this library's protocol extensions. A peer that runs
+    /// the Rust implementation terminates its group if it finds a gap in the leader's messages during a catch-up.
     /// </summary>
     public static bool MayBeDropped(this FrameKind kind, bool supportsExtensions) => kind == FrameKind.Entries && supportsExtensions;
 }

@@ -1,8 +1,9 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Starts a member's first election without waiting for the bootstrap delay, once it has a bond (connection) to every expected member
-/// (docs/protocol/groups.md#a-new-group). Only the timing changes; the election rules stay the same.
+/// Speeds up the start of a new group (docs/protocol/groups.md#a-new-group). A member normally delays its first election, so that an
+/// existing group can discover it. This class skips that delay once the member has a bond (connection) to every peer that the caller
+/// expects in the group. Only the timing changes; the election rules stay the same.
 /// </summary>
 internal sealed class EarlyElection(RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy)
 {
@@ -19,7 +20,8 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// The handshake flags: New if this node has never seen a term, plus BootstrapsEarly if it is willing to start an early election.
+    /// The flags that this node sends in a bond's handshake. New means that it has never seen a term. BootstrapsEarly means that it is
+    /// also willing to start an early election.
     /// </summary>
     public BondTraits Traits
     {

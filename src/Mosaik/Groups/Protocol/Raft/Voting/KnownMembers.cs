@@ -3,8 +3,8 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Remembers the name of each disconnected voter and standby (a member that may vote but is not in the voter set), and whether it has a
-/// disk. The Raft log does not contain this information. Used only in Majority mode.
+/// Remembers the name of each disconnected voter and standby (a member that can become a voter), and whether it has a disk. Status reports
+/// and the replacement of voters need this information, and the Raft log does not contain it. Used only in Majority mode (standard Raft).
 /// </summary>
 internal sealed class KnownMembers(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, StaleCopyDetector staleCopyDetector)
 {
@@ -56,6 +56,8 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
     public void OnBondUp(BondView bond)
     {
         _cachedVoters.Source = null; // invalidates the cache
+
+        // Compare peer ids: a node that restarted without its state is a new member, and its old member will not return.
         for (var i = 0; i < _absentMembers.Count; i++)
         {
             if (_absentMembers[i].Record.Member.PeerId == bond.Peer)
