@@ -6,7 +6,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Testing;
 
-/// <summary>The transport of one node on an <see cref="InMemoryTransportNetwork"/>.</summary>
+/// <summary>
+/// The transport of one node on an <see cref="InMemoryTransportNetwork"/>. It imitates the timing and the errors of a QUIC handshake, whose
+/// steps run as delayed actions under the network's lock.
+/// </summary>
 internal sealed class InMemoryTransport(InMemoryTransportNetwork network, TransportOptions options, IPEndPoint endPoint) : ITransport
 {
     // QUIC transport error codes (RFC 9000 §20.1). Codes from 0x100 are TLS alerts.

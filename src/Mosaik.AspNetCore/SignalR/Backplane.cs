@@ -11,10 +11,11 @@ namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>Connects a hub to the other servers: sends messages and requests, and applies received messages to the local clients.</summary>
 /// <remarks>
-/// The servers exchange messages (<see cref="HubDatum"/>) over a broadcast with one topic per connection, group and user. A request asks for
-/// an action on one client connection: joining or leaving a group, or invoking a method that returns a result. <c>Call</c> is the request id.
-/// The server that hosts the connection (its owner) responds with <c>Taken</c>, and the others with <c>Unknown</c>. <c>Withdraw</c> cancels an
-/// invocation. The receive loop never waits for a client or for a send, so a slow client or server cannot block the others.
+/// <para>The servers exchange messages (<see cref="HubDatum"/>) over a broadcast with one topic per connection, group and user.</para>
+/// <para>A request adds one client connection to a group, removes it, or invokes a client method that returns a result. The server that
+/// hosts the connection responds with <c>Taken</c> (accepted), and the others with <c>Unknown</c> (no such connection here). The field
+/// <c>Call</c> holds the request id.</para>
+/// <para>The receive loop never waits for a client or for a send, so a slow client or server cannot block the others.</para>
 /// </remarks>
 internal sealed partial class Backplane : IAsyncDisposable
 {
@@ -28,11 +29,11 @@ internal sealed partial class Backplane : IAsyncDisposable
     private readonly PeerId _localId;
     private readonly FailureDetector _detector;
     private readonly LogLimiter _logLimiter = new(TimeProvider.System, TimeSpan.FromMinutes(1));
-    private readonly PendingInvocations _invocations;
+    private readonly PendingInvocations _invocations; // await a result from a local client
     private readonly ILogger _logger;
     private readonly TimeSpan _responseTimeout, _maxExitDelay;
     private readonly SignalRMetrics _metrics;
-    private readonly Signal _resultPending = new(); // wakes the loop that checks the servers that owe a client result
+    private readonly Signal _resultPending = new(); // set when a request starts to await a result from another server's client
     private readonly Task _receiveLoop, _failureDetectionLoop;
 
     public Backplane(Network network, string hub, PendingInvocations invocations, MosaikSignalROptions options, ILogger logger)
@@ -42,6 +43,8 @@ internal sealed partial class Backplane : IAsyncDisposable
         _invocations = invocations;
         _logger = logger;
         _responseTimeout = options.ResponseTimeout;
+
+        // Request ids start at the current time, so that a late response from before a restart matches no new request.
         Requests = new RemoteRequests((ulong)TimeProvider.System.GetUtcNow().UtcTicks);
         _broadcast = network.Streams.Broadcast<HubDatum>(
             $"signalr/1/{options.Prefix}{hub}",
@@ -54,6 +57,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
     }
 
+    /// <summary>This server's requests that await a response from other servers.</summary>
     public RemoteRequests Requests { get; }
 
     public HubClients Clients { get; }
@@ -135,7 +139,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         finally
         {
             Requests.Close();
-            _resultPending.Set();
+            _resultPending.Set(); // lets the failure detection loop exit
         }
     }
 
@@ -175,7 +179,7 @@ internal sealed partial class Backplane : IAsyncDisposable
             case { Kind: HubDatumKind.Invoke, Targets: [var connectionId, var invocationId] }:
                 Invoke(sender, message, Clients.Find(connectionId), invocationId);
                 break;
-            case { Kind: HubDatumKind.Withdraw, Targets: [var invocationId] }:
+            case { Kind: HubDatumKind.Withdraw, Targets: [var invocationId] }: // the requester has canceled its invocation
                 _invocations.Remove(invocationId);
                 break;
             case { Kind: HubDatumKind.Taken or HubDatumKind.Unknown or HubDatumKind.Result }:

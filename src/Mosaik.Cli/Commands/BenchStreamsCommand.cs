@@ -52,7 +52,8 @@ internal static class BenchStreamsCommand
         NodeOptions.RelayToken.AddTo(command);
         command.Validators.Add(static result =>
         {
-            var isLocal = result.GetResult(Receive) is not { Implicit: false } && result.GetResult(NodeOptions.Peers) is not { Tokens.Count: > 0 };
+            var isReceiver = result.GetResult(Receive) is { Implicit: false };
+            var isLocal = !isReceiver && result.GetResult(NodeOptions.Peers) is not { Tokens.Count: > 0 };
             if (isLocal && result.GetResult(NodeOptions.Relays) is { Tokens.Count: > 0 })
                 result.AddError(
                     "--relay requires a remote receiver; start one with --receive and pass its address to --peer");

@@ -15,9 +15,9 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 /// (<see cref="ReadAsync"/>), enqueues it in a work queue, and acknowledges it, which deletes the rows.
 /// </summary>
 /// <remarks>
-/// <para>Each job row names its destination by an address, which consists of the queue's name, the queue's id and the end of the cluster's
-/// id. The column Queue and every string parameter <c>queue</c> hold an address.</para>
-/// <para>A second table has one cursor per address: a random id of this outbox (column Source) and a token that identifies the last
+/// <para>Each job row has an <i>address</i> that names its destination: the queue's name, the queue's id and a suffix of the cluster's id.
+/// The address is stored in the column Queue.</para>
+/// <para>A second table has one <i>cursor</i> per address: a random id of this outbox (column Source) and a token that identifies the last
 /// acknowledged batch. Acknowledging is a compare-and-swap on the cursor, so only one of several concurrent forwarders succeeds.</para>
 /// <para>Rows are EF Core property bags. <see cref="OutboxSchema"/> defines their column names, as in <c>row[Queue]</c>.</para>
 /// </remarks>
@@ -36,7 +36,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
 
     public string Name => contextType.Name;
 
-    public bool SharesQuota => false;
+    public bool SharesQuota => false; // the rows are in the database, so they do not count against this node's quotas
 
     public TimeSpan PollInterval => TimeSpan.FromSeconds(5);
 
@@ -47,7 +47,8 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
     public string GetAddress(JobDriver queue) =>
         FormatAddress(queue, groupsContext.Cluster.GetLocalIds() is [var oldestId, ..] ? oldestId : groupsContext.ClusterId);
 
-    // A cluster can have several ids, and a node that has never reached its cluster writes rows without an id.
+    // A node that has never reached its cluster writes rows without a cluster id. A cluster has several ids if the leaders of different Raft
+    // groups have created them concurrently.
     public bool IsAddressedTo(string address, JobDriver queue) =>
         address == FormatAddress(queue, cluster: null) || groupsContext.Cluster.GetLocalIds().Any(id => address == FormatAddress(queue, id));
 
@@ -80,6 +81,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         .GroupBy(row => (string)row[Queue]).Select(rows => new { rows.Key, Oldest = rows.Min(row => (long)row[CreatedAt]) })
         .ToDictionaryAsync(static queue => queue.Key, static queue => queue.Oldest, StringComparer.Ordinal, cancellationToken));
 
+    /// <summary>Reads the oldest jobs with the address <paramref name="queue"/>. Returns null if there is nothing to forward.</summary>
     public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => RunInScopeAsync(async db =>
     {
         // Read the sizes first, so that the database does not send hundreds of large jobs of which only one fits into the batch.
@@ -100,7 +102,8 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         return rows.Length == 0 ? null : new OutboxPage(queue, cursor, rows);
     });
 
-    /// <summary>Deletes a forwarded batch. Returns true only if it detects that the outbox or the queue was restored, recreated or copied.</summary>
+    /// <summary>Moves the cursor and deletes a forwarded batch, unless another forwarder has moved the cursor first.</summary>
+    /// <returns>Normally false. True warns that the outbox or the queue was restored, recreated or copied.</returns>
     public ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken) =>
         RunInScopeAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
 
@@ -122,16 +125,16 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         }
     }
 
-    private static IQueryable<Dictionary<string, object>> SelectCursor(DbContext db, string queue, OutboxCursor expected)
+    private static IQueryable<Dictionary<string, object>> SelectCursor(DbContext db, string address, OutboxCursor expected)
     {
         var (source, token) = (ToGuid(expected.OutboxId), (long)expected.Token);
-        return GetCursors(db).Where(row => (string)row[Queue] == queue && (Guid)row[Source] == source && (long)row[Token] == token);
+        return GetCursors(db).Where(row => (string)row[Queue] == address && (Guid)row[Source] == source && (long)row[Token] == token);
     }
 
-    private static async Task<OutboxCursor?> FindCursorAsync(DbContext db, string queue, CancellationToken cancellationToken)
+    private static async Task<OutboxCursor?> FindCursorAsync(DbContext db, string address, CancellationToken cancellationToken)
     {
         var cursorRow = await GetCursors(db).AsNoTracking()
-            .SingleOrDefaultAsync(row => (string)row[Queue] == queue, cancellationToken).ConfigureAwait(false);
+            .SingleOrDefaultAsync(row => (string)row[Queue] == address, cancellationToken).ConfigureAwait(false);
         return cursorRow is null ? null : new OutboxCursor(FromGuid((Guid)cursorRow[Source]), (ulong)(long)cursorRow[Token]);
     }
 
@@ -145,14 +148,15 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
 
     private string FormatAddress(JobDriver queue, Guid? cluster)
     {
+        // This id stays the same if the queue's quorum settings (its safety mode) change.
         var queueId = queue.Group.Definition.IdWithoutSafety.Derive((UniqueId)groupsContext.NetworkId);
         return OutboxForwarder.FormatAddress(queue, queueId) + cluster?.ToString()[^ClusterSuffixLength..];
     }
 
-    private async Task<OutboxCursor> AddCursorAsync(DbContext db, string queue, CancellationToken cancellationToken)
+    private async Task<OutboxCursor> AddCursorAsync(DbContext db, string address, CancellationToken cancellationToken)
     {
         var cursor = new OutboxCursor(OutboxForwarder.CreateRandomId(groupsContext), 0);
-        GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = queue, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L });
+        GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = address, [Source] = ToGuid(cursor.OutboxId), [Token] = 0L });
         try
         {
             await db.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
@@ -161,7 +165,7 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         catch (DbUpdateException)
         {
             // Another forwarder may have added the cursor first.
-            if (await FindCursorAsync(db, queue, cancellationToken).ConfigureAwait(false) is { } existingCursor)
+            if (await FindCursorAsync(db, address, cancellationToken).ConfigureAwait(false) is { } existingCursor)
                 return existingCursor;
             throw;
         }

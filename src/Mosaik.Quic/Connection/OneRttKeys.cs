@@ -148,6 +148,8 @@ internal sealed class OneRttKeys(ulong updateAfterPackets) : IDisposable
             return OpenResult.Opened;
         if (!NextReadKeys.TryOpen(packetNumber, header, payload, pathId))
             return OpenResult.Failed;
+
+        // No single packet number marks the start of the new write phase, so the caller uses OnWritePhaseAcknowledged instead.
         RotateReadKeys(previousKeysExpireAt, packetNumber, nextWritePacketNumber: 0);
         return OpenResult.OpenedWithUpdate;
     }

@@ -16,10 +16,11 @@ namespace Mosaik.Quic.Crypto;
 /// <remarks>
 /// <para>E denotes AES block encryption. The plaintext is XORed with E(nonce ‖ 2), E(nonce ‖ 3), and so on. The tag is E(nonce ‖ 1) XOR
 /// GHASH. GHASH evaluates a polynomial over GF(2^128) at H = E(0). The coefficients are the zero-padded associated data, the zero-padded
-/// ciphertext, and a final block that contains both lengths.</para> <para>GHASH is computed as POLYVAL (RFC 8452, Appendix A). This avoids
-/// bit reflection: the bytes of each block are reversed instead, and H is multiplied by x once. Up to 17 blocks are multiplied by H^17 …
-/// H^1 and share one reduction.</para> <para>Execution time and memory accesses depend only on the input lengths. There are no lookup
-/// tables, and no branch or index depends on the key, the data or the tag.</para>
+/// ciphertext, and a final block that contains both lengths.</para>
+/// <para>GHASH is computed as POLYVAL (RFC 8452, Appendix A). This avoids bit reflection: the bytes of each block are reversed instead, and
+/// H is multiplied by x once. Up to 17 blocks (16 of data, and the lengths) are multiplied by H^17 … H^1 and share one reduction.</para>
+/// <para>Execution time and memory accesses depend only on the input lengths. There are no lookup tables, and no branch or index depends
+/// on the key, the data or the tag.</para>
 /// </remarks>
 internal sealed class AesGcmIntrinsics : Aead
 {
@@ -32,6 +33,9 @@ internal sealed class AesGcmIntrinsics : Aead
     // Blocks that share one reduction. Reductions cannot overlap, because each depends on the previous hash.
     private const int GroupBlocks = 2 * ParallelBlocks;
     private const int GroupLength = GroupBlocks * BlockLength;
+
+    // The terms x^127 + x^126 + x^121 of the POLYVAL field polynomial, as the high half of a block.
+    private const ulong Polynomial = 0xC200000000000000;
 
     private readonly Vector128<byte>[] _roundKeys;
 
@@ -212,8 +216,8 @@ internal sealed class AesGcmIntrinsics : Aead
     private static Vector128<ulong> MultiplyByX(Vector128<ulong> v)
     {
         var (low, high) = (v[0], v[1]);
-        var carry = 0 - (high >> 63);
-        return Vector128.Create((low << 1) ^ (carry & 1), (high << 1 | low >> 63) ^ (carry & 0xC200000000000000));
+        var carry = 0 - (high >> 63); // all ones if the top bit is set, which avoids a branch
+        return Vector128.Create((low << 1) ^ (carry & 1), (high << 1 | low >> 63) ^ (carry & Polynomial));
     }
 
     /// <summary>Expands a 16-byte or 32-byte key into round keys (FIPS 197 §5.2).</summary>
@@ -269,7 +273,7 @@ internal sealed class AesGcmIntrinsics : Aead
     private static Vector256<ulong> ReversePair(ref byte firstByte) =>
         Vector256.Create(Reverse(Vector128.LoadUnsafe(ref firstByte)), Reverse(Vector128.LoadUnsafe(ref firstByte, BlockLength)));
 
-    // Every x64 CPU has SSE2 and every Arm64 CPU has AdvSimd, so the branch is resolved at compile time.
+    // Sse2.IsSupported distinguishes x64 from Arm64. Every x64 CPU has SSE2, so the branch is resolved at compile time.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static Vector128<byte> EncryptRound(Vector128<byte> block, Vector128<byte> key) => Sse2.IsSupported
         ? X86Aes.Encrypt(block, key)
@@ -323,7 +327,6 @@ internal sealed class AesGcmIntrinsics : Aead
         [MethodImpl(MethodImplOptions.AggressiveInlining)]
         private static Vector128<ulong> Fold(Vector128<ulong> v)
         {
-            const ulong Polynomial = 0xC200000000000000;
             var swapped = Vector128.Shuffle(v, Vector128.Create(1ul, 0));
             return swapped ^ (Sse2.IsSupported
                 ? Pclmulqdq.CarrylessMultiply(v, Vector128.CreateScalar(Polynomial), 0x00)

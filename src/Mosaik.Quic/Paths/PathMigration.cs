@@ -9,10 +9,10 @@ namespace Mosaik.Quic.Paths;
 /// validating that address. The anti-amplification limit applies until validation succeeds. The last validated path is kept as the
 /// fallback, even if the address changes again. The server returns to the fallback if validation fails or a newer packet arrives on the
 /// fallback path. If only the port changes, the RTT and congestion state are kept (RFC 9000 §9.4). Changes beyond
-/// <see cref="MaxChangesPerSecond"/> are ignored.</para> <para>A client migrates only to an address that <see cref="CandidatePath"/> has
-/// validated, and starts with new RTT and congestion state. The client remembers the previous path so that it can accept delayed packets.
-/// If the client migrates back within <see cref="StateRetention"/>, it reuses the previous path's state.</para> <para>After a path change,
-/// the caller passes the RTT estimator and congestion controller of <see cref="Current"/> to
+/// <see cref="MaxChangesPerSecond"/> are ignored.</para>
+/// <para>A client migrates only to an address that <see cref="CandidatePath"/> has validated, so it needs no fallback. It starts with new RTT
+/// and congestion state, unless it returns to its previous path within <see cref="StateRetention"/>.</para>
+/// <para>After a path change, the caller passes the RTT estimator and congestion controller of <see cref="Current"/> to
 /// <see cref="LossDetector.OnPathChanged"/>.</para>
 /// </remarks>
 internal sealed class PathMigration(PathState initialPath, RandomSource random, Func<int, CongestionController> createCongestionController)
@@ -28,7 +28,7 @@ internal sealed class PathMigration(PathState initialPath, RandomSource random, 
     /// </summary>
     public static readonly TimeSpan LatePacketWindow = TimeSpan.FromSeconds(3);
 
-    private PathState? _previousPath;
+    private PathState? _previousPath; // the path before the last completed migration, on which delayed packets are still accepted
     private TimeSpan _migratedAt;
     private bool _mustChallengeFallback;
     private RateWindow _changeLimiter = new(MaxChangesPerSecond, TimeSpan.FromSeconds(1));
@@ -76,7 +76,9 @@ internal sealed class PathMigration(PathState initialPath, RandomSource random, 
         // If the peer migrates again before validation completes, follow it but keep the original fallback.
         var oldPath = Fallback ?? Current;
         var sameHost = to.HasSameHost(oldPath.Address);
-        var hasSamePeerAddress = to == oldPath.Address; // unlike IsSamePath, == ignores our local address
+
+        // Unlike IsSamePath, == ignores our local address. If only that address has changed, the peer's address remains validated.
+        var hasSamePeerAddress = to == oldPath.Address;
         Current = new PathState(
             to,
             isValidated: oldPath.IsValidated && hasSamePeerAddress,

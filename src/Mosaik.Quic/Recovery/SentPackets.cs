@@ -3,16 +3,17 @@ using Mosaik.Quic.Congestion;
 
 namespace Mosaik.Quic.Recovery;
 
-/// <summary>The sent packets of one space that are neither acknowledged nor lost.</summary>
+/// <summary>The sent packets of one packet number space that are outstanding: neither acknowledged nor lost.</summary>
 /// <remarks>
 /// <para>Packets are stored in a ring buffer that is indexed by packet number, from the oldest outstanding packet (<see cref="FirstNumber"/>) to
 /// <see cref="EndNumber"/>. A packet is <em>resolved</em> when it is acknowledged or declared lost. A packet that is resolved out of order
 /// remains as a tombstone until all earlier packets are resolved. Loss detection soon resolves those earlier packets, so there are few
 /// tombstones, and the cost of an ACK range is proportional to the number of newly acknowledged packets. The ring doubles when full, and
-/// <see cref="Trim"/> releases its memory.</para> <para>If the ring is full and its oldest packet is ACK-only, that packet is evicted
-/// instead of growing the ring, because the peer might never acknowledge it. ACK-only packets can still accumulate behind an ack-eliciting
-/// packet, so the caller must limit <see cref="AckOnlyCount"/>.</para> <para>After <see cref="Add"/>, call <see cref="Resolve"/> at most
-/// once per packet.</para>
+/// <see cref="Trim"/> releases its memory.</para>
+/// <para>If the ring is full and its oldest packet is ACK-only, that packet is evicted instead of growing the ring, because the peer might
+/// never acknowledge it. ACK-only packets can still accumulate behind an ack-eliciting packet, so the caller must limit
+/// <see cref="AckOnlyCount"/>.</para>
+/// <para>After <see cref="Add"/>, call <see cref="Resolve"/> at most once per packet.</para>
 /// </remarks>
 internal sealed class SentPackets
 {
@@ -85,7 +86,7 @@ internal sealed class SentPackets
         slot.IsAckEliciting = ackEliciting;
         slot.IsInFlight = inFlight;
         slot.IsEcnMarked = false;
-        slot.Congestion = congestion;
+        slot.Congestion = congestion; // identifies the path on which the packet was sent
         slot.State = SentPacketState.Outstanding;
         frames.MoveTo(ref slot.Frames);
         EndNumber = packetNumber + 1;
@@ -146,6 +147,7 @@ internal sealed class SentPackets
 
     private void GrowOrEvict()
     {
+        // A packet that contains only ACK frames does not count as in flight (RFC 9002 §2).
         if (Count > 0 && !GetSlot(FirstNumber).IsInFlight)
         {
             Resolve(FirstNumber, SentPacketState.Lost);

@@ -51,6 +51,8 @@ public sealed class NetworkProtocols
             $"must not start with {ReservedPrefix}, which is reserved for the library; use the name of your application as the prefix");
         var requestCodec = new MessageCodec<TRequest>(protocol.RequestCodec);
         var responseCodec = new MessageCodec<TResponse>(protocol.ResponseCodec);
+
+        // Layouts are the schemas of the message types. Both sides exchange them to detect incompatible types.
         var layouts = LinkLayouts.Create(protocol.Name, responseCodec.Layout, requestCodec.Layout);
         var wireProtocol = WireProtocol.CreateCustom(
             protocol.Name, protocol.MaxMessageBytes, options.MaxLinksPerPeer, options.MaxLinks, layouts is null ? [] : [layouts.Alpn]);

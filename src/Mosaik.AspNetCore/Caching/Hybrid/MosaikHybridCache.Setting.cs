@@ -5,9 +5,10 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <content>
-/// Implements <c>SetAsync</c>, which replaces a value on all servers. Every key and tag has a <i>generation</i>, a cluster-wide version
-/// number, and a cached value is valid only while its generations are current. To <i>share</i> a value is to replicate it to the other
-/// servers. L2 (the second level) is the application's optional distributed cache.
+/// <para>Implements <c>SetAsync</c>, which replaces a value on all servers. Every key and tag has a <i>generation</i>, a cluster-wide version
+/// number. A cached value is valid only while its generations are current, so a new generation of the key invalidates all old copies.</para>
+/// <para>The new value is stored in up to three places: this server's memory, <see cref="SharedValues"/> (replicated to all servers), and
+/// the application's optional distributed cache (L2, the second level).</para>
 /// </content>
 internal sealed partial class MosaikHybridCache
 {
@@ -43,6 +44,8 @@ internal sealed partial class MosaikHybridCache
 
         if (request.IsShareable && !_sharedValues.IsEnabled && !Interlocked.Exchange(ref _hasWarnedOfOpenNetwork, true))
             HybridLog.OpenNetwork(_logger); // values are not replicated in a network that accepts unknown peers
+
+        // IsShareable says whether the call lets the value leave this server, either to L2 or to the shared values.
         var isSharingAllowed = payload is not null && request.IsShareable;
         var shouldStoreInL2 = isSharingAllowed && request.L2 is not null && FitsSecondLevel(bytes);
         var willShareValue = shouldStoreInL2 || (isSharingAllowed && _sharedValues.IsEnabled && SurvivesSerialization(value, bytes));
@@ -65,15 +68,16 @@ internal sealed partial class MosaikHybridCache
             await previousSet.ConfigureAwait(false);
             var tagGenerations = await _generations.AcquireAsync(request.TagIds, request.Settings.LocalExpiration).ConfigureAwait(false);
 
-            // L2 stores a "mark" per tag: the time of the tag's last invalidation. An L2 entry is valid only if it is newer than the marks
-            // of all its tags, so missing marks are restored before the entry gets its timestamp.
+            // An L2 entry is valid only if, for each of its tags, L2 holds an older invalidation time (a "mark"). Write the missing marks,
+            // and choose their times before the entry's timestamp. WritableL2 is null without L2, or if the call disables L2 writes.
             if (request.WritableL2 is not null)
                 restoreMarksTask = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations).ConfigureAwait(false);
             var lifetime = shouldStoreInL2 ? request.Settings.Expiration : request.Settings.LocalExpiration;
             entry = new StoredEntry(GetNextTimestamp(), NowTicks + lifetime.Ticks, request.Tags, bytes);
 
             // 3. Share the value, publish the new generation to invalidate the old value everywhere, and store the value in local memory.
-            // If L2 stores the value, the shared copy is needed only briefly, to repair concurrent writes to L2.
+            // If L2 stores the value, the shared copy is needed only briefly: a server whose slow write has overwritten the value in L2
+            // uses the copy to put it back.
             var sharedLifetime = shouldStoreInL2 ? Generations.RaceWindow : lifetime;
             var shareTask = willShareValue
                 ? _sharedValues.AddAsync(generation, key, new SharedValue(SharedValue.GetTypeDigest<T>(), tagGenerations, entry), sharedLifetime)

@@ -13,14 +13,17 @@ internal sealed record SharedValue(ulong TypeDigest, Dependency[] TagGenerations
 }
 
 /// <summary>
-/// Replicates the values passed to <c>HybridCache.SetAsync</c> to all servers. Every key and tag has a generation (version number), which
-/// invalidation replaces; a <see cref="Dependency"/> is the id of a key or tag with its generation. Each value is stored under its key's
-/// generation, so invalidation makes it unreachable, even from a server that does not open this cache. Losing a value causes only a miss.
+/// Replicates the values passed to <c>HybridCache.SetAsync</c> to all servers. Losing a value causes only a cache miss.
 /// </summary>
-/// <param name="cache">The shared cache, or null if no value may be exchanged.</param>
+/// <remarks>
+/// Every key and tag has a <i>generation</i>: a unique number that is replaced on each invalidation. A <see cref="Dependency"/> pairs the id
+/// of a key or tag with its generation. Values are stored by generation instead of by key. An invalidation thus makes the old value
+/// unreachable without touching this cache.
+/// </remarks>
+/// <param name="cache">The replicated cache from generation to value, or null if replication is disabled.</param>
 internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposable
 {
-    public const int MaxBytes = 64 << 20;
+    public const int MaxBytes = 64 << 20; // the capacity of the replicated cache
 
     private const int MaxValueBytes = 15 << 20;
 
@@ -48,6 +51,7 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
     /// <summary>Returns null on a miss. May query the other servers, because a generation can arrive before its value.</summary>
     public async Task<SharedValue?> FindAsync(Dependency keyDependency, string key)
     {
+        // A bit in the generation says whether SetAsync has replicated a value for it, which saves useless queries.
         if (cache is null || !keyDependency.MayHaveValue)
             return null;
         try

@@ -27,7 +27,9 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     private const int LegacyIrohMaxProbes = 3;
 
     private readonly List<Advertisement> _advertisements = [];
-    private readonly List<(ulong Number, IPEndPoint Address)> _peerAddresses = []; // Number: the sequence number, or a REACH_OUT's round
+
+    // On a client, Number is the sequence number of the ADD_ADDRESS frame. On a server, it is the round of the REACH_OUT frame.
+    private readonly List<(ulong Number, IPEndPoint Address)> _peerAddresses = [];
     private IReadOnlyList<IPEndPoint> _localAddresses = [];
     private ulong _nextSequenceNumber;
     private ulong _round;
@@ -52,8 +54,8 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     }
 
     /// <summary>
-    /// Whether <paramref name="address"/> has our public IP address but a different port. The public address is the first entry in the
-    /// local address list.
+    /// Whether <paramref name="address"/> has our public IP address but a different port. Behind a NAT, the local address list has at least
+    /// two entries, and starts with the public address.
     /// </summary>
     public bool IsBehindSameNat(IPEndPoint address) =>
         _localAddresses is [var publicAddress, _, ..] && publicAddress.Address.Equals(address.Address) && publicAddress.Port != address.Port;

@@ -3,13 +3,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <content>
-/// <para>Every node holds a copy of the cache, and sends its writes to the others. This part applies incoming messages, detects missed writes,
-/// and handles <i>lookups</i> (queries for one key after a miss) and <i>refills</i> (page-by-page copies of another node's whole cache).</para>
-/// <para>A <i>writer</i> is the cache on one node. It numbers its writes, and a <i>watermark</i> is a position in that sequence. A
-/// <i>member</i> is a remote writer with which messages flow in both directions.</para>
-/// <para>Suppose that a message shows that writer A has made 7 writes (the <i>announced</i> watermark), but this node has processed only 5
-/// (the <i>known</i> watermark). This node asks A to resend writes 6 and 7. If A has already discarded them, this node <i>skips</i> them:
-/// it counts them as known, and marks every older value as possibly stale.</para>
+/// <para>Every node holds a copy of the cache. As a <i>writer</i>, it numbers its writes and sends them to the others. This part applies
+/// incoming messages and detects missed writes.</para>
+/// <para>A <i>watermark</i> is the sequence number and timestamp of a write. Suppose that a message from writer A carries writes 8 and 9. Its
+/// <c>WatermarkBeforeWrites</c> is then 7, and A's <c>AnnouncedWatermark</c> becomes 9. If this node has processed only 5 writes (A's
+/// <c>KnownWatermark</c>), it asks A to resend the rest. If A has already discarded them, this node skips them, and marks every older value
+/// as possibly stale.</para>
 /// </content>
 internal sealed partial class CacheCore
 {
@@ -27,7 +26,7 @@ internal sealed partial class CacheCore
         foreach (var status in message.WriterStatuses)
             RecordThirdPartyWrites(status.Id, status.KnownWatermark, status.KnownWatermark.Timestamp, now);
         if (sender.KnownWatermark.Sequence < message.DiscardedWatermark.Sequence)
-            SkipWrites(sender, message.DiscardedWatermark);
+            SkipWrites(sender, message.DiscardedWatermark); // the sender can no longer resend these writes
 
         // Apply the writes in this message.
         var incoming = new ReceivedMessage(message, SentAt: now - transitTime, now);
@@ -65,7 +64,7 @@ internal sealed partial class CacheCore
 
     /// <summary>
     /// Records writes that a message reports for a writer other than its sender. Reports about this node are ignored. Old writes of an
-    /// unknown writer are also ignored, because that writer may already have been pruned.
+    /// unknown writer are also ignored, because they could bring back a writer that this node has already removed from its list.
     /// </summary>
     private void RecordThirdPartyWrites(ulong id, WriteWatermark watermark, long writtenAt, TimeSpan now)
     {
@@ -76,17 +75,19 @@ internal sealed partial class CacheCore
     }
 
     /// <summary>Updates the sender's state from a message.</summary>
-    /// <returns>Whether the sender has just become a member.</returns>
+    /// <returns>Whether the sender has just become a member, which means that messages flow in both directions.</returns>
     private bool UpdateSender(RemoteWriter sender, PeerId node, CacheMessage message)
     {
         var wasMember = sender.IsMember;
+
+        // This is the writer's first message. If its node had another writer id before, the cache on that node has restarted.
         if (sender.Node is null)
-            _writers.Disconnect(other => other == node, hasLeft: true); // a new writer id on a known node means a restart
+            _writers.Disconnect(other => other == node, hasLeft: true);
         if (sender.LastReceivedTick is null)
             _isHeartbeatDue = true; // let a new or reconnected sender know that its messages arrive
 
-        // After a long partition, this node may reject the sender's resent values, because they predate tombstones that have expired
-        // locally. Check again whether a full copy (refill) is needed.
+        // After a partition that outlasted the tombstones, resent values may be rejected (see MayHaveBeenOverwritten). Check again below
+        // whether this node needs a refill, which is a page-by-page copy of another node's cache.
         if (message.Timestamp - sender.LastMessageTimestamp > TombstoneRetention)
             sender.IsRefillChecked = false;
         sender.Node = node;
@@ -111,6 +112,8 @@ internal sealed partial class CacheCore
     private void UpdateAcknowledgements(RemoteWriter sender, CacheMessage message)
     {
         var localStatus = message.GetStatusOrDefault(WriterId); // the sender's view of this node
+
+        // To stay small, a message may omit the status of all writers except its recipient. Such a broadcast says nothing about this node.
         var includesLocalStatus = !message.OmitsWatermarks || message.RecipientId != BroadcastRecipientId;
         if (includesLocalStatus)
             sender.IsReceivingOurMessages = localStatus.IsReceiving;
@@ -145,6 +148,7 @@ internal sealed partial class CacheCore
         _lookups.OnEntry(entry, incoming.Now); // the renewal may revive an entry that seemed expired
     }
 
+    /// <summary>Handles the responses to this node's lookups (queries for one key after a miss) and to its refill.</summary>
     private void HandleResponses(RemoteWriter sender, ReceivedMessage incoming)
     {
         foreach (var response in incoming.Message.LookupResponses)
@@ -166,6 +170,7 @@ internal sealed partial class CacheCore
 
     private void HandleRequests(RemoteWriter sender, CacheMessage message)
     {
+        // Requests that exceed the queue's limits are ignored. All queued keys together may be about as large as one value.
         foreach (var lookup in message.LookupRequests)
         {
             if (_lookupRequestCount < CacheSettings.MaxPendingCount && _lookupRequestBytes < CacheSettings.MaxValueBytes)
@@ -183,27 +188,32 @@ internal sealed partial class CacheCore
             if (request.IsForPage)
             {
                 _refillServer.OnRequest(sender, request.Number, _tick); // the sender is copying this cache page by page
-                continue;
             }
-
-            _log.Rewind(request.Number); // resends the local writes after this sequence number
-            _isHeartbeatDue = true;
+            else
+            {
+                var lastReceivedSequence = request.Number;
+                _log.Rewind(lastReceivedSequence); // resends all later local writes
+                _isHeartbeatDue = true;
+            }
         }
     }
 
     /// <summary>
-    /// Applies a received record if it is newer than the local entry (last write wins). If the versions are equal, the record is applied
-    /// only if the local entry has no valid value.
+    /// Applies a record (a cache entry as it is sent) if it is newer than the local entry: the last write wins. A record of the same version
+    /// is applied only if the local entry has no valid value.
     /// </summary>
     private void Merge(CacheRecord record, ReceivedMessage incoming)
     {
         var version = record.Version;
         var now = incoming.Now;
+
+        // A relayed record proves that its writer had made this write by the time that the message was sent.
         if (version.WriterId != incoming.Message.SenderId)
             RecordThirdPartyWrites(version.WriterId, new WriteWatermark(version.Sequence, incoming.Message.Timestamp), version.Timestamp, now);
         var localEntry = Table.Find(record.Key);
         var isLater = localEntry is null || version.IsAfter(localEntry.Version);
-        if (!isLater && (version != localEntry!.Version || Table.CanServe(localEntry, now))) // isLater is true if localEntry is null
+        var repairsLocalEntry = !isLater && version == localEntry!.Version && !Table.CanServe(localEntry, now); // a null entry makes isLater true
+        if (!isLater && !repairsLocalEntry)
             return;
 
         var key = localEntry?.Key ?? record.Key;
@@ -223,8 +233,9 @@ internal sealed partial class CacheCore
     }
 
     /// <summary>
-    /// Once this node has dropped an entry or a tombstone from memory, it cannot compare versions for that key. A received value is
-    /// therefore safe only if it is newer than all dropped writes, or if its sender is up to date, that is, knew all dropped writes.
+    /// Guards against restoring an old value. Suppose that a key was set to 1 and then to 2, and that this node has evicted the 2. If a
+    /// lagging node now sends the 1, there is no version to compare it with. A value is therefore trusted only if it is newer than all writes
+    /// that this node no longer stores, or if its sender is up to date, meaning that it has processed all those writes.
     /// </summary>
     private bool MayHaveBeenOverwritten(CacheVersion version, ReceivedMessage incoming) =>
         version.Timestamp <= _writers.LatestDroppedTimestamp && !IsSenderUpToDate(incoming);

@@ -8,13 +8,13 @@ namespace Mosaik.Caching.Protocol;
 /// duplicated and reordered messages. This file handles local writes and timeouts.
 /// </summary>
 /// <remarks>
-/// <para>A <i>writer</i> is the cache on one node. It numbers its writes and broadcasts them, and a <i>watermark</i> is a position in that
-/// sequence. A <i>member</i> is a remote writer with which messages flow in both directions.</para>
-/// <para>Suppose that writer A has <i>announced</i> 7 writes, but this node <i>knows</i> (has processed) only 5. This node asks A to resend
-/// writes 6 and 7. If they do not arrive in time, this node <i>skips</i> them: it counts them as known, marks every older value as possibly
-/// stale, and later copies the entries of other nodes (a <i>refill</i>).</para>
-/// <para>If a node knows a write, its value for that key is therefore at least as new as the write, or is marked as possibly stale. Nodes
-/// report which writes they know, so that a receiver can decide whether to trust their values.</para>
+/// <para>A <i>writer</i> is the cache on one node. It numbers its writes and broadcasts them. A <i>member</i> is a remote writer with which
+/// messages flow in both directions.</para>
+/// <para>Suppose that writer A reports 7 writes (its <c>AnnouncedWatermark</c>), but this node has processed only 5 (<c>KnownWatermark</c>).
+/// This node asks A to resend writes 6 and 7. If they do not arrive in time, it skips them. Any older value may then be stale, so this node
+/// invalidates those values and refills its cache by copying the entries of other nodes.</para>
+/// <para>An eviction, a removal by prefix or a skip leaves no entry to compare versions with. Each is therefore reported to
+/// <see cref="RemoteWriterSet.OnWriteDropped"/>, so that a lagging node cannot bring back an older value.</para>
 /// </remarks>
 internal sealed partial class CacheCore
 {
@@ -74,7 +74,7 @@ internal sealed partial class CacheCore
 
     public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
 
-    /// <summary>The members that have missed a heartbeat, or that are making no progress while a local call is waiting.</summary>
+    /// <summary>The members that may have failed: they have missed a heartbeat, or make no progress while a local call is waiting.</summary>
     public IEnumerable<PeerId> QuietMembers => _writers.All.Where(w => w.IsMember && IsQuiet(w)).Select(static w => w.Node.GetValueOrDefault());
 
     private bool HasPendingCalls => _acks.IsAwaitingAcks || _lookups.HasPending || !_chunkSender.IsIdle;
@@ -128,6 +128,8 @@ internal sealed partial class CacheCore
     public void OnComputed(Lookup lookup, byte[] value, Expiry expiry, TimeSpan now)
     {
         _lookups.Remove(lookup);
+
+        // The value is backdated to the start of the factory, so that any write made during the computation wins.
         if (lookup.State == LookupState.Computing)
             Write(lookup.Key, value, expiry, lookup.FactoryStartTimestamp, now, isAwaited: false);
     }
@@ -149,8 +151,8 @@ internal sealed partial class CacheCore
     }
 
     /// <summary>
-    /// Stops waiting for the selected nodes until their next message. <paramref name="hasLeft"/> means that they are known to have closed
-    /// their caches, and are not just unreachable.
+    /// Stops waiting for the nodes that match <paramref name="isGone"/>, until their next message. <paramref name="hasLeft"/> is true if
+    /// they have closed their caches, and false if they are only unreachable.
     /// </summary>
     public void Disconnect(Func<PeerId, bool> isGone, bool hasLeft, TimeSpan now)
     {
@@ -175,6 +177,7 @@ internal sealed partial class CacheCore
             CheckWriter(writer, currentTimestamp);
         _writers.Prune(currentTimestamp);
 
+        // Expire the possibly stale values gradually, and replace them with copies from other nodes.
         var invalidatedCount = Table.ScheduleStaleExpiration(now, _settings.InvalidationSpread);
         if (invalidatedCount > 0)
             _refill.Schedule();
@@ -204,7 +207,7 @@ internal sealed partial class CacheCore
             ExpiresAt = now + expiry.Lifetime,
             SlidingExpiration = expiry.SlidingExpiration,
             UsedAt = now,
-            AnnouncedUsedAt = now,
+            AnnouncedUsedAt = now, // the last use that other nodes know of, for sliding expiration
         };
         Put(entry, current, now);
         if (isAwaited)
@@ -235,6 +238,8 @@ internal sealed partial class CacheCore
         Table.DropWithoutTombstones(CacheInvalidation.CreateMatcher(invalidations));
         foreach (var invalidation in invalidations)
             _writers.OnWriteDropped(invalidation.Version);
+
+        // As after missed writes, the value factories that are already running may return outdated results.
         _lookups.OnMissedWrites(invalidations.Max(static i => i.Version.Timestamp));
     }
 
@@ -249,6 +254,8 @@ internal sealed partial class CacheCore
     {
         if (_tick - writer.LastReceivedTick > _settings.SilenceTimeoutTicks)
             writer.LastReceivedTick = null; // marks the writer as disconnected
+
+        // Heartbeats on every tick help a one-way connection to become two-way.
         var isConnectedOneWay = writer is { LastReceivedTick: not null, IsReceivingOurMessages: false };
         _isHeartbeatDue |= isConnectedOneWay;
         writer.WasResendRequestedThisTick = false;
@@ -257,14 +264,19 @@ internal sealed partial class CacheCore
         // a later write that is still queued.
         if (writer.NeedsAck)
             ScheduleReply(writer);
-        if (writer.AnnouncedWatermark.Sequence <= writer.KnownWatermark.Sequence)
-            return;
+        var hasMissingWrites = writer.AnnouncedWatermark.Sequence > writer.KnownWatermark.Sequence;
+        if (hasMissingWrites)
+            RetryOrSkipMissingWrites(writer, isConnectedOneWay, currentTimestamp);
+    }
 
-        // After a long partition, the two directions of a connection can recover at different times, and the writer cannot resend until
-        // this node's requests reach it. Allow extra time, because skipping the writes would make both sides invalidate all their older
-        // entries.
-        var isLongSilent = writer.Node is not null && currentTimestamp - writer.LastMessageTimestamp > TombstoneRetention;
-        var isReconnecting = isConnectedOneWay || isLongSilent;
+    private void RetryOrSkipMissingWrites(RemoteWriter writer, bool isConnectedOneWay, long currentTimestamp)
+    {
+        // A partition is long if it outlasts the tombstones. Node is null for a writer that has never sent this node a message.
+        var isLongPartition = writer.Node is not null && currentTimestamp - writer.LastMessageTimestamp > TombstoneRetention;
+
+        // StalledTicks counts toward the timeout for the missing writes. It pauses for a while during a reconnect, because the writer cannot
+        // resend until both directions work, and a skip would make both sides invalidate all their older entries.
+        var isReconnecting = isConnectedOneWay || isLongPartition;
         if (isReconnecting && writer.ReconnectingTicks < CacheSettings.ReconnectTimeoutTicks)
             writer.ReconnectingTicks++;
         else

@@ -3,15 +3,15 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Creates items that store their bytes inline, which saves an array allocation and a pointer dereference.</summary>
+/// <summary>Creates collection items that store their bytes inline, which saves an array allocation and a pointer dereference.</summary>
 internal static class SmallItem
 {
     /// <summary>Items up to this size are always stored inline.</summary>
     public const int MaxLength = 63;
 
     /// <summary>
-    /// Items up to this size are stored inline if they cannot reference their command's array and must be copied anyway. The padding of the
-    /// inline buffer costs less than a separate array.
+    /// A longer item normally shares the byte array of the Raft command that wrote it. If the item must be copied anyway, it is stored inline
+    /// up to this size, because the padding of the inline buffer costs less than a separate array.
     /// </summary>
     public const int MaxCopiedLength = 255;
 

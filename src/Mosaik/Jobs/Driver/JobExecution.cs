@@ -7,13 +7,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>
-/// Runs the application's handler for one attempt of a work queue job, and <i>settles</i> the attempt by reporting the outcome to the queue.
-/// A job that failed is retried with backoff up to its attempt limit. A job that was canceled, or that met a full queue or quota, is
-/// <c>Returned</c> to the queue without counting a failure. A job that this release cannot deserialize is <c>Declined</c> and redelivered.
+/// Runs the application's handler for one attempt of a work queue job, and reports the result to the queue.
+/// <list type="bullet">
+/// <item>A job that fails is retried with backoff, up to its attempt limit.</item>
+/// <item>A job that is canceled, or whose handler hits a full queue or quota, is <c>Returned</c> without counting a failure.</item>
+/// <item>A job that cannot be deserialized is <c>Declined</c> and redelivered, because another release may be able to read it.</item>
+/// </list>
 /// </summary>
 /// <remarks>
-/// The outcome has one of three sources: the handler calls <see cref="SettleAsync"/>, the handler returns or throws, or the handler ignores
-/// its timeout for <see cref="AbandonDelay"/>. In the last case it is <i>abandoned</i>: the attempt fails while the handler still runs.
+/// The result is normally reported when the handler returns or throws. The handler can also report it earlier, with <see cref="SettleAsync"/>.
+/// A handler that overruns its timeout by <see cref="AbandonDelay"/> is abandoned: the attempt fails while the handler still runs.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer, and may be canceled after the handler has returned")]
 internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWorker worker)
@@ -34,8 +37,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     public StoredJob Job => attempt.Assignment.Job;
 
     /// <summary>
-    /// Set if the handler has reported a result explicitly; completes with whether the queue recorded that result. Assigned under the
-    /// driver's lock.
+    /// Null unless the handler has called <see cref="SettleAsync"/>. Completes with whether the queue has recorded that result. Assigned
+    /// under the driver's lock.
     /// </summary>
     public Completion<bool>? SettlementCompletion { get; set; }
 
@@ -63,6 +66,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     /// <summary>Cancels the handler. Runs under the driver's lock.</summary>
     public void Cancel()
     {
+        // Once the lease is lost, the job is no longer assigned to this worker, so its result cannot be recorded.
         var isLeaseLost = attempt.IsLeaseLost;
         if (isLeaseLost)
             SettlementCompletion?.TrySetResult(false);
@@ -85,7 +89,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
         catch (AggregateException error)
         {
-            JobsLog.HandlerFailedLate(driver.Logger, error, driver.Name, Job.Number);
+            JobsLog.HandlerFailedLate(driver.Logger, error, driver.Name, Job.Number); // a cancellation callback has thrown
         }
 
         if (isLeaseLost)
@@ -95,24 +99,24 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     [SuppressMessage("Design", "CA1031", Justification = "any exception of the application fails the attempt")]
     private async Task RunAsync()
     {
-        var result = (Outcome: Outcome.Returned, Delay: TimeSpan.Zero, Error: "");
+        var result = new AttemptResult(Outcome.Returned); // remains the result if the handler is canceled
         var startedAt = driver.Context.Now;
-        JobDriver.CurrentHandlerQueue.Value = driver;
+        JobDriver.CurrentHandlerQueue.Value = driver; // lets the handler enqueue jobs into the queue's reserved capacity
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         try
         {
-            // If the job was written in a table transaction (transactional outbox), wait until the local replica of that table has caught
-            // up. The handler's timeout starts afterwards, so that an unavailable table does not use up the job's attempts.
+            // A transaction on a replicated table may have enqueued this job. Wait until the local replica shows that transaction. The
+            // handler's timeout starts afterwards, so that an unavailable table does not use up the job's attempts.
             await OutboxOrigin.CatchUpAsync(worker.Services, Job.Body, _cancellation.Token).ConfigureAwait(false);
             _cancellation.Token.ThrowIfCancellationRequested();
-            (_handlerOptions, var handler) = worker.Prepare(this);
+            (_handlerOptions, var handler) = worker.Prepare(this); // deserializes the payload
             using (StartTimeoutTimer(_handlerOptions))
                 await handler(_cancellation.Token).ConfigureAwait(false);
 
             // A handler that polls the token may return normally with its work unfinished, which must not complete the job.
             if (SettlementCompletion is null)
                 _cancellation.Token.ThrowIfCancellationRequested();
-            result.Outcome = Outcome.Completed;
+            result = new AttemptResult(Outcome.Completed);
         }
         catch (Exception exception)
         {
@@ -135,10 +139,11 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
     }
 
-    private (Outcome, TimeSpan, string) ChooseFailureResult(Exception thrownError, Exception reportedError)
+    private AttemptResult ChooseFailureResult(Exception thrownError, Exception reportedError)
     {
-        if (_handlerOptions is null)
-            return Decline(reportedError); // the handler has not started
+        var isPayloadDeserialized = _handlerOptions is not null;
+        if (!isPayloadDeserialized)
+            return Decline(reportedError);
         return IsBackpressure(thrownError) ? Postpone(thrownError) : Fail(reportedError);
     }
 
@@ -161,26 +166,26 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
     }
 
-    // The timer and a throwing handler can race to report a failure. Only the first may, and only if the handler has not settled the job.
+    // The timer and a throwing handler can race to report a failure. Only the first may, and only if SettleAsync has not been called.
     private bool TryClaimResult() => SettlementCompletion is null && Interlocked.Exchange(ref _hasResult, 1) == 0;
 
     private TimeoutException CreateTimeoutError(Exception? cause) =>
         new($"The handler did not finish within its Timeout of {_handlerOptions?.Timeout}.", cause);
 
-    private (Outcome, TimeSpan, string) Postpone(Exception error)
+    private AttemptResult Postpone(Exception error)
     {
         var delay = ComputeBackoff(BackpressureDelay, BackpressureDelay, doublings: 0);
         JobsLog.Backpressure(driver.Logger, error, driver.Name, Job.Number, delay);
-        return (Outcome.Returned, delay, "");
+        return new(Outcome.Returned, delay);
     }
 
-    private (Outcome, TimeSpan, string) Discard(Exception error)
+    private AttemptResult Discard(Exception error)
     {
         JobsLog.Discarded(driver.Logger, error, driver.Name, Job.Number, ConsumerGroup);
-        return (Outcome.Discarded, default, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
+        return new(Outcome.Discarded, Error: JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 
-    private (Outcome, TimeSpan, string) Fail(Exception error)
+    private AttemptResult Fail(Exception error)
     {
         var attemptNumber = Job.CountFailedAttempts() + 1;
         var options = _handlerOptions ?? worker.Options;
@@ -188,23 +193,23 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             return options.DiscardsFailedJobs ? Discard(error) : MoveToDeadLetters(error);
         var delay = ComputeBackoff(options.RetryDelay, options.MaxRetryDelay, attemptNumber - 1);
         JobsLog.Retrying(driver.Logger, error, driver.Name, attemptNumber, Job.Number, ConsumerGroup, delay);
-        return (Outcome.Retry, delay, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
+        return new(Outcome.Retry, delay, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 
-    private (Outcome, TimeSpan, string) Decline(Exception error)
+    private AttemptResult Decline(Exception error)
     {
         var declineCount = Job.History?.DeclineCount ?? 0;
         if (declineCount >= MaxDeclines)
             return MoveToDeadLetters(error);
         if (int.IsPow2(declineCount + 1)) // log less and less often
             JobsLog.Unreadable(driver.Logger, error, driver.Name, Job.Number);
-        return (Outcome.Declined, ComputeBackoff(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1), declineCount), "");
+        return new(Outcome.Declined, ComputeBackoff(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1), declineCount));
     }
 
-    private (Outcome, TimeSpan, string) MoveToDeadLetters(Exception error)
+    private AttemptResult MoveToDeadLetters(Exception error)
     {
         JobsLog.DeadLetter(driver.Logger, error, driver.Name, Job.Number, ConsumerGroup, Job.CountFailedAttempts() + 1);
-        return (Outcome.DeadLetter, default, JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
+        return new(Outcome.DeadLetter, Error: JobText.Truncate(error.ToString(), JobLimits.MaxErrorLength));
     }
 
     private TimeSpan ComputeBackoff(TimeSpan initialDelay, TimeSpan maxDelay, int doublings)
@@ -213,4 +218,6 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var delayMs = Math.Min(Math.ScaleB(initialDelay.TotalMilliseconds, doublings), maxDelay.TotalMilliseconds);
         return TimeSpan.FromMilliseconds((long)(delayMs * jitter));
     }
+
+    private readonly record struct AttemptResult(Outcome Outcome, TimeSpan Delay = default, string Error = "");
 }

@@ -19,7 +19,7 @@ internal sealed record ConsumerGroupCounters
 
     public long FailedCount { get; set; }
 
-    /// <summary>The session that received the last job, for round-robin assignment.</summary>
+    /// <summary>The session of the worker process that received the last job, for round-robin assignment.</summary>
     public ulong LastAssignedSession { get; set; }
 
     public CounterSnapshot OlderSample { get; set; }
@@ -32,7 +32,9 @@ internal sealed record ConsumerGroupCounters
         if (nowMs - NewerSample.TakenAt < SampleIntervalMs)
             return;
         var sample = new CounterSnapshot(nowMs, EnqueuedCount, CompletedCount, FailedCount);
-        (OlderSample, NewerSample) = (nowMs - NewerSample.TakenAt < 2 * SampleIntervalMs ? NewerSample : sample, sample);
+        var isLastSampleRecent = nowMs - NewerSample.TakenAt < 2 * SampleIntervalMs;
+        OlderSample = isLastSampleRecent ? NewerSample : sample; // after an idle period, the measurement restarts
+        NewerSample = sample;
     }
 }
 

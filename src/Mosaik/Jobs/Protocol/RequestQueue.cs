@@ -5,13 +5,18 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Buffers this process's requests to a work queue, and selects the batch for the next command. Jobs wait in one buffer per origin (such as
-/// publishers or job handlers), and administrative requests wait separately. Publishers that wait for space therefore never block the
-/// requests that can drain a full work queue. An administrative request is an "operation" in the original command format (feature
-/// level 1), and a "control" in the newer format (level 2).
-/// <para>One batch is in flight at a time: call <see cref="StartBatch"/>, the <c>Build</c> methods, and then <see cref="OnResults"/>. A
-/// <see cref="SessionCore{TRequest}"/> holds the waiting and the batched requests of one kind.</para>
+/// Buffers this process's requests to a replicated work queue, and batches them into Raft commands. One batch is in flight at a time: call
+/// <see cref="StartBatch"/>, the <c>Build</c> methods, and then <see cref="OnResults"/>. Finished requests are added to <c>completedRequests</c>.
 /// </summary>
+/// <remarks>
+/// <para>There are three kinds of request:</para>
+/// <list type="bullet">
+/// <item><i>Jobs</i> to enqueue. There is one buffer per origin, such as ordinary publishers or running job handlers.</item>
+/// <item><i>Operations</i>, the original administrative requests, such as requeuing a dead letter or removing a consumer group.</item>
+/// <item><i>Controls</i>, the administrative requests that version 2 of the command format ("level two") added, such as pause and cancel.</item>
+/// </list>
+/// <para>They all wait separately, so publishers that wait for space never block the requests that can drain a full work queue.</para>
+/// </remarks>
 internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, List<JobRequest> completedRequests)
 {
     public const int MaxBatchBytes = 256 * 1024;
@@ -27,6 +32,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
 
     public bool HasJobs => Array.Exists(Buffers, static buffer => buffer.Requests.WaitingCount > 0);
 
+    /// <summary>Whether any request of the batch can be expressed only in version 2 of the command format.</summary>
     public bool BatchRequiresLevelTwo =>
         Controls.BatchCount > 0 || CurrentBuffer.Requests.BuildBatch(static request => request.RequiresLevelTwo, noOp: false).Contains(true);
 
@@ -35,6 +41,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
     private EnqueueBuffer[] Buffers =>
         field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueBuffer(origin, maxQueueBytes, completedRequests))];
 
+    // A SessionCore is a FIFO queue of waiting requests, plus those requests that are in the current batch.
     private SessionCore<JobRequest> Operations => field ??= new(Fail);
 
     private SessionCore<JobRequest> Controls => field ??= new(Fail);
@@ -55,8 +62,8 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
         Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : Buffers.Min(buffer => buffer.GetNextSendTime(replica));
 
     /// <summary>
-    /// Starts a batch, and returns the queue size limit for it. The limit depends on the origin, because handlers may use reserve space.
-    /// A command has only one limit, so each batch takes its jobs from one buffer, in round-robin order.
+    /// Starts a batch, and returns the work queue size up to which its jobs are accepted. That limit is higher for job handlers, so that a
+    /// full work queue can drain. A command has only one limit, so each batch takes its jobs from one buffer, in round-robin order.
     /// </summary>
     public long StartBatch(QueueReplicaCore replica, TimeSpan now)
     {
@@ -66,7 +73,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
         {
             _currentBufferIndex = (_currentBufferIndex + 1) % Buffers.Length;
 
-            // Controls can enqueue jobs too. They are sent on the publishers' turn, so that they cannot use the reserve.
+            // Controls can enqueue jobs too. They are sent on the publishers' turn, so that they do not get the handlers' higher limit.
             if (CurrentBuffer.Origin == JobOrigin.Publisher)
                 MoveControlsToBatch();
             if (CurrentBuffer.GetNextSendTime(replica) <= now)
@@ -84,6 +91,7 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
 
     public JobControl[] BuildControls() => Controls.BuildBatch(static request => request.Control ?? JobControl.Barrier, JobControl.Barrier);
 
+    /// <summary>Builds the fields that version 2 adds to the command.</summary>
     public CommandExtension BuildExtension(Subscription[]? subscriptions) =>
         new(CurrentBuffer.Origin, CurrentBuffer.Requests.BuildBatch(static request => request.Details, default), BuildControls(), subscriptions);
 
@@ -98,7 +106,9 @@ internal sealed class RequestQueue(long maxQueueBytes, TimeSpan requestTimeout, 
         int GetResult(int index) => results.IsEmpty ? JobReply.Unknown : results.Span[index];
     }
 
-    /// <summary>Fails the calls whose deadline has passed, and returns the next deadline.</summary>
+    /// <summary>
+    /// Fails the requests that have timed out, and returns the next deadline. Time before <paramref name="timeoutsStartAt"/> is not counted.
+    /// </summary>
     public TimeSpan Expire(TimeSpan now, TimeSpan timeoutsStartAt = default)
     {
         var nextDeadline = Min(ExpireRequests(Operations), ExpireRequests(Controls));

@@ -32,7 +32,7 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
         await using var departure = termination.UnsafeRegister(_ => NotifyDeparture(link), null).ConfigureAwait(false);
         link.Receiver.MaxPayload = 2 * UniqueId.Length; // a request is the network id plus a few bytes
         var request = await link.ReceiveAsync(firstRequestDeadline).ConfigureAwait(false);
-        var delayTimer = new Signal(context.Scheduler, context.TimeProvider);
+        var delayTimer = new Signal(context.Scheduler, context.TimeProvider); // never set, so each wait lasts until its timeout
         while (true)
         {
             if (request.Length < UniqueId.Length || NetworkId.FromRaw(request.Span[..UniqueId.Length]) != network)

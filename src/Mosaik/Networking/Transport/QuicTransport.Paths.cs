@@ -79,7 +79,8 @@ public sealed partial class QuicTransport
     }
 
     /// <summary>
-    /// Passes this node's direct addresses to the QUIC endpoint. Calls are serialized, so that the newest list is applied last.
+    /// Passes this node's direct addresses to the QUIC endpoint, public ones first. Peers use them to move a relayed connection to a direct
+    /// path. Calls are serialized, so that the newest list is applied last.
     /// </summary>
     private void AdvertiseAddresses()
     {

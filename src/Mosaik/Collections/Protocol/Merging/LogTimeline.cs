@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Records the last local log entry and the leader over time, to estimate which entries a member had received before it became unreachable.
-/// The samples reach back further than the time needed to detect a failure.
+/// Samples the end of the local log and the leader over time, to estimate which entries a member had received before a network partition.
+/// Later entries may have to be merged when the partition heals. The samples reach back further than the time needed to detect a failure.
 /// </summary>
 internal sealed class LogTimeline
 {
@@ -14,7 +14,7 @@ internal sealed class LogTimeline
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The assumed round-trip time: a member's message indicates that the member has the entries appended at least this long before.
+    /// The assumed round-trip time. If a member's message arrives at time T, the member is assumed to have all entries from before T minus this.
     /// </summary>
     private static readonly TimeSpan RoundTripTime = TimeSpan.FromMilliseconds(200);
 

@@ -4,7 +4,9 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>Builds the B+tree of a snapshot from its items. An item's rank is its 64-bit sort key.</summary>
+/// <summary>
+/// Builds a collection's B+tree from the items of a snapshot. The tree is sorted by rank, a 64-bit number such as the hash of a map's key.
+/// </summary>
 internal abstract class SnapshotTreeBuilder
 {
     public abstract int Count { get; }
@@ -22,10 +24,14 @@ internal abstract class SnapshotTreeBuilder
 }
 
 /// <summary>
-/// Builds the tree from items that arrive in tree order, and verifies the order of keyed items. Memory is saved in two ways. A small item can
-/// be <i>packed</i>: it gets no object, its slot in the leaf is null, and its bytes are stored in one block per leaf. Any other item is
-/// <i>reused</i> if the replica's current state (<c>core</c>) has an equal item.
+/// Builds the tree from items that arrive already sorted, and verifies that order if the items have keys. It saves memory in two ways:
+/// <list type="bullet">
+/// <item><i>Packing:</i> the small items of a leaf stay serialized in one byte array. They have no objects, so their slots are null.</item>
+/// <item><i>Reuse:</i> if the replica already has an equal item, both trees share that object.</item>
+/// </list>
 /// </summary>
+/// <param name="core">The replica's current state, which also defines the format of the items.</param>
+/// <param name="shouldPack">False if a log replay follows, which would unpack most leaves again.</param>
 internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPack = true) : SnapshotTreeBuilder
 {
     /// <summary>
@@ -34,9 +40,11 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
     private const int MinItemCountForReuse = 10_000;
 
     private readonly TreeBuilder<StoredItem> _items = new();
-    private readonly CanonicalCodec? _keyCodec = core.KeyCodec;
-    private readonly int _packedPartCount = core.PackedPartCount; // the parts (such as key and value) per item; 0 if items cannot be packed
-    private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength];
+    private readonly CanonicalCodec? _keyCodec = core.KeyCodec; // null if the items have no keys, as in a list
+
+    // The fields per item: 2 for a map (key and value) and 1 for a set. It is 0 for a collection that does not support packing.
+    private readonly int _packedPartCount = core.PackedPartCount;
+    private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength]; // the packed items of the current leaf
     private int _blockLength;
     private int _packedSlotMask; // one bit for each packed slot of the current leaf
 
@@ -45,6 +53,7 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
 
     public override int Count => _items.Count;
 
+    // This allocates for a packed item, but is needed only if two ranks are equal.
     private ReadOnlySpan<byte> LastKey => (_previousItem.Item ?? new ArrayItem(_block[_previousItem.Start.._blockLength])).KeyBytes;
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
@@ -115,8 +124,8 @@ internal sealed class OrderedSnapshotBuilder(CollectionCore core, bool shouldPac
 }
 
 /// <summary>
-/// Builds the tree from keyed items that a Rust member has sent. Rust uses a different key order, so the items are sorted after all have
-/// arrived.
+/// Builds the tree from keyed items that the Rust implementation has sent. It uses a different key order, so the items are sorted after all
+/// have arrived.
 /// </summary>
 internal sealed class RustSnapshotBuilder(CollectionCore core) : SnapshotTreeBuilder
 {

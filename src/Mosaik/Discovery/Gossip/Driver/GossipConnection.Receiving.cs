@@ -129,7 +129,8 @@ internal sealed partial class GossipConnection
             buffer.Advance(bytesRead);
             if (bytesRead > 0)
                 continue;
-            if (buffer.BufferedBytes >= FrameBuffer.HeaderLength)
+            var hasLengthPrefix = buffer.BufferedBytes >= FrameBuffer.HeaderLength;
+            if (hasLengthPrefix)
             {
                 context.Metrics.OnDropped("undecodable");
                 AbortForViolation("a stream closed in the middle of a message");

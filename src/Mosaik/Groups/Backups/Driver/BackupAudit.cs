@@ -4,10 +4,13 @@ using Mosaik.Groups.Protocol.Histories;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Only the Raft leader writes the backup, so followers audit it. A follower samples a committed write, waits a minute, and then polls its own
-/// backup store until the write appears. This detects a leader that has no backup setting, runs an earlier release, or writes to a directory
-/// that only the leader can see. Independently, a <i>probe</i> tests that the store is readable at all.
+/// Lets a Raft follower verify the backup, which only the leader writes. This detects a leader that has no backup setting, runs an earlier
+/// release, or writes to a directory that only the leader can see.
 /// </summary>
+/// <remarks>
+/// <para><see cref="ScheduleCheck"/> takes one committed write as a sample, waits a minute, and polls the backup store until it appears.</para>
+/// <para><see cref="StartProbe"/> only tests that this node can read the store at all.</para>
+/// </remarks>
 internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 {
     private static readonly TimeSpan CheckDelay = TimeSpan.FromSeconds(60), RetryDelay = TimeSpan.FromSeconds(10);
@@ -36,8 +39,8 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     }
 
     /// <summary>
-    /// Schedules a check that the backup includes the log entry at <paramref name="index"/>. The history identifies the Raft log, because
-    /// each bootstrap, restore or recovery starts a new log, with its own section of the backup (an epoch). Called on the event loop.
+    /// Schedules a check that the backup includes the log entry at <paramref name="index"/>. <paramref name="history"/> says which Raft log
+    /// is meant, because each bootstrap, restore or recovery starts a new log. Called on the group's event loop.
     /// </summary>
     public void ScheduleCheck(GroupHistory history, ulong index)
     {
@@ -60,6 +63,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
         {
             try
             {
+                // Any read would do, so the result is ignored.
                 await reader.ReadOwnerAsync(group.StopToken).ConfigureAwait(false);
                 ProbeError = null;
             }
@@ -94,10 +98,11 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     {
         try
         {
-            var backupIndex = await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false);
-            if (backupIndex.FindEpoch(sample.History) is not { } epoch)
+            // The backup has one section (epoch) per Raft log. It consists of snapshots and a gapless chain of the log entries after them.
+            var contents = await reader.ReadIndexAsync(group.GroupDirectory, group.StopToken).ConfigureAwait(false);
+            if (contents.FindEpoch(sample.History) is not { } epoch)
                 return false;
-            var epochEnd = await reader.FindEpochEndAsync(backupIndex, epoch.Name, group.StopToken).ConfigureAwait(false);
+            var epochEnd = await reader.FindEpochEndAsync(contents, epoch.Name, group.StopToken).ConfigureAwait(false);
             return epochEnd is { } end && end.Chain.EndIndex >= sample.Index;
         }
         catch (BackupException error)

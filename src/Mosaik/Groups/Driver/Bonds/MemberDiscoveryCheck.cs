@@ -4,11 +4,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Determines whether the discovery catalog (this node's list of peers) already has all members of a new group, so that the group can
-/// bootstrap early (docs/protocol/groups.md#a-new-group). That is assumed once discovery's initial waiting period has ended and this node
-/// has then exchanged catalogs with one peer, if it has any. A group that may have Rust members never bootstraps early.
-/// Used only on the group's event loop.
+/// A new group normally delays its first election, so that its members can find each other. This class decides whether the catalog (this
+/// node's list of peers) already has all members, so that the delay can be cut short (docs/protocol/groups.md#a-new-group).
 /// </summary>
+/// <remarks>
+/// The catalog counts as complete once the node has finished its initial peer discovery, and has then exchanged catalogs with one peer, if it
+/// has any. A group that may include nodes of the Rust implementation keeps the full delay. Used only on the group's event loop.
+/// </remarks>
 internal sealed class MemberDiscoveryCheck(GroupContext context)
 {
     private bool _isExchangeStarted;
@@ -22,12 +24,13 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
     /// <summary>Returns whether the catalog lists all members. If not, the loop is woken when the result may have changed.</summary>
     public bool IsComplete(CatalogState catalog)
     {
-        var remaining = context.Discovery.Driver.InitialSync.GetRemainingTime(); // zero: ended; null: still waiting, without a deadline
+        // The time left for the initial peer discovery. It is null, meaning unlimited, while none of the configured peers has responded.
+        var remaining = context.Discovery.Driver.InitialSync.GetRemainingTime();
         NextDeadline = remaining > TimeSpan.Zero ? context.Now + remaining : null;
         if (remaining != TimeSpan.Zero || MayHaveRustMembers(catalog))
             return false;
         if (catalog.SignedEntries.IsEmpty)
-            return true;
+            return true; // there are no peers
         if (!_isExchangeStarted)
         {
             _isExchangeStarted = true;
@@ -40,6 +43,7 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
         return Volatile.Read(ref _isExchangeComplete);
     }
 
+    // Rust nodes have none of the .NET protocol extensions, and never join a group that requires a quorum.
     private bool MayHaveRustMembers(CatalogState catalog) =>
         context.Options.DisablesExtensions || (!context.RequiresQuorum && catalog.SignedEntries.Values.Any(static peer => peer.Entry.IsRustPeer));
 

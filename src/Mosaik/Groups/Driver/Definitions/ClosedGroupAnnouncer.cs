@@ -11,6 +11,10 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// after a deployment rollback. Without the announcement, a replica with an empty disk would bootstrap a second group with the same name
 /// (docs/protocol/definitions.md#closed-groups).
 /// </summary>
+/// <remarks>
+/// There are two announcements. At startup, the node announces the stored groups, because the application has not opened any yet. After a
+/// grace period, it adds the flag <c>Closed</c> to those that are still not open, so that peers do not stay unready while waiting for them.
+/// </remarks>
 internal sealed class ClosedGroupAnnouncer(GroupsContext context, NodeDataDirectory dataDirectory)
 {
     /// <summary>
@@ -52,17 +56,19 @@ internal sealed class ClosedGroupAnnouncer(GroupsContext context, NodeDataDirect
         }
     }
 
-    // Lists the stored groups that use a quorum, have log entries, and are not open. A family is all groups with the same name, whatever
-    // their settings. The flag Suspended tells peers that this node has the data but is not participating.
+    // Lists the stored groups that use a quorum, have log entries, and are not open.
     private IEnumerable<(UniqueId Family, DiscoveredGroup Group)> EnumerateStoredGroups()
     {
         foreach (var (id, file) in dataDirectory.GroupFiles.Find(static _ => true))
         {
-            if (file.DefinitionFingerprint is not { } text || Safety.TryParse(file.Safety) is not Safety.MajorityProfile safety)
+            if (file.DefinitionFingerprint is not { } familyText || Safety.TryParse(file.Safety) is not Safety.MajorityProfile safety)
                 continue;
-            var family = UniqueId.From(text);
+            var family = UniqueId.From(familyText); // the id that all groups with this name share, whatever their settings
+
+            // Suspended tells peers that this node takes no part in the group, although it has the data.
+            const GroupStateFlags Flags = GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended;
             if (!context.Definitions.IsOpen(family) && DirectoryProbe.Run(dataDirectory.GroupsDirectory.OpenDirectory($"{id}"), file).HasEntries)
-                yield return (family, new DiscoveredGroup(id, safety, GroupStateFlags.Bootstrapped | GroupStateFlags.Stored | GroupStateFlags.Suspended));
+                yield return (family, new DiscoveredGroup(id, safety, Flags));
         }
     }
 }

@@ -4,8 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
-/// Tracks the group members whose application release cannot decode all of this release's commands or queries. There is at most one entry
-/// per connected member or voter. Only the group's event loop writes to this class; any thread may read it.
+/// Tracks the group members that cannot decode all of this node's commands or queries. During a rolling update, for example, an older
+/// release may not know a new kind of command. There is at most one entry per connected member or voter. Only the group's event loop writes
+/// to this class; any thread may read it.
 /// </summary>
 internal sealed class MemberTypeCompatibility
 {

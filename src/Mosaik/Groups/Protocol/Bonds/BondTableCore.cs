@@ -11,12 +11,11 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// between the same nodes to keep (docs/protocol/groups.md#connecting).
 /// </summary>
 /// <remarks>
-/// <para>Both sides may dial, with at most one dial in flight per peer. The node with the larger id first waits 100–250 ms. After a failed
-/// dial or a lost bond, the backoff starts at 500 ms and doubles up to 30 s, with ±20% jitter. The backoff is reset when the peer entry
-/// changes or a bond has lasted 10 s.</para>
+/// <para>Both sides may dial, with at most one dial in flight per peer. To avoid most collisions, the node with the larger id first waits
+/// 100–250 ms (<see cref="DialPhase.Delayed"/>). After a failed dial or a lost bond, the backoff starts at 500 ms and doubles up to 30 s,
+/// with ±20% jitter. The backoff is reset when a bond has lasted 10 s, or when the peer's entry (its discovery record) changes.</para>
 /// <para>Of two competing connections, the one initiated by the node with the smaller id is kept. If the same node initiated both, the
-/// older connection is kept. An existing bond is replaced only if the peer proves that it knows the group key, and has either restarted or
-/// missed a heartbeat.</para>
+/// older connection is kept. An existing bond is replaced only if the authenticated peer has restarted or missed a heartbeat.</para>
 /// <para>This class performs no I/O. Its caller names the peers to connect to (targets) with <see cref="SetTarget"/>, reports the outcomes
 /// of dials and bonds, and calls <see cref="Advance"/> at <see cref="NextDeadline"/>. After each input it calls <see cref="TakeEffects"/>.</para>
 /// </remarks>
@@ -109,15 +108,15 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         foreach (var (peer, state) in _peers)
         {
             if (state.Phase is DialPhase.Delayed or DialPhase.Backoff && state.NextDialAt <= now)
-                Dial(peer, state);
+                StartDial(peer, state);
         }
 
         CheckInvariants();
     }
 
     /// <summary>
-    /// Records that a dial is about to send its handshake request. Pass false for <paramref name="isSent"/> to clear that state before a
-    /// retry. Returns false if the dial is obsolete.
+    /// Records that a dial is about to send its handshake request, which <see cref="CheckInbound"/> needs to know if both sides dial. Pass
+    /// false for <paramref name="isSent"/> before a retry. Returns false if the dial is obsolete.
     /// </summary>
     public bool TrySetRequestSent(PeerId peer, long dialNumber, bool isSent = true)
     {
@@ -130,7 +129,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
     /// <summary>Decides how to handle an incoming handshake request, without changing any state.</summary>
     /// <param name="peer">The initiator.</param>
     /// <param name="incarnation">
-    /// The initiator's incarnation id, which reveals a restart; null if the initiator does not support the .NET extensions.
+    /// An id that reveals whether the initiator has restarted; null if the initiator sends none, as in the Rust implementation.
     /// </param>
     /// <param name="hasMissedHeartbeat">Whether the existing bond, if any, has missed a heartbeat.</param>
     public InboundBondDecision CheckInbound(PeerId peer, Incarnation? incarnation, bool hasMissedHeartbeat)
@@ -141,6 +140,8 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         {
             DialPhase.Bonded when state.Incarnation != incarnation || hasMissedHeartbeat => InboundBondDecision.Replace,
             DialPhase.Bonded => InboundBondDecision.AlreadyBonded,
+
+            // Both sides have sent a request. The local dial wins, so reject the peer's dial as a duplicate.
             DialPhase.Dialling when state.IsRequestSent && localId < peer => InboundBondDecision.AlreadyBonded,
             _ => InboundBondDecision.Accept,
         };
@@ -181,7 +182,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         return isAtCapacity;
     }
 
-    /// <summary>Records a failed dial, and schedules a retry. A persistent rejection lasts until the peer entry changes.</summary>
+    /// <summary>Records a failed dial, and schedules a retry. A rejection that is likely to recur gets the maximum backoff.</summary>
     public void OnDialFailed(PeerId peer, long dialNumber, bool isPersistentRejection, TimeSpan now)
     {
         if (!IsCurrentDial(peer, dialNumber))
@@ -259,7 +260,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
     {
         if (localId < peer)
         {
-            Dial(peer, state);
+            StartDial(peer, state);
             return;
         }
 
@@ -267,7 +268,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         state.NextDialAt = now + MinDialDelay + ((MaxDialDelay - MinDialDelay) * random.NextDouble());
     }
 
-    private void Dial(PeerId peer, PeerState state)
+    private void StartDial(PeerId peer, PeerState state)
     {
         state.Phase = DialPhase.Dialling;
         state.Dial = ++_lastDialNumber;
@@ -302,7 +303,7 @@ internal sealed class BondTableCore(PeerId localId, RandomSource random)
         /// <summary>The duration of the last backoff. It is zero initially and after a reset.</summary>
         public TimeSpan Backoff { get; set; }
 
-        public long Dial { get; set; } // the number of the latest dial
+        public long Dial { get; set; } // identifies the latest dial, so that results of earlier dials are ignored
 
         public bool IsRequestSent { get; set; }
 

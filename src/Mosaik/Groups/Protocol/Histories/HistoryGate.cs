@@ -7,17 +7,21 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
-/// Keeps Raft from mixing two unrelated logs of the same quorum-based group (docs/protocol/histories.md). For example, if three replicas
-/// bootstrap the group again while the original three are unreachable, both logs use the same terms and indices. Each such log is a
-/// history, and every bootstrap, restore or recovery starts one. A member describes its history to its peers in a message called a claim.
-/// <para>Whenever a claim changes, this class compares the claims. The bond (connection) to a member of another history is hidden from Raft,
-/// but stays open for claims. A history loses and is discarded if it has no writes, or if the other history supersedes (explicitly replaces)
-/// it. Otherwise the younger history is fenced: its members follow no leader and start no election until an operator chooses.</para>
+/// Keeps Raft from mixing two unrelated logs of a quorum-based group (docs/protocol/histories.md). For example, if three replicas bootstrap the
+/// group again while the original three are unreachable, both logs use the same terms and indices. Each such log is called a
+/// <i>history</i>. Every bootstrap, restore from a backup, or recovery from a lost quorum starts a history with a new id.
 /// </summary>
 /// <remarks>
-/// The driver (the group's event loop) routes all bond events and Raft messages through this class. In each iteration (a step), the driver
-/// calls <see cref="EndStep"/> after flushing the core, and sends the result of <see cref="TakeClaimFrames"/> before any other frame. A peer
-/// therefore always knows which history a message belongs to. Earlier releases send no claims, and their histories have no id.
+/// <para>Each member sends its peers a summary of its history, called a <i>claim</i>. This class compares the claims whenever one changes.
+/// If a peer has another history, its bond (connection) is hidden from Raft and carries only claims. Then one of two rules applies:</para>
+/// <list type="bullet">
+/// <item>A history is discarded if it has no writes, or if a restore, a recovery or an operator has superseded it with the other.</item>
+/// <item>Otherwise the younger history is fenced: its members follow no leader and start no election until an operator chooses.</item>
+/// </list>
+/// <para>The driver (the group's event loop) routes all bond events and Raft messages through this class, and performs the I/O that is
+/// collected in <c>effects</c>. It ends each iteration (step) with <see cref="EndStep"/>, after flushing the Raft core. It sends the result of
+/// <see cref="TakeClaimFrames"/> before any other frame, so a peer always knows which history a message belongs to.</para>
+/// <para>Old releases send no claims. A group that they created has no history id until it is upgraded.</para>
 /// </remarks>
 internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log, IRaftMachine machine, GroupHistory? storedHistory)
 {
@@ -27,8 +31,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private GroupHistory? _history = storedHistory; // null until the local history has an id
     private UniqueId? _bootstrapEntryHash; // the hash of the first log entry, which becomes a new group's history id
     private bool _hasApplicationWrites, _hasUnsentClaims;
-    private long _servingSinceUnixMs; // since when the group has continuously had a quorum; 0 while it has none
-    private (Term Term, GroupMember Leader)? _followedLeader;
+
+    // Since when the group has continuously had a quorum; 0 while it has none. This keeps a later test restore from superseding a live group.
+    private long _servingSinceUnixMs;
+    private (Term Term, GroupMember Leader)? _followedLeader; // on a learner, for DetectSecondLeaderInTerm
 
     // A leader that sends no claims, but whose Raft messages prove that it has a different history. Without history ids, neither side can
     // tell which history is older.
@@ -46,11 +52,11 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     /// <summary>Whether this member is the leader of a history without an id, so that the driver must call <see cref="AssignId"/>.</summary>
     /// <remarks>
-    /// After an upgrade, the id is assigned only once all voters support history ids. Otherwise a later leader could miss the id and create
-    /// a second one.
+    /// A new group gets its id immediately. A group from an old release waits until all voters are upgraded, because a later leader could
+    /// otherwise miss the id and create a second one.
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
-        && (_bootstrapEntryHash is not null // a new group; otherwise, an upgraded one
+        && (_bootstrapEntryHash is not null // a new group
             || (core.Committed.Term == core.Term && core.Voters.All(IsConnectedWithHistorySupport)));
 
     /// <summary>Whether the driver must call <see cref="RecordWallTime"/>. This avoids reading the wall clock in every step.</summary>
@@ -64,8 +70,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     public bool IsOpen(PeerId peer, long bondNumber) => FindPeer(peer, bondNumber) is { IsHidden: false };
 
     /// <summary>
-    /// Registers a new bond and the claim from its handshake, which is null for earlier releases. Returns whether the bond may be passed to
-    /// Raft.
+    /// Registers a new bond and the claim from its handshake, which is null for old releases. Returns whether Raft may use the bond.
     /// </summary>
     public bool Admit(long bondNumber, GroupMember member, bool isVoter, HistoryClaim? claim, TimeSpan now, RaftEffects effects)
     {
@@ -139,6 +144,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         RefreshClaim(now, effects);
     }
 
+    /// <summary>Creates the history id: the hash of the first log entry for a new group, or a random id for a group from an old release.</summary>
     public void AssignId(RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
         _history = _bootstrapEntryHash is { } id
@@ -148,12 +154,14 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     }
 
     /// <summary>
-    /// Makes this member the only voter of a new history. Returns null on success, or a sentence fragment that explains the refusal.
+    /// Recovers from a lost quorum by making this member the only voter of a new history. Returns null on success, or a sentence fragment
+    /// that explains the refusal.
     /// </summary>
     public string? Recover(RandomSource random, DateTimeOffset wallTime, TimeSpan now, RaftEffects effects)
     {
         if (IsFenced || PendingDiscard is not null)
             return "its history conflicts with another one, which must be resolved first";
+        // IsUnloaded: the state machine has freed its data to make room for an incoming snapshot.
         if (!core.IsVoter || core.Voters.Count == 0 || core.State != RaftState.Running || core.IsUnloaded)
             return "this node is a learner or has no usable copy of the data";
         if (core.CanReachQuorum)
@@ -167,7 +175,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return null;
     }
 
-    /// <summary>Voluntarily discards the local copy of the log. The driver then restarts the member without data.</summary>
+    /// <summary>Discards the local log, in order to load a backup. The driver then restarts the member without data.</summary>
     public void Discard(TimeSpan now, RaftEffects effects)
     {
         PendingDiscard = new HistoryDiscard(self.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: true);
@@ -181,7 +189,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         core.StartRestored(appliedPosition, entries, recovery, history.RecoveryTerm, now, effects);
         _history = history;
         SkipDiscardedNumbers(now, effects);
-        core.RequireMajority(recovery, now, effects);
+        core.RequireMajority(recovery, now, effects); // stay offline until a majority has copied the restored data
         RefreshClaim(now, effects);
     }
 
@@ -245,11 +253,17 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private void OnConflictingLeader(PeerId leader, TimeSpan now, RaftEffects effects)
     {
         effects.ConflictingLeader = null;
-        // A voter is fenced until an operator decides. A learner discards its copy and rejoins, instead of terminating.
         if (core.IsVoter)
+        {
+            // A voter is fenced until an operator decides.
             (_conflictingLeader, _isKeptByOperator) = (_peers[leader].Member, false);
+        }
         else
+        {
+            // A learner overrides the core's request to terminate. It discards its log and rejoins instead.
             (effects.TerminationReason, PendingDiscard) = (null, CreateDiscard(_peers[leader]));
+        }
+
         Reevaluate(now, effects);
     }
 
@@ -277,6 +291,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return IsConnectable(HistoryRule.Compare(Claim, self, claim, leader.Member)) ? claim.History : null;
     }
 
+    // If the winner may have writes, this member must await that data when it rejoins, instead of bootstrapping an empty group.
     private HistoryDiscard CreateDiscard(Peer winner) =>
         new(winner.Member.PeerId, Claim.Id, _hasApplicationWrites, AwaitsData: winner.Claim is null or { HasWrites: true });
 
@@ -296,6 +311,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         var leaderHistory = FindCompatibleLeaderHistory();
         if (!Claim.BelongsToHistory)
             _history ??= leaderHistory;
+
+        // A snapshot cannot be scanned, so it is assumed to contain writes, unless the leader's claim reports whether there are any.
         if (!_hasApplicationWrites)
             _hasApplicationWrites = _writeDetector.ScanForWrite(core.Committed.Index, leaderReportsWrites: leaderHistory is not null);
     }
@@ -330,6 +347,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private UniqueId? HashBootstrapEntry() => !log.Available.Start.IsZero ? _bootstrapEntryHash
         : log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
 
+    // Compatible means that nothing shows a difference, for example because one member has no history yet.
     private static bool IsConnectable(HistoryRelation relation) => relation is HistoryRelation.Compatible or HistoryRelation.Same;
 
     private void Reevaluate(TimeSpan now, RaftEffects effects)
@@ -381,16 +399,24 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             _history = _history?.Fence(history.Id);
     }
 
-    // The local history loses to any peer that supersedes it. Otherwise it loses only to a voter, because learners alone cannot serve a
-    // history: either the local history has no writes (LocalLoses), or this member is a learner that has lost all its voters.
+    // Whether the local log must be discarded in favor of the peer's history. There are three cases:
+    // 1. The peer's history supersedes the local history.
+    // 2. The local history loses the comparison, usually because it has no writes.
+    // 3. This member is a learner that has lost all voters of its history.
+    // In cases 2 and 3 the peer must be a voter, because learners alone cannot serve a history.
     private bool LosesToPeer(Peer peer) => peer.Relation == HistoryRelation.LocalSuperseded
         || (peer.IsVoter && peer.Relation == HistoryRelation.LocalLoses)
         || (peer.IsVoter && !core.IsVoter && IsOrphanedLearner(peer));
 
-    // Whether the voter has another history that is neither fenced nor superseded, and no voter of the local history is connected.
-    private bool IsOrphanedLearner(Peer voter) => !IsConnectable(voter.Relation) && voter.Claim is { History.FencedBy: null } claim
-        && HistoryRule.Compare(claim, voter.Member, Claim, self) != HistoryRelation.LocalSuperseded
-        && !_peers.Values.Any(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Same });
+    private bool IsOrphanedLearner(Peer voter)
+    {
+        if (IsConnectable(voter.Relation) || voter.Claim is not { History.FencedBy: null } claim)
+            return false; // the voter has no other history, or that history is fenced
+
+        // The arguments are swapped, so "Local" refers to the voter.
+        var isVoterSuperseded = HistoryRule.Compare(claim, voter.Member, Claim, self) == HistoryRelation.LocalSuperseded;
+        return !isVoterSuperseded && !_peers.Values.Any(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Same });
+    }
 
     private void UpdateVisibility(Peer peer, bool isAllowed, TimeSpan now, RaftEffects effects)
     {

@@ -8,6 +8,11 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// The view of the Raft core that is used to bring lagging members up to date, and to merge writes after a partition. It can send messages
 /// and propose commands, but cannot modify the log. A bond is the connection to another member, and a cursor is an entry's term and index.
 /// </summary>
+/// <remarks>
+/// Unlike in standard Raft, equal cursors do not always mean equal entries. In <c>Safety.Available</c> mode, which needs no fixed quorum, two
+/// nodes can bootstrap the same group separately, and both write entries in term 1. Each bootstrap therefore has an id, called its
+/// <i>lineage</i>. A <c>lineage</c> parameter is the id that came with the sender's message.
+/// </remarks>
 internal interface ISyncHost
 {
     RaftSettings Settings { get; }
@@ -26,8 +31,8 @@ internal interface ISyncHost
     (LogIndex Index, ConfigEntry Entry)? CommittedConfigEntry { get; }
 
     /// <summary>
-    /// Whether the group has ever had a member without the .NET extensions, such as a Rust node. Two entries with the same index and term
-    /// may then differ.
+    /// Whether the group has ever had a member that speaks only the base protocol of the Rust implementation. Two entries with the same
+    /// cursor may then differ.
     /// </summary>
     bool HasHadLegacyPeer { get; }
 
@@ -39,7 +44,7 @@ internal interface ISyncHost
     /// <summary>The time of the input that the core is currently processing.</summary>
     TimeSpan Now { get; }
 
-    /// <summary>The lineage (id of the bootstrap that started this log) to send with entries, or null if none is needed.</summary>
+    /// <summary>The lineage of the local log, to send with its entries. It is null while the log is empty.</summary>
     UniqueId? LineageToSend { get; }
 
     /// <summary>Sends a frame, and takes over the caller's reference to it.</summary>
@@ -61,21 +66,24 @@ internal interface ISyncHost
     bool TryPropose(ReadOnlyMemory<byte> command);
 
     /// <summary>
-    /// Proposes commands to be appended just before the call that is currently being submitted. They are dropped if that call is lost, or
-    /// if they are too large to forward.
+    /// While an application's write is being submitted, proposes commands that must precede it in the log. They are dropped if that write
+    /// is lost, or if they are too large to forward to the leader.
     /// </summary>
     void ProposeBeforeCurrentCall(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
 
     /// <summary>
-    /// On a new leader in Majority mode, commits an entry from an earlier term that a member reports as committed. This avoids a deadlock:
-    /// a member that has unloaded its state to free memory acknowledges nothing until it receives a snapshot that includes the entry, and
-    /// the leader may need that member for a quorum.
+    /// On a new leader of a quorum-based group, commits an entry from an earlier term that a follower reports as committed.
     /// </summary>
+    /// <remarks>
+    /// This breaks a deadlock. A follower that has freed its state to receive a snapshot acknowledges nothing until the snapshot arrives.
+    /// The snapshot must include the entry, but the leader may need that follower's acknowledgement to commit the entry.
+    /// </remarks>
     void AdoptCommit(LogCursor committed);
 
-    /// <summary>On the leader, resends the entries after a cursor to one member. A long suffix is sent one page per request.</summary>
+    /// <summary>On the leader, resends the entries after a cursor to one member. If there are many, each call sends one page.</summary>
     void Resend(BondView to, LogCursor cursor);
 
-    /// <summary>The last committed entry that installing a snapshot would keep, or null if no entry is known to be rolled back.</summary>
+    /// <summary>Checks whether installing a snapshot would roll back entries that this node has committed, as after a partition.</summary>
+    /// <returns>The last entry before the rollback, or null if no rollback is detected.</returns>
     LogCursor? FindLastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? lastCommonEntry);
 }

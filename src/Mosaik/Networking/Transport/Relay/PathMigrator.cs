@@ -11,7 +11,7 @@ namespace Mosaik.Networking.Transport.Relay;
 /// <summary>
 /// Migrates an outbound connection to the best available path: from a relay to a direct address that responds, and away from an
 /// unresponsive path. Both sides migrate together, transparently to the connection's users. A multipath QUIC connection mostly selects its
-/// own paths, so in that case this class only supplies the peer's addresses from the catalog.
+/// own paths, so in that case this class only supplies the peer's known addresses.
 /// </summary>
 #pragma warning disable CA1001 // the CancellationTokenSource has no timer, so it needs no disposal
 internal sealed class PathMigrator(
@@ -22,7 +22,7 @@ internal sealed class PathMigrator(
     TransportOptions options,
     ILogger logger)
 {
-    /// <summary>The number of consecutive unanswered probes after which a path is considered unresponsive.</summary>
+    /// <summary>The number of consecutive QUIC probe timeouts (PTOs) after which a path is considered unresponsive.</summary>
     private const int MaxUnansweredProbes = 3;
 
     /// <summary>The interval at which a relayed connection checks for new addresses.</summary>
@@ -46,7 +46,7 @@ internal sealed class PathMigrator(
     /// <summary>Called on any thread after the connection migrates. Must not block or throw.</summary>
     public Action? Migrated { get; init; }
 
-    /// <summary>Called repeatedly, on any thread, while probes find no direct path. Must not block or throw.</summary>
+    /// <summary>Called repeatedly, on any thread, while hole punching finds no direct path. Must not block or throw.</summary>
     public Action<RelayEndPoint>? StillRelayed { get; init; }
 
     /// <summary>Restarts the search, because new paths may be available. Thread-safe.</summary>
@@ -96,7 +96,8 @@ internal sealed class PathMigrator(
             _schedule.Restart(now);
         var (direct, relayed) = getPaths();
         var currentPath = connection.RemoteEndPoint;
-        var holePunchTimeLeft = _pathStartedAt + BaseHolePunchTimeout + Min(3 * connection.SmoothedRtt, 2 * BaseHolePunchTimeout) - now;
+        var rttAllowance = Min(3 * connection.SmoothedRtt, 2 * BaseHolePunchTimeout);
+        var holePunchTimeLeft = _pathStartedAt + BaseHolePunchTimeout + rttAllowance - now;
         if (!isUnresponsive && currentPath is RelayEndPoint remote && holePunchTimeLeft <= TimeSpan.Zero)
             StillRelayed?.Invoke(remote);
         // If the current path is unresponsive, try relays first (other than the current one), because they are the most likely to work.
