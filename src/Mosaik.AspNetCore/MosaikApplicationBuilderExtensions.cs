@@ -56,6 +56,8 @@ public static class MosaikApplicationBuilderExtensions
         ArgumentException.ThrowIfNullOrEmpty(ready);
         var probeGroup = endpoints.MapGroup("");
         probeGroup.MapHealthChecks(live, new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
+
+        // MapHealthChecks runs only the application's checks. ReadinessProbe wraps it and first runs Mosaik's checks, without error logs.
         probeGroup.MapHealthChecks(ready, new HealthCheckOptions { Predicate = ReadinessProbe.IsApplicationCheck })
             .Finally(static endpoint => endpoint.RequestDelegate = new ReadinessProbe(endpoint.RequestDelegate!).InvokeAsync); // MapHealthChecks sets the delegate
         return probeGroup;

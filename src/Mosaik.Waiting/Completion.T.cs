@@ -156,6 +156,7 @@ public sealed class Completion<T>
 
         protected override void OnReleased()
         {
+            // These waiters are not reused, so there is nothing to release.
         }
     }
 }

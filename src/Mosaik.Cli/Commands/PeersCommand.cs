@@ -43,6 +43,8 @@ internal static class PeersCommand
     private static async Task<int> RunAsync(CommandContext context, CancellationToken cancellation)
     {
         var isWatching = context.ParseResult.GetValue(Watch);
+
+        // This node measures its own round-trip times (WithRttProbes). The other nodes need not probe each other.
         var watchSettings = new WatchSettings { Interval = isWatching ? RefreshInterval : PollInterval, ProbesPeers = false };
         await using var watcher = context.Network.Monitor.CreateWatcher(watchSettings);
         if (!isWatching)
@@ -62,7 +64,10 @@ internal static class PeersCommand
         return ExitCode.Success;
     }
 
-    /// <summary>Prints one line per change. Catalog updates do not include network paths (direct or relayed), so the paths are polled.</summary>
+    /// <summary>
+    /// Prints one line per change: + (added), - (removed), * (entry changed) or ~ (path changed). Catalog updates do not include network paths
+    /// (direct or relayed), so the paths are polled.
+    /// </summary>
     private static async Task<int> PrintChangesAsync(CommandContext context, Watcher watcher, CancellationToken cancellation)
     {
         var changes = new PeerChangeTracker();
@@ -75,6 +80,7 @@ internal static class PeersCommand
         {
             while (true)
             {
+                // Wait for an update or the next poll. Even if updates are frequent, poll at most twice per interval.
                 await ((Task)nextUpdate).WaitAsync(RefreshInterval, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (TimeProvider.System.GetElapsedTime(polledAt) >= RefreshInterval / 2 && catalog is not null)
                 {

@@ -27,6 +27,7 @@ internal static partial class JobsCommand
     {
         Description = "The numbers of the jobs, as 'jobs dead' and 'jobs show' print them.",
         Arity = ArgumentArity.ZeroOrMore,
+        // Invalid text becomes 0, which the command's validator rejects.
         CustomParser = static result => [.. result.Tokens.Select(static token => long.TryParse(token.Value, null, out var number) ? number : 0)],
     };
 
@@ -103,7 +104,7 @@ internal static partial class JobsCommand
         {
             var name = context.ParseResult.GetRequiredValue(Queue);
             var maxWait = GetTimeout(context);
-            var isExport = command.Options.Contains(StaleExport.From);
+            var isExport = command.Options.Contains(StaleExport.From); // only 'export' offers --from
             var hasFromOption = context.ParseResult.GetValue(StaleExport.From) is not null;
 
             // With --from, or if the queue has no leader, 'export' reads one member's possibly stale copy.
@@ -132,7 +133,8 @@ internal static partial class JobsCommand
         JobDriver? queue = null;
         try
         {
-            // If the queue has a secret, its members do not announce the job type, so assume JSON.
+            // If the queue has a secret, its members do not announce the job type, so assume JSON. The user has specified no type
+            // (isExplicit is empty), so any announced type is accepted.
             var assumedShape = new CollectionShape(QueueType.Instance, [new RawType(DatumFormat.Json().WireName ?? "")]);
             var (shape, safety) = await new CollectionSearch(context, name, assumedShape, isExplicit: []) { Secret = secret }.FindAsync(timeout.Token);
             var options = new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false };

@@ -126,11 +126,15 @@ internal sealed partial class QuicConnectionCore
     private QuicError? OnAck(in IncomingPacket packet, in Frame frame, out string reasonIfError)
     {
         reasonIfError = "acknowledgement of a packet that was never sent";
+
+        // Only a multipath connection can lack the path. No packet was ever sent on an unused path, so nothing can be acknowledged there.
         if (FindPathById(frame.PathId) is not { } path)
             return _multipath!.Table.Find(frame.PathId) is { IsUnused: true } ? QuicError.ProtocolViolation : OnFrameForClosedPath(frame.PathId);
         var loss = path.Loss;
         if (loss.BeginAck(packet.Space.Id, frame.LargestAcknowledged, frame.AckDelay) is { } error)
             return error;
+
+        // Check whether the ACK confirms a key update. With multipath, each path does this itself, because it has its own packet numbers.
         if (packet.Level == EncryptionLevel.OneRtt && _multipath is not null)
         {
             path.OnAcknowledged(frame.LargestAcknowledged, OneRttKeys);
@@ -159,7 +163,7 @@ internal sealed partial class QuicConnectionCore
             return;
         if (loss.LostPacketCount != previousLostCount)
             _trace.OnPacketsLost(now, level, (int)(loss.LostPacketCount - previousLostCount));
-        if (loss == _loss)
+        if (loss == _loss) // only the active path's metrics are traced
             _trace.OnMetricsUpdated(now, loss.Rtt.Smoothed, loss.Congestion.Window, loss.Congestion.BytesInFlight);
     }
 

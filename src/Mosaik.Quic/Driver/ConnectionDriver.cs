@@ -18,7 +18,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     private static long LastId;
 
     private readonly Dictionary<ulong, StreamDriver> _streams = [];
-    private readonly LinkedList<StreamDriver> _streamsByAge = new();
+    private readonly LinkedList<StreamDriver> _streamsByAge = new(); // the same streams, in the order in which a close notifies them
     private readonly StreamQueues _bidirectionalQueues = new();
     private readonly StreamQueues _unidirectionalQueues = new();
     private readonly OperationQueue<bool> _pendingCloses = new();
@@ -97,7 +97,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
 
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output)
     {
-        if (label.Length is 0 or > 249)
+        if (label.Length is 0 or > 249) // TLS allows 255 bytes, including the prefix "tls13 "
             throw new ArgumentException("The label must be 1 to 249 bytes long.", nameof(label));
         bool exported;
         Driver.EventLoop.Enter();
@@ -173,7 +173,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     {
         if (ClosedError is null)
             FailOperations(Core.CloseInfo ?? new QuicCloseInfo(QuicCloseKind.Application, IsRemote: false, Code: 0, Reason: ""), error);
-        OnCloseSent();
+        OnCloseSent(); // no packet can be sent any more, so pending close operations must not wait for one
     }
 
     private void OnConnected()
@@ -261,7 +261,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         var stream = AddStream(id, isLocal: false);
         var queue = GetQueues(stream.IsBidirectional);
         if (queue.PendingAccepts.TryDequeue(out var operation))
-            operation.SetReceivedResult(stream.Stream);
+            operation.SetReceivedResult(stream.Stream); // the caller may resume inline on the receive thread
         else
             queue.UnacceptedStreams.AddLast(stream);
     }

@@ -18,7 +18,7 @@ internal sealed class ByteQueue(BlockPool pool)
 
     public const int MaxBlockSize = BlockPool.MaxBlockSize;
 
-    private Block[] _blocks = [];
+    private Block[] _blocks = []; // a ring buffer whose length is a power of two, so a bit mask wraps an index
     private int _head;
     private int _count;
 

@@ -40,7 +40,7 @@ internal sealed partial class TlsServerHandshake
             var signatures = UsesRawPublicKeys ? "Ed25519 signatures" : "signatures of our certificate";
             return Fail(TlsAlert.HandshakeFailure, $"the client does not accept {signatures}");
         }
-        foreach (var type in CertificateTypeExtensions)
+        foreach (var type in CertificateTypeExtensions) // empty unless the server uses raw public keys
         {
             if (!CheckCertificateType(hello.Extensions, type))
                 return false;

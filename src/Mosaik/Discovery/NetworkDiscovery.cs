@@ -153,6 +153,8 @@ public sealed class NetworkDiscovery
     public ValueTask SyncWithAsync(EndpointAddress address, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(address);
+
+        // During startup, the node waits for this peer's catalog before it concludes that a group does not exist yet.
         if (address.Id != _driver.Node.Id)
             _driver.InitialSync.ExpectPeers([address.Id]);
         return _driver.SyncWithAsync(address, cancellationToken);
@@ -262,9 +264,9 @@ public sealed class NetworkDiscovery
     });
 
     /// <summary>
-    /// Subscribes to changes in the producers of a stream, which may advertise either its id or <paramref name="alias"/>. Producers are not
-    /// filtered by round-trip time; use <see cref="Catalog.Get"/> for that. Pass <paramref name="signal"/> to wait for several event
-    /// sources with one signal. The caller must dispose the result.
+    /// Subscribes to changes in the producers of a stream. A producer may advertise either the stream's id or <paramref name="alias"/>, the id
+    /// that Rust nodes use for it. Unlike <see cref="Catalog.Get"/>, this method does not hide peers because of their round-trip time. Pass
+    /// <paramref name="signal"/> to wait for several event sources with one signal. The caller must dispose the result.
     /// </summary>
     internal StreamPeerSubscription SubscribeToProducers(StreamId stream, Signal? signal = null, StreamId? alias = null) => _driver.Hub.SubscribeToProducers(
         alias is { } aliasId ? [stream, aliasId] : [stream],

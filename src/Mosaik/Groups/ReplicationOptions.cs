@@ -8,6 +8,7 @@ namespace Mosaik.Groups;
 /// The options common to all Raft-based features: groups, collections, tables, work queues, locks, rate limits and the Orleans providers.
 /// If a node opens the same group more than once, the options from the first call apply.
 /// </summary>
+/// <remarks>All members must agree on the options marked <c>[AffectsGroupId]</c>. Different values identify different groups.</remarks>
 public record ReplicationOptions
 {
     /// <summary>

@@ -14,12 +14,12 @@ namespace Mosaik.Streams;
 /// </summary>
 /// <remarks>
 /// <para>The condition is met when at least the required number of channels are connected to peers that have all the
-/// required tags and satisfy all the predicates. <see cref="Not"/> inverts it.</para> <para>The first wait completes
-/// immediately if the condition is met, and otherwise at the next transition from not met to met. Each later wait on
-/// the same object completes once per further transition, even if the transition happened before the call. Methods that
-/// refine the condition return a new object with no history of earlier waits. After the stream is closed, a wait that
-/// has no transition left to deliver throws <see cref="ChannelClosedException"/>.</para> <para>This class is
-/// thread-safe and does not poll.</para>
+/// required tags and satisfy all the predicates. <see cref="Not"/> inverts it.</para>
+/// <para>A transition is a change from not met to met. The first wait completes immediately if the condition is met, and otherwise at the
+/// next transition. Each later wait on the same object consumes one further transition, even one that happened before the call. After the
+/// stream is closed, a wait that has no transition left to consume throws <see cref="ChannelClosedException"/>.</para>
+/// <para>Methods that refine the condition return a new object with no history of earlier waits.</para>
+/// <para>This class is thread-safe and does not poll.</para>
 /// </remarks>
 public sealed class ChannelCondition
 {
@@ -197,6 +197,7 @@ public sealed class ChannelCondition
         return _condition!; // created together with the source
     }
 
+    // Returns whether this was the last wait. Callers ignore the result, but RunLocked requires one.
     private bool EndWait()
     {
         if (--_waiterCount > 0)

@@ -24,8 +24,9 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
     /// <exception cref="FormatException">The layout does not describe all of the bytes.</exception>
     public void Decode(ReadOnlySpan<byte> bytes, int typeIndex)
     {
-        // Limits the work, because zero-length elements could otherwise produce unbounded output.
-        _remainingSteps = (4L * PostcardReader.MaxEmptyElements) + (16L * bytes.Length);
+        // Limits the work, because zero-length elements could otherwise produce unbounded output. Each value, however nested, takes one step.
+        const long StepsPerEmptyElement = 4, StepsPerByte = 16;
+        _remainingSteps = (StepsPerEmptyElement * PostcardReader.MaxEmptyElements) + (StepsPerByte * bytes.Length);
         DecodeToEnd(bytes, typeIndex, isOutermost: true);
     }
 

@@ -86,6 +86,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         }
     }
 
+    // The query and its result are empty (Unit). Only the leader's log position in the response matters.
     private ValueTask<QueryResultAt<Unit>> QueryAsync()
     {
         using var handOff = ContinuationChain.BeginHandOff(); // avoids waking another pool thread for the query

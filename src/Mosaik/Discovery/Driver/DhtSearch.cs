@@ -17,6 +17,7 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
 {
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan RecontactInterval = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan ContactRetention = 10 * RecontactInterval;
 
     private readonly Signal _wakeSignal = new(options.Scheduler, options.TimeProvider);
     private readonly CancellationTokenSource _shutdown = new();
@@ -91,9 +92,11 @@ internal abstract class DhtSearch(LocalNode node, DiscoveryDriver discovery, Dht
         if (address.Id == Node.Id)
             return false;
         var now = Node.Now;
-        foreach (var expiredContact in _contactedPeers.Where(c => now - c.Value.At > 10 * RecontactInterval).ToArray())
+        foreach (var expiredContact in _contactedPeers.Where(c => now - c.Value.At > ContactRetention).ToArray())
             _contactedPeers.Remove(expiredContact.Key);
         Node.UpdateAddresses((book, at) => book.Add(address.Id, AddressSource.Dht, address.Addresses, at));
+
+        // Contact the same address again only while this node is isolated, and at most once per RecontactInterval.
         var isUnchanged = _contactedPeers.TryGetValue(address.Id, out var lastContact) && lastContact.Address.Equals(address);
         if (isUnchanged && (!IsIsolated || now - lastContact.At < RecontactInterval))
             return false;

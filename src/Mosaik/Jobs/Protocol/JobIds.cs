@@ -1,10 +1,13 @@
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Tracks the ids that applications give their jobs, for deduplication and status queries. Each consumer group holds its own copy of a job.
-/// An id is retained while any copy exists. The id is then <i>finished</i>, and expires after the deduplication window. A new job can
-/// replace a job with the same id, so the job number tells them apart. Sizes count two bytes per character, and times are Unix milliseconds.
+/// Tracks the ids that applications give their jobs, for deduplication and status queries. Times are Unix milliseconds.
 /// </summary>
+/// <remarks>
+/// <para>Each consumer group holds its own <i>copy</i> of a job. When the last copy leaves the queue, the id is <i>finished</i>. It is kept for
+/// the length of the deduplication window, and then expires.</para>
+/// <para>A new job can replace a job with the same id. The job number, which the queue assigns, tells the two apart.</para>
+/// </remarks>
 internal sealed class JobIds
 {
     // The error text kept with an id does not count against the queue's size limit, so it is truncated.
@@ -20,7 +23,7 @@ internal sealed class JobIds
             ? string.CompareOrdinal(left.Id, right.Id)
             : left.WindowOrExpiresAt.CompareTo(right.WindowOrExpiresAt)));
 
-    public static long GetSize(string? id) => id is null ? 0 : JobLimits.OverheadBytes + (2L * id.Length);
+    public static long GetSize(string? id) => id is null ? 0 : JobLimits.OverheadBytes + ((long)sizeof(char) * id.Length);
 
     public IdEntry? Find(string? id) => id is null ? null : _entries.GetValueOrDefault(id);
 
@@ -35,13 +38,12 @@ internal sealed class JobIds
             FinishedEntries.Add(entry);
     }
 
-    /// <summary>
-    /// Assigns an id to a new job. Replaced jobs that still run stay in the copy count. The outcome starts as Completed, and
-    /// <see cref="Release"/> can only worsen it (Completed, then Canceled, then Discarded). A job that no group receives counts as Canceled.
-    /// </summary>
+    /// <summary>Assigns an id to a new job. Replaced jobs that still run stay in the copy count.</summary>
     public void Assign(string id, long number, int copyCount, long windowMs, long now)
     {
         var replacedCopyCount = Find(id)?.CopyCount ?? 0;
+
+        // Start with the best outcome, because Release keeps the worst. A job that no consumer group receives counts as Canceled.
         var initialOutcome = copyCount > 0 ? JobState.Completed : JobState.Canceled;
         var entry = new IdEntry(id, copyCount + replacedCopyCount, windowMs, number, initialOutcome);
         Set(entry.CopyCount > 0 ? entry : MarkFinished(entry, now));
@@ -51,6 +53,8 @@ internal sealed class JobIds
     public void Release(string id, StoredJob job, JobState outcome, long now)
     {
         var entry = _entries[id];
+
+        // A greater outcome is worse: Completed < Canceled < Discarded.
         if (entry.Number == job.Number && outcome >= entry.Outcome)
         {
             var isCompleted = outcome == JobState.Completed;
@@ -101,7 +105,10 @@ internal sealed class JobIds
 /// <param name="Attempts">The attempts in the consumer group that had the outcome.</param>
 /// <param name="FinishedAt">The time at which the last copy left the queue.</param>
 /// <param name="Error">The beginning of the last error.</param>
-/// <param name="IsReusable">Whether the job was canceled by its id. Commands may depend on this field, because it is always false at level 1.</param>
+/// <param name="IsReusable">
+/// Whether the next job with this id bypasses deduplication, because this job was canceled by its id. As an exception, commands may depend
+/// on this field: it is always false at level 1.
+/// </param>
 internal sealed record IdEntry(
     string Id, int CopyCount, long WindowOrExpiresAt, long Number, JobState Outcome,
     int Attempts = 0, long FinishedAt = 0, string Error = "", bool IsReusable = false);

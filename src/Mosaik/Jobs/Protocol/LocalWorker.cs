@@ -5,7 +5,10 @@ internal class LocalWorker(WorkerOffer offer)
 {
     public WorkerOffer Offer => offer;
 
-    /// <summary>The settings that the worker requests for its consumer group. A value other than null activates feature level 2.</summary>
+    /// <summary>
+    /// The settings that the worker requests for its consumer group, if any. Sending them upgrades the queue to its newer command format
+    /// (feature level 2).
+    /// </summary>
     public virtual Subscription? Subscription => null;
 
     public int RunningHandlerCount { get; set; }
@@ -22,7 +25,7 @@ internal class LocalWorker(WorkerOffer offer)
     public TimeSpan? LeaveDeadline { get; set; }
 }
 
-/// <summary>A job that is assigned to this process.</summary>
+/// <summary>One attempt by this process to run a job. The process holds the job under a lease, which it must keep renewing.</summary>
 internal sealed class LocalAttempt(Assignment assignment)
 {
     public Assignment Assignment => assignment;
@@ -35,6 +38,7 @@ internal sealed class LocalAttempt(Assignment assignment)
 
     public bool IsHandlerCanceled { get; set; }
 
+    /// <summary>Whether the handler was canceled because this process lost the lease. Its result can then no longer be recorded.</summary>
     public bool IsLeaseLost { get; set; }
 
     /// <summary>Whether the application or an operator has canceled the job itself, and not just this attempt's handler.</summary>
@@ -43,7 +47,10 @@ internal sealed class LocalAttempt(Assignment assignment)
     /// <summary>The time at which the queue stopped assigning the job to this process, if the handler was still running.</summary>
     public TimeSpan? UnassignedAt { get; set; }
 
-    /// <summary>Whether the handler still runs, and occupies a slot, although its job is no longer assigned to this process.</summary>
+    /// <summary>
+    /// Whether the job is no longer assigned, but its handler still runs and is not expected to return soon. The worker then offers to run
+    /// one job fewer.
+    /// </summary>
     public bool IsLingering { get; set; }
 
     /// <summary>The first result reported for this attempt. Later results are ignored.</summary>
@@ -52,6 +59,6 @@ internal sealed class LocalAttempt(Assignment assignment)
     /// <summary>Whether the queue accepted the reported result. Null until the queue has replied.</summary>
     public bool? IsSettlementAccepted { get; set; }
 
-    /// <summary>The driver's state for the attempt.</summary>
+    /// <summary>The <c>JobExecution</c> that runs the handler. It is opaque to the protocol code.</summary>
     public object? Execution { get; set; }
 }

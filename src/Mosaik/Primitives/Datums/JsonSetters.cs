@@ -44,6 +44,7 @@ internal static class JsonSetters
                 continue;
 
             // Skip a member whose type cannot be deserialized. Trying to read it would make the whole object fail to deserialize.
+            // A property with its own converter has no contract to check.
             var contract = property.CustomConverter is null ? originalOptions.FindContract(property.PropertyType) : null;
             var field = MemberStorage.FindBackingField(member);
             if (contract is not null && !contract.IsDeserializable())
@@ -56,7 +57,7 @@ internal static class JsonSetters
                 property.Set = writableProperty.SetValue;
         }
 
-        // The other property's setter presumably fills the collection already.
+        // If another property's public setter uses this collection, that setter presumably fills it already.
         bool IsCollectionUsedByPublicSetter(FieldInfo field) => FindGenericInterface(field.FieldType, typeof(ICollection<>)) is not null
             && type.Properties.Any(other => other is { Set: not null, AttributeProvider: PropertyInfo { SetMethod: { IsPublic: true } setter } }
                 && MemberStorage.ReferencesMember(setter, field));
@@ -65,10 +66,11 @@ internal static class JsonSetters
     /// <summary>Returns a setter that stores a property's value in its backing field, or null if the field cannot hold that value.</summary>
     private static Action<object, object?>? CreateSetter(FieldInfo field, JsonPropertyInfo property, JsonTypeInfo? contract)
     {
+        // Assign directly if the value is a struct or a string, or if its structure is unknown (it has no contract).
         var fieldType = field.FieldType;
         var isAssignable = property.PropertyType.IsAssignableTo(fieldType);
-        var isAlwaysReadAsEmpty = contract is not null && IsAlwaysReadAsEmpty(contract); // such as BigInteger, whose JSON restores nothing
-        var isPlainValue = (fieldType.IsValueType && !isAlwaysReadAsEmpty) || fieldType == typeof(string);
+        var losesAllData = contract is not null && IsAlwaysReadAsEmpty(contract);
+        var isPlainValue = (fieldType.IsValueType && !losesAllData) || fieldType == typeof(string);
         if (contract is null || isPlainValue)
             return isAssignable ? field.SetValue : null;
 
@@ -93,7 +95,7 @@ internal static class JsonSetters
                 Fill(initialValue, items); // a readonly field that holds an empty collection
             else if (field.IsInitOnly && value is IEnumerable elements && FindListInSiblingField(owner, initialValue) is { } list)
                 Refill(list, elements); // a readonly field that holds a view of another field's list
-            else if (initialValue is null || (!isAlwaysReadAsEmpty && !IsUnchanged(owner, value)))
+            else if (initialValue is null || (!losesAllData && !IsUnchanged(owner, value)))
                 field.SetValue(owner, ConvertToFieldType(value) ?? initialValue); // the last resort: replace the instance
         }
 
@@ -142,6 +144,7 @@ internal static class JsonSetters
             return target;
         }
 
+        // Copies the items into a new collection if the field needs another type. Returns null if that collection cannot be created.
         object? ConvertToFieldType(object value)
         {
             if (value is not IEnumerable view || fieldType.IsInstanceOfType(value))
@@ -158,7 +161,10 @@ internal static class JsonSetters
         }
     }
 
-    /// <summary>Whether no property of a type can be restored, as with BigInteger. Such a value must not replace the constructor's value.</summary>
+    /// <summary>
+    /// Whether a type has properties, but deserialization restores none of them. A BigInteger, for example, is always read as zero. Such a
+    /// value must not replace the constructor's value.
+    /// </summary>
     private static bool IsAlwaysReadAsEmpty(JsonTypeInfo contract)
     {
         return contract.PolymorphismOptions is null && contract.HasProperties() && !contract.Properties.Any(CanRestore);

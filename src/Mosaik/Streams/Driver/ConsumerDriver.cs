@@ -70,7 +70,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     /// <summary>
     /// Returns the stream id to request from a producer. This is <see cref="StreamId"/>, unless the producer advertises only the stream's
-    /// alternative id (alias).
+    /// alias, which is the id that Rust nodes derive from the message type.
     /// </summary>
     public StreamId GetRequestedStreamId(PeerEntry producer) =>
         _alias is { } alias && !producer.Streams.Contains(StreamId) && producer.Streams.Contains(alias) ? alias : StreamId;
@@ -97,6 +97,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     public ref readonly TagList Labels => ref _labels;
 
+    /// <summary>Decides which producers are eligible, using the application's SubscribeIf predicate and ticket validators.</summary>
     public PeerRules Rules { get; }
 
     public bool IsOnline => _isOnline;
@@ -274,6 +275,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     private T OnDequeued(in Delivery<T> delivery)
     {
+        // Only one read is allowed at a time, so these counters need no atomic increment.
         Volatile.Write(ref _messageCount, _messageCount + 1);
         Volatile.Write(ref _bytes, _bytes + delivery.Bytes);
         Context.Metrics.RecordConsumed(Labels, delivery.Bytes);

@@ -26,9 +26,9 @@ internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> 
     public bool WasOfferedToRust { get; set; }
 
     /// <summary>
-    /// Sorts the items in the key order of the Rust implementation. Returns whether a requester can safely mix this node's chunks with
-    /// chunks from Rust members. Rust may order keys with equal hashes (a tie) differently, so mixing is unsafe if a tie straddles the
-    /// boundary between two chunks of <paramref name="batchSize"/> items.
+    /// Sorts the items in the key order of the Rust implementation. A requester may fetch chunks from several members, so this returns whether
+    /// this node's chunks fit together with those of Rust members. Rust may order keys with equal hashes (a tie) differently. The result is
+    /// therefore false if a tie straddles the boundary between two chunks of <paramref name="batchSize"/> items.
     /// </summary>
     public bool SortForRustAndCheckTies(RustKeyOrder order, int batchSize)
     {

@@ -5,21 +5,31 @@ namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>The names of the objects in a backup (docs/protocol/continuous-backup.md#objects). Times are Unix milliseconds.</summary>
 /// <remarks>
-/// Each group has a directory, which is divided into epochs: one for each Raft log (history) that a bootstrap, restore or recovery has started.
-/// Metadata is below <c>index/GROUP/EPOCH/</c>. Below <c>data/GROUP/EPOCH-HISTORY/</c>, snapshot chunks are named <c>state/INDEX-NONCE-N</c>,
-/// and batches of log entries <c>log/LAST-FIRST-FROM-TO-LINKED</c>. Numbers are hexadecimal.
+/// Each bootstrap, restore or recovery of a group starts a new Raft log, which has a <i>history id</i>. An <i>epoch</i> is the backup of one
+/// such log. <c>index/</c> holds the metadata, whereas INDEX, FIRST and LAST are Raft log indexes. Numbers are hexadecimal.
+/// <code>
+/// index/GROUP/EPOCH/history                                    describes the epoch
+/// index/GROUP/EPOCH/state-INDEX-TIME-HISTORY-NONCE             a snapshot's manifest
+/// index/GROUP/EPOCH/floor-INDEX                                marks the oldest restore point
+/// data/GROUP/EPOCH-HISTORY/state/INDEX-NONCE-N                 chunk N of a snapshot
+/// data/GROUP/EPOCH-HISTORY/log/LAST-FIRST-TIME-TIME-LINKED     consecutive log entries; LAST contains a slash (see LogObjectName)
+/// </code>
 /// </remarks>
 internal static class BackupNames
 {
-    public const string OwnerObject = "owner", ClustersPrefix = "clusters/", IndexRootPrefix = "index/"; // top-level names in the store
+    // The top-level names. The owner object identifies the cluster that writes to the store, and clusters/ lists that cluster's later ids.
+    public const string OwnerObject = "owner", ClustersPrefix = "clusters/", IndexRootPrefix = "index/";
 
     /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const ulong MaxTime = 253_402_300_799_999;
 
-    /// <summary>Returns a group's directory, given its id without the voter count, so that a cluster of any size finds the backup.</summary>
+    /// <summary>
+    /// Returns a group's directory. A group's id normally depends on its voter count. <paramref name="baseId"/> does not, so a cluster of
+    /// any size finds the backup.
+    /// </summary>
     public static string GetGroupDirectory(GroupId baseId) => Convert.ToHexStringLower(((UniqueId)baseId).AsSpan()[..16]);
 
-    /// <summary>Returns the prefix that lists the directories of a family, which is all groups with one name.</summary>
+    /// <summary>Returns the prefix that lists the directories of all groups with the same name (a family), whatever their settings.</summary>
     public static string GetNamePrefix(UniqueId family) => $"names/{Abbreviate(family)}/";
 
     public static string GetIndexPrefix(string directory) => $"{IndexRootPrefix}{directory}/";

@@ -14,6 +14,7 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// The first leader of a quorum-based group generates the id. Several leaders may do so at once, so a cluster can have several ids. The
 /// operator copies one into the configuration. A node then bootstraps nothing until that id is <i>confirmed</i>: found in its data directory
 /// or announced by a peer. A replica that cannot reach its cluster therefore never starts empty.
+/// Nodes gossip their cluster ids in the announcement that also describes their groups, which <c>context.Definitions</c> manages.
 /// </remarks>
 internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
 {
@@ -21,8 +22,8 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     private readonly ClusterCore _core = new(context.ClusterId);
     private IReadOnlyList<Guid> _announcedIds = [];
     private volatile GroupSuspension? _mismatchSuspension;
-    private volatile bool _hasDataAndId;
-    private long _peersVersion;
+    private volatile bool _hasDataAndId; // once true, OnGroupOnline has nothing left to record and skips the lock
+    private long _peersVersion; // the version of the peers' announcements that was last merged
 
     public string Kind => "cluster";
 
@@ -33,7 +34,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// <summary>The file that persists the cluster ids, or null if the node has no data directory.</summary>
     public ClusterFile? File { get; } = context.DataDirectory is { } data ? new(context, data) : null;
 
-    /// <summary>The cluster id that the operator should configure, or null if neither this node nor its peers know a cluster id.</summary>
+    /// <summary>The id that the operator should configure: the oldest known id (ids sort by creation time), or null if none is known.</summary>
     public Guid? Id => GetKnownIds().Min(static id => (Guid?)id);
 
     /// <summary>
@@ -42,8 +43,8 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     public GroupSuspension? MismatchSuspension => _mismatchSuspension;
 
     /// <summary>
-    /// Returns whether the configured cluster id allows this node to bootstrap a group. Groups that need no quorum can be merged later, so
-    /// for those groups it is enough that a peer or the data directory has confirmed the id.
+    /// Returns whether this node may bootstrap a group. If a cluster id is configured, it must be confirmed. For a quorum-based group, the node
+    /// must then also hold data of that cluster. Other groups need no data, because they can be merged if they are bootstrapped twice.
     /// </summary>
     public bool AllowsBootstrap(bool requiresQuorum)
     {
@@ -82,7 +83,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
             Update();
 
             // Announce the configured id even before it is confirmed. Otherwise, new replicas of two different clusters could connect to
-            // each other, and one cluster would be fenced (refuse all calls) because their logs conflict.
+            // each other. Their logs would conflict, and one cluster would then refuse all calls.
             if (!_core.IsConfirmed && context.ClusterId is { } configuredId)
                 context.Definitions.AnnounceCluster([configuredId], isConfirmed: false);
         }
@@ -151,6 +152,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         }
     }
 
+    // Merges the peers' ids and checks for a mismatch. The caller holds the lock.
     private void Update()
     {
         _peersVersion = context.Definitions.Peers.Version;
@@ -159,6 +161,8 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         var mismatch = CreateMismatchSuspension();
         if (mismatch != _mismatchSuspension) // an equal instance is kept, because groups detect a change by reference
             _mismatchSuspension = mismatch;
+
+        // Announce and store the ids if they have changed. Log the oldest id, so that the operator can configure it.
         if (!_core.IsConfirmed || _core.Ids.SequenceEqual(_announcedIds))
             return;
         if (context.ClusterId is null && (_announcedIds.Count == 0 || _announcedIds[0] != _core.Ids[0]))

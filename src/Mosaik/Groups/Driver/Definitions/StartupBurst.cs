@@ -3,12 +3,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// A period in which a node creates many groups. The period ends when those groups are bootstrapped or stop making progress, so its length
-/// adapts to the speed of the hosts. The properties are thread-safe.
+/// A period in which a node creates many Raft groups, and therefore extends their election timeouts. The period ends when those groups are
+/// bootstrapped or stop making progress, so its length adapts to the speed of the hosts. The properties are thread-safe.
 /// </summary>
 internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> startingGroups)
 {
-    private static readonly TimeSpan ProgressTimeout = TimeSpan.FromSeconds(20), ActiveExtension = TimeSpan.FromSeconds(5), JoinPeriod = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ProgressTimeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan ActiveExtension = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan JoinPeriod = TimeSpan.FromMinutes(1);
 
     private readonly HashSet<GroupId> _pendingGroups = [.. startingGroups];
     private readonly long _startedAt = time.GetTimestamp();
@@ -23,13 +25,20 @@ internal sealed class StartupBurst(TimeProvider time, IEnumerable<GroupId> start
     /// </summary>
     public TimeSpan TimeoutExtension => IsActive ? ActiveExtension : TimeSpan.Zero;
 
-    /// <summary>Records a change of a group's announcement. Calls must not overlap.</summary>
+    /// <summary>Records a change of a group's state. A group is starting until it is bootstrapped. Calls must not overlap.</summary>
     public void OnGroupChanged(GroupId group, bool isStarting)
     {
-        // Without the time limit, each new group would prolong a burst whose other groups never bootstrap.
-        if (isStarting && _pendingGroups.Count > DefinitionRegistry.MaxUnbatchedGroups && time.GetElapsedTime(_startedAt) < JoinPeriod)
+        // Add a new group only while the burst is large and recent. Without the time limit, each new group would prolong a burst whose other
+        // groups never bootstrap.
+        var hasManyPendingGroups = _pendingGroups.Count > DefinitionRegistry.MaxUnbatchedGroups;
+        if (isStarting && hasManyPendingGroups && time.GetElapsedTime(_startedAt) < JoinPeriod)
             _pendingGroups.Add(group);
-        if (isStarting ? _pendingGroups.Contains(group) : _pendingGroups.Remove(group))
+
+        // Any change of a pending group counts as progress.
+        var wasPending = _pendingGroups.Contains(group);
+        if (!isStarting)
+            _pendingGroups.Remove(group);
+        if (wasPending)
             Volatile.Write(ref _lastProgressAt, time.GetTimestamp());
         _isComplete = _pendingGroups.Count == 0;
     }

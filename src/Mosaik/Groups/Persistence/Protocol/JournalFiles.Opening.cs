@@ -41,7 +41,7 @@ internal sealed partial class JournalFiles
     private RestoredLog ReplayAndCleanUp(ILogStore log)
     {
         var segments = ReadHeaders();
-        CheckLegacySegmentLength(segments);
+        CheckLegacySegmentLength(segments); // replay cannot detect a truncated last segment if an earlier release wrote its header
         var restored = ReplayFromNewestSnapshot(segments, log, out var unusableSnapshots) ?? ReplayAll(segments, log);
         foreach (var name in _disk.ListFiles().Where(n => n.EndsWith(TempExtension, StringComparison.Ordinal)))
             _disk.Delete(name);
@@ -115,7 +115,7 @@ internal sealed partial class JournalFiles
                 // A segment is renamed into place only after its header was fsynced, so this cannot be a torn write.
                 if (segments.Count == 0)
                     throw new JournalDamagedException($"the header of {name} is invalid");
-                break;
+                break; // treated as a gap: replay fails later if it needs this segment
             }
 
             CheckGroup(name, header.Group);

@@ -12,8 +12,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <remarks>
 /// <para>Majority mode is standard Raft, where a conflict with a committed entry is fatal for a voter. In Available mode, both sides of a
 /// partition can commit. The losing side later rolls back committed entries, and reports them as a <see cref="RaftDivergence"/>.</para>
-/// <para>Two sides can even bootstrap separately, both in term 1, so equal terms and indexes do not always prove that entries are equal
-/// (log matching). Each log therefore has a <i>lineage</i>: the id of the bootstrap that started it. A cursor is a term and an index.</para>
+/// <para>Raft's log matching property says that entries with the same term and index (a <i>cursor</i>) are equal. In Available mode it can
+/// fail: two sides may bootstrap separately, both in term 1. Each log therefore has a <i>lineage</i>: the id of the bootstrap that started it.</para>
 /// </remarks>
 internal sealed partial class RaftLog
 {
@@ -22,7 +22,7 @@ internal sealed partial class RaftLog
     private readonly IRaftMachine _machine;
     private readonly PendingCalls _pendingCalls;
     private readonly BootstrapHistory _bootstrapHistory;
-    private readonly StepContext _step;
+    private readonly StepContext _step; // collects the outputs (Effects) of the input that is being processed
     private readonly bool _retainsFullLog;
     private readonly Action _onCommitted;
 
@@ -38,6 +38,7 @@ internal sealed partial class RaftLog
         (_bootstrapHistory, _step, _retainsFullLog, _onCommitted) = (history, step, retainsFullLog, onCommitted);
     }
 
+    /// <summary>Becomes Diverged if the state machine cannot be rolled back, and Terminated after a fatal conflict.</summary>
     public RaftState State { get; private set; }
 
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
@@ -64,7 +65,7 @@ internal sealed partial class RaftLog
 
     private int MaxReportedLostEntries => _machine.NeedsAllRolledBackCommands ? int.MaxValue : 10_000;
 
-    /// <summary>Empties the store, because old entries are unsafe without their term and vote.</summary>
+    /// <summary>Starts a member without a disk. Old entries in the store are dropped, because the member has lost its term and vote.</summary>
     public void Start() => _store.ResetTo(LogCursor.Zero);
 
     /// <summary>Whether all entries are valid in this safety mode.</summary>
@@ -81,7 +82,13 @@ internal sealed partial class RaftLog
         return true;
     }
 
-    /// <summary>Whether the local entry at the cursor's index is known to equal the sender's entry.</summary>
+    /// <summary>
+    /// Whether the local entry at the cursor's index is known to equal the sender's entry. The terms must be equal. If log matching does not
+    /// hold for that term, both logs must also come from the same bootstrap (<c>AgreesWith</c>).
+    /// </summary>
+    /// <param name="cursor">The term and index of the sender's entry.</param>
+    /// <param name="sender">The connection to the member that sent the entry.</param>
+    /// <param name="lineage">The lineage of the sender's log, if known.</param>
     public bool IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage) =>
         _store.TermAt(cursor.Index) == cursor.Term && (_bootstrapHistory.HasLogMatching(cursor.Term) || _bootstrapHistory.AgreesWith(sender, lineage));
 
@@ -165,13 +172,13 @@ internal sealed partial class RaftLog
             throw new InvalidDataException($"The snapshot from {leader:N} has feature level {config.Value.Entry.Level}, which this release does not support.");
 
         // If the snapshot's configuration entry is at or below the local commit index, it must match the local committed voter set. A
-        // mismatch means that the snapshot comes from an unrelated log.
+        // mismatch means that the snapshot is foreign: it comes from an unrelated log, so no local entry survives.
         var isForeign = config is var (index, entry) && index <= Committed.Index
             && Configs.Committed is { } localVoters && !localVoters.HasSameMembers(entry.VoterSet);
 
         if ((isForeign ? LogCursor.Zero : FindLastSurvivingEntry(snapshotCursor, lineage, lastCommonEntry)) is { } lastKeptEntry)
         {
-            // The committed entries after lastKeptEntry (all of them, for an unrelated log) are lost, which must not happen to a voter.
+            // The committed entries after lastKeptEntry are lost, which must not happen to a voter in Majority mode.
             // Fail before changing the disk: only the in-memory state has been overwritten so far.
             if (_settings is { IsMajorityMode: true, IsVoter: true })
                 throw new InvalidOperationException($"The snapshot of leader {leader} lacks committed entries of this node: the group has two histories.");
@@ -201,7 +208,10 @@ internal sealed partial class RaftLog
         Configs.Commit(snapshotCursor.Index.Value);
     }
 
-    /// <summary>Continues a fully applied log at a later index, as if a snapshot of the current state had been installed at that index.</summary>
+    /// <summary>
+    /// Continues a fully applied log at a later index, as if a snapshot of the current state had been installed there. A recovered group does
+    /// this so that it does not reuse the indexes of entries that it has lost.
+    /// </summary>
     public void SkipTo(LogCursor target)
     {
         Invariant.Always(Committed == Last && target > Last, "only a fully applied log skips indexes");
@@ -230,8 +240,8 @@ internal sealed partial class RaftLog
         if (_bootstrapHistory.IsDifferentLineage(lineage) && !oldCommit.Index.IsZero)
             return LogCursor.Zero;
 
-        // lastCommonEntry is the leader's upper bound for the last common entry. If the logs diverged within the compacted prefix, use that
-        // bound as an estimate, and treat all retained entries as lost.
+        // The leader's lastCommonEntry is only an upper bound, so search the local log for the actual entry. If that entry has been compacted
+        // away, estimate its position such that all retained entries count as lost.
         if (lastCommonEntry is { } bound)
         {
             var compactedIndex = _store.Available.Start.Previous;

@@ -11,13 +11,15 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// </summary>
 internal abstract class CatchUp
 {
+    /// <summary>Starts an attempt. <paramref name="first"/> is the leader's message that the follower could not append.</summary>
     protected CatchUp(ICatchUpHost host, BondView leader, in AppendEntries first, long maxBufferedBytes)
     {
         Host = host;
         Leader = leader;
         LeaderLineage = first.Tail.Lineage;
 
-        // A leader without protocol extensions (the Rust implementation) never resends dropped entries, so the heap limit must not apply.
+        // The buffer drops entries when it is full, and a process with a small heap uses a smaller buffer. That is unsafe with a leader
+        // without protocol extensions (the Rust implementation), which never resends dropped entries.
         var bufferLimit = leader.SupportsExtensions ? Math.Min(maxBufferedBytes, host.Settings.Heap.MaxBufferBytes) : maxBufferedBytes;
         MessageBuffer = new CatchUpBuffer(bufferLimit);
         MessageBuffer.Add(first);
@@ -61,14 +63,17 @@ internal abstract class CatchUp
     /// <summary>Handles a lost connection to a member other than the leader.</summary>
     public abstract void OnBondDown(BondView bond);
 
-    /// <inheritdoc cref="ICatchUpHost.TryTruncate"/>
+    /// <summary>Removes the entries from an index onward. Ends the attempt and returns false if the group cannot continue.</summary>
     protected bool TryTruncate(ulong from)
     {
         IsDone |= !Host.TryTruncate(new LogIndex(from), Leader.Peer);
         return !IsDone;
     }
 
-    /// <inheritdoc cref="ICatchUpHost.TryComplete"/>
+    /// <summary>
+    /// Ends the attempt and appends the buffered entries. The log is known to match the leader's log up to <paramref name="verifiedIndex"/>.
+    /// Returns false if a buffered entry is invalid.
+    /// </summary>
     protected bool TryComplete(LogIndex verifiedIndex, IEnumerable<AppendEntries> bufferedMessages)
     {
         IsDone = true;

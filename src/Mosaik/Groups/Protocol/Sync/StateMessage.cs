@@ -8,17 +8,20 @@ namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
 /// The messages with which a lagging Raft member fetches a snapshot (docs/protocol/groups.md#snapshots). The member first asks whether the
-/// leader's log contains the member's last committed entry (CompareRequest). If not, it sends a Request, receives an Offer, and fetches
-/// the Chunks. A cursor is an entry's term and index. <c>Lineage</c> identifies the bootstrap that started the sender's log.
+/// leader's log contains the member's last committed entry (CompareRequest). If so, it can fetch just the later entries. If not, it sends a
+/// Request, receives an Offer, and fetches the Chunks. A cursor is an entry's term and index. <c>Lineage</c> identifies the bootstrap that
+/// started the sender's log. It is sent in the <see cref="MessageTail"/>, the optional fields at the end of a message.
 /// </summary>
 internal abstract record StateMessage
 {
+    // An upper bound for everything in a message except the chunk, the configuration and the term history.
     private const int MaxFixedFieldBytes = 128 + MessageTail.MaxLength;
 
     private StateMessage()
     {
     }
 
+    // The values 0 to 3 belong to ReplayMessage, which transfers log entries and is also sent as RaftMessageKind.StateSync.
     private enum Kind : uint
     {
         CompareRequest = 4,
@@ -31,8 +34,8 @@ internal abstract record StateMessage
     }
 
     /// <summary>
-    /// Whether a StateSync message belongs to snapshot transfer instead of log replay. The leading connection-level tag must have been
-    /// removed.
+    /// Whether a StateSync message is a <see cref="StateMessage"/> rather than a <see cref="ReplayMessage"/>. Byte 0 must be the
+    /// <see cref="RaftMessageKind"/>, so that byte 1 is the <see cref="Kind"/>.
     /// </summary>
     public static bool IsSnapshotMessage(ReadOnlySpan<byte> message) =>
         message.Length > 1 && message[1] is >= (byte)Kind.CompareRequest and <= (byte)Kind.Unavailable;
@@ -79,9 +82,9 @@ internal abstract record StateMessage
 
     public SharedFrame ToFrame()
     {
-        var config = this is Offer { Configuration: { } entry } ? entry.Entry.Encode().ToArray() : null;
+        var configBytes = this is Offer { Configuration: { } offeredConfig } ? offeredConfig.Entry.Encode().ToArray() : null;
         var variableBytes = this switch { Chunk { Bytes.Length: var length } => length, Offer => TermHistory.MaxLength, _ => 0 };
-        var frame = SharedFrame.Rent(checked(MaxFixedFieldBytes + (config?.Length ?? 0) + variableBytes));
+        var frame = SharedFrame.Rent(checked(MaxFixedFieldBytes + (configBytes?.Length ?? 0) + variableBytes));
         var writer = RaftFrames.BeginMessage(frame, RaftMessageKind.StateSync);
         switch (this)
         {
@@ -101,11 +104,11 @@ internal abstract record StateMessage
             case Offer offer:
                 WriteId(ref writer, Kind.Offer, offer.TransferId);
                 offer.Cursor.Write(ref writer);
-                writer.WriteOption(config is not null);
-                if (offer.Configuration is { } voterSet)
+                writer.WriteOption(configBytes is not null);
+                if (offer.Configuration is { } config)
                 {
-                    voterSet.Index.Write(ref writer);
-                    writer.WriteBytes(config);
+                    config.Index.Write(ref writer);
+                    writer.WriteBytes(configBytes);
                 }
 
                 new MessageTail(offer.Lineage, Round: null).Write(ref writer);

@@ -8,12 +8,15 @@ namespace Mosaik.Jobs.Protocol.Schedules;
 /// </summary>
 /// <remarks>
 /// A schedule is either set at run time with a stored <c>Job</c>, which any node can enqueue, or declared in application code. A declared
-/// schedule has no stored job, so only nodes with the same declaration can run it. It records the application that owns it, and its
-/// declarer: the node that stored its rule (cron expression, time zone and policies).
+/// schedule has no stored job, so only nodes with the same declaration can run it. Its <i>owner</i> is the application that declares it.
+/// Its <i>declarer</i> is the one node that stored its rule (cron expression, time zone and policies).
 /// <para>
 /// During a rolling update, nodes declare different schedules. <see cref="Plan"/> therefore first reconciles each stored schedule with the
-/// local declaration, and enqueues a due occurrence only if that changes nothing. When a declarer is gone, this node takes over: it stores
-/// its own rule or, if it declares none, retires the schedule. A retired schedule (<c>RetiredAt</c> is not 0) is kept but does not run.
+/// local declaration, and enqueues a due occurrence only if that changes nothing.
+/// </para>
+/// <para>
+/// A declarer is <i>gone</i> if it is disconnected or has missed an occurrence. This node then takes over: it stores its own rule or, if it
+/// declares none, retires the schedule. A retired schedule (<c>RetiredAt</c> is not 0) is kept but does not run.
 /// </para>
 /// </remarks>
 /// <param name="localNodeHash">The hash of this node's id.</param>
@@ -46,7 +49,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     private readonly HashSet<string> _inFlightNames = new(StringComparer.Ordinal);
     private readonly SortedList<string, ScheduleDeclaration> _declarations = new(StringComparer.Ordinal);
 
-    // The schedules that this process has not yet reconciled with its declarations since it started. Null before the first plan.
+    // A schedule is "starting" until this process has reconciled it with its declarations for the first time. Null before the first plan.
     private HashSet<string>? _unreconciledNames;
     private ulong? _applicationHash;
     private TimeSpan _declaredAt;
@@ -62,10 +65,11 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
     public ScheduleDeclaration? FindDeclaration(string name) => _declarations.GetValueOrDefault(name);
 
-    public bool HasWork(ScheduleSet schedules) => schedules.ByName.Count + _declarations.Count + OverdueCount > 0;
+    /// <summary>Whether <see cref="Plan"/> must run. After the last schedule is deleted, it may still have to reset the overdue count.</summary>
+    public bool HasWork(ScheduleSet schedules) => schedules.ByName.Count > 0 || _declarations.Count > 0 || OverdueCount > 0;
 
     /// <summary>
-    /// Sets all schedules that this node's release declares. A null application withdraws the declarations, as during a shutdown.
+    /// Sets all schedules that this node's application declares. A null application withdraws the declarations, as during a shutdown.
     /// </summary>
     public void Declare(string? application, IEnumerable<ScheduleDeclaration> declarations, TimeSpan now)
     {
@@ -77,7 +81,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
             _declarations.Add(declaration.Name, declaration);
     }
 
-    /// <summary>Returns the changes to propose now. The driver calls <see cref="OnProposalFinished"/> for each change.</summary>
+    /// <summary>Returns the changes to propose now. The caller must report each result to <see cref="OnProposalFinished"/>.</summary>
     public List<ScheduleChange> Plan(ScheduleSet schedules, ScheduleInput input)
     {
         var schedulesByName = schedules.ByName;
@@ -128,9 +132,12 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
 
     private static ScheduleChange CreateUpdate(StoredSchedule value) => new(value.Name, value.Version, value);
 
-    // Deletes a schedule that was retired long ago. A token of 0 marks the queue's older storage format, which cannot delete schedules.
-    private static ScheduleChange? PlanDeletion(StoredSchedule schedule, ScheduleInput input) =>
-        schedule.Version.Token != 0 && input.WallTime - schedule.RetiredAt > RetiredRetentionMs ? new(schedule.Name, schedule.Version, null) : null;
+    // Deletes a schedule that was retired long ago.
+    private static ScheduleChange? PlanDeletion(StoredSchedule schedule, ScheduleInput input)
+    {
+        var canDelete = schedule.Version.Token != 0; // the queue's older storage format has no version token and cannot delete schedules
+        return canDelete && input.WallTime - schedule.RetiredAt > RetiredRetentionMs ? new(schedule.Name, schedule.Version, null) : null;
+    }
 
     private bool IsOwnedByLocalApplication(StoredSchedule schedule) =>
         schedule is { Job: null, RetiredAt: 0 } && schedule.ApplicationHash == _applicationHash;
@@ -154,7 +161,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     private ScheduleChange CreateOwnedUpdate(StoredSchedule value) =>
         CreateUpdate(value with { Job = null, ApplicationHash = _applicationHash.GetValueOrDefault(), DeclarerHash = localNodeHash });
 
-    // A schedule that an operator has deleted starts again from the present, because the record of its earlier runs is gone.
+    // If the schedule is missing although it was reconciled, an operator has deleted it. It then starts again from the present, because the
+    // record of its earlier runs is lost.
     private ScheduleChange PlanCreation(ScheduleDeclaration declaration, ScheduleInput input)
     {
         var start = IsUnreconciled(declaration.Name) ? GetStartTime(input) : input.WallTime;
@@ -162,9 +170,9 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
     }
 
     /// <summary>
-    /// Reconciles a stored schedule with the local declaration. A process writes its own rule once, at startup. If another release
-    /// overwrites the rule later, this process accepts that until the declaring node is gone. The rule of the surviving release therefore
-    /// wins, in whatever order replicas are replaced.
+    /// Reconciles a stored schedule with the local declaration. A process stores its own rule once, at startup. If another node overwrites
+    /// the rule later, this process accepts that until the new declarer is gone. The application version that remains after a rolling update
+    /// therefore wins, in whatever order the nodes are replaced.
     /// </summary>
     private ScheduleChange? Reconcile(StoredSchedule schedule, ScheduleInput input)
     {
@@ -181,8 +189,8 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
             return null;
         }
 
-        // Store the local rule immediately at startup, or if the stored schedule is invisible: retired, or stored by an older library
-        // version without a declaration. Otherwise, replace only another node's declaration, once that node is gone.
+        // Store the local rule immediately at startup. Do the same if applications cannot see the stored schedule, because it is retired or an
+        // older library version stored no declaration for it. Otherwise, replace only a declared schedule whose declarer is gone.
         if (isStarting || !schedule.IsVisibleToApplication())
             return CreateOwnedUpdate(schedule.Redefine(declaration.Rule, declaration.Cron, GetStartTime(input)));
         if (schedule.Job is null && FindTakeoverTime(schedule, input) is { } takeoverTime)
@@ -191,7 +199,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         return null;
     }
 
-    /// <summary>Handles a schedule that this node's application has recorded, but that this node does not declare.</summary>
+    /// <summary>Handles a schedule that this node's application owns, but that this node does not declare.</summary>
     private ScheduleChange? ReconcileUndeclared(StoredSchedule schedule, ScheduleInput input, bool isStarting)
     {
         var isDeclarerGoneAtStartup = isStarting && !input.Peers.Contains(schedule.DeclarerHash);
@@ -206,9 +214,7 @@ internal sealed class ScheduleCore(ulong localNodeHash, long? startWallTime = nu
         return input.Now - since >= MaxRolloutDuration ? CreateUpdate(schedule with { ApplicationHash = NoOwner }) : null;
     }
 
-    /// <summary>
-    /// Returns the time since which the stored rule's declarer has been absent or inactive, or null if it is too early to take over.
-    /// </summary>
+    /// <summary>Returns the wall time since which the declarer has been gone, or null if this node must not take over yet.</summary>
     /// <remarks>
     /// A false positive is safe: the compare-and-swap keeps a single rule in effect, and a live declarer restores a retired schedule.
     /// </remarks>

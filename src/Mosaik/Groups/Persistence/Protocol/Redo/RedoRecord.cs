@@ -30,6 +30,8 @@ internal readonly record struct RedoRecord(GroupId Group, ulong Segment, ulong S
             return false;
         var position = BinaryPrimitives.ReadInt32LittleEndian(span[PositionOffset..]);
         var length = BinaryPrimitives.ReadInt32LittleEndian(span[BatchLengthOffset..]);
+
+        // The segment's first block is its header, so no batch starts there.
         if (position < JournalBlock.Size || length < BatchHeader.Length || length > span.Length - HeaderLength)
             return false;
         record = new RedoRecord(

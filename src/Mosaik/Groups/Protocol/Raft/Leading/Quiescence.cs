@@ -23,8 +23,8 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
     }
 
     /// <summary>
-    /// Records a response in the current term. A rejection ends quiescence. Other responses do not, because they only answer earlier
-    /// messages.
+    /// Records a response in the current term. A rejection of the entries (<c>Vote.Denied</c>) ends quiescence. Other responses do not,
+    /// because they only answer earlier messages.
     /// </summary>
     public void OnResponse(BondView bond, in AppendEntriesResponse response)
     {

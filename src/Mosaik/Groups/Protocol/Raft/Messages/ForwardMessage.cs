@@ -46,9 +46,9 @@ internal abstract record ForwardMessage
 
     private static Command? ReadCommand(scoped ref PostcardReader reader, ReadOnlyMemory<byte> message)
     {
-        if (!reader.TryReadCount(1, out var count) || count == 0)
+        if (!reader.TryReadCount(minimumElementSize: 1, out var count) || count == 0)
             return null;
-        var commands = new List<ReadOnlyMemory<byte>>(PostcardReader.InitialCapacity(count, 16));
+        var commands = new List<ReadOnlyMemory<byte>>(PostcardReader.InitialCapacity(count, elementMemory: 16));
         for (var i = 0; i < count && reader.IsValid(); i++)
             commands.Add(reader.ReadSlice(message));
         return new Command(commands, reader.ReadBool() ? reader.ReadUInt64() : null);
@@ -60,7 +60,9 @@ internal abstract record ForwardMessage
             ? new CommandAck(id, range)
             : null;
 
-    /// <summary>Commands to append, without the entry kind prefix. The leader acknowledges them only if RequestId is set.</summary>
+    /// <summary>
+    /// Commands to append. They lack the byte that marks a log entry as a command. The leader acknowledges them only if RequestId is set.
+    /// </summary>
     internal sealed record Command(List<ReadOnlyMemory<byte>> Commands, ulong? RequestId) : ForwardMessage;
 
     internal sealed record CommandAck(ulong RequestId, LogRange AssignedRange) : ForwardMessage;

@@ -7,7 +7,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// <summary>
 /// Defines the rules that differ between safety modes: who votes, who may campaign, and what a quorum is.
 /// <see cref="AvailableQuorumPolicy"/> counts the connected members, and <see cref="MajorityQuorumPolicy"/> counts the members of a fixed
-/// voter set.
+/// voter set. The virtual members default to Available mode, which has no voter set.
 /// </summary>
 /// <remarks>
 /// An <i>observer</i> is a member that prefers not to lead. If it repeatedly rejects candidates whose logs are behind its own, the group
@@ -19,10 +19,10 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     private int _outdatedLogCount;
     private bool _isLastResortCandidate;
 
-    /// <summary>Whether this node votes and may lead.</summary>
+    /// <summary>Whether this node takes part in elections. False only for a learner (non-voting member) in Majority mode.</summary>
     public abstract bool IsVoter { get; }
 
-    /// <summary>Whether this node's acknowledgements count toward the leader's quorum.</summary>
+    /// <summary>Whether this node's acknowledgements help to commit entries. True for voters, except for observers in Available mode.</summary>
     public abstract bool CountsTowardQuorum { get; }
 
     /// <summary>Whether this node is a voter in the last committed configuration.</summary>
@@ -85,8 +85,8 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public abstract bool MayRequestVotes(LogCursor last);
 
     /// <summary>
-    /// Whether to deny a vote even though the candidate's log is up to date, because the group must not start yet. <paramref name="last"/>
-    /// is the candidate's last entry.
+    /// Whether to deny a vote even though the candidate's log, which ends at <paramref name="last"/>, is up to date. Majority mode does so to
+    /// prevent a forbidden bootstrap. Available mode does so after a restart, while it waits for members that may have newer data.
     /// </summary>
     public abstract bool ShouldWithholdVote(LogCursor last);
 
@@ -104,7 +104,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
 
     /// <summary>Decides the vote for a candidate whose log is up to date, if this node has voted for no other candidate in the term.</summary>
     /// <param name="areLogsEqual">Whether both logs end with the same entry.</param>
-    /// <param name="isRecentlyJoined">Whether this node joined less than the bootstrap delay ago.</param>
+    /// <param name="isRecentlyJoined">Whether this node has only just joined the group. In Available mode, it then abstains.</param>
     public abstract Vote DecideVote(bool areLogsEqual, bool isRecentlyJoined);
 
     public abstract bool IsElected(Election election);
@@ -118,13 +118,15 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
         // The connected members always form a quorum.
     }
 
+    /// <summary>Called when a bond (the connection to another member) opens.</summary>
     public virtual void OnBondUp(BondView bond)
     {
-        // Only a fixed voter set tracks which members have a bond (a connection to this node).
+        // Only Majority mode tracks which voters are connected.
     }
 
+    /// <summary>Called when a bond closes. <paramref name="hasDeparted"/> is true if the member sent a leave notification.</summary>
     public virtual void OnBondDown(GroupMember member, bool hasDeparted)
     {
-        // Only a fixed voter set tracks absences.
+        // Only Majority mode tracks which voters are connected.
     }
 }
