@@ -39,13 +39,14 @@ public static class MosaikRateLimitExtensions
         {
             var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.RateLimits");
             var time = services.GetService<TimeProvider>() ?? TimeProvider.System;
-            var group = services.GetRequiredService<Group<Take, Unit, int, Decision>>();
+            var group = services.GetRequiredService<Group<Take, Unit, int, Decision>>(); // Take is the command that requests permits
             var batcher = new PermitBatcher(group, timeout, time, logger);
             batcher.Start(group);
             return new MosaikRateLimits(batcher, logger);
         });
         mosaik.Services.PostConfigure<RateLimiterOptions>(AddRetryAfter);
-        // The middleware tries all limiters twice when a shared limiter is in use. The wrapper charges the global limiter only once.
+        // A shared limiter rejects the middleware's synchronous attempt, so the middleware tries all limiters again asynchronously. The
+        // wrapper prevents the global limiter from being charged for both attempts.
         mosaik.Services.PostConfigure<RateLimiterOptions>(
             static options => options.GlobalLimiter = options.GlobalLimiter is { } original ? new SinglePassLimiter(original) : null);
         return mosaik;

@@ -48,6 +48,7 @@ public static class MosaikRateLimitPartition
         HttpContext context, string partitionKey, Func<string, SlidingWindowRateLimiterOptions> factory, string name = "") =>
         GetPartition(context, partitionKey, factory, name, MosaikRateLimits.CreateRule);
 
+    // createRule returns the rate limit and the queue limit. The factory also identifies the policy, to detect unnamed duplicates.
     private static RateLimitPartition<string> GetPartition<TOptions>(
         HttpContext context, string partitionKey, Func<string, TOptions> factory, string name, Func<TOptions, (Limit, int)> createRule)
     {

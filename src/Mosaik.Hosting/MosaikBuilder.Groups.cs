@@ -105,6 +105,8 @@ public sealed partial class MosaikBuilder
     private static GroupOptions ReadGroupOptions(NodeStarter starter, string name, Func<GroupOptions, GroupOptions>? configure)
     {
         var section = GetGroupSection(starter, name);
+
+        // IsHosted declares that the name is unique within the application. A name that cannot be displayed is omitted.
         var defaults = new GroupOptions { Name = RecentNames.IsValidName(name) ? name : null, IsHosted = true, Format = ReadFormat(starter, section) };
         var options = Bind(starter, section, defaults, additionalAllowedSetting: "Key");
         return configure?.Invoke(options) ?? options;

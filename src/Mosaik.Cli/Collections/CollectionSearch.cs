@@ -8,11 +8,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>
-/// Finds a running collection or work queue by name. Its Raft group's id is derived in two steps: the name and the shape (kind and types)
-/// give a base id, which is then combined with the safety mode (quorum rule). The search first tries the id that the command line implies.
-/// Otherwise it reads the shapes and safety modes that members announce for the name (docs/protocol/definitions.md#announcements), and
-/// accepts an announcement if it fits the command line and reproduces the announced id.
+/// Finds a running collection or work queue by name. The name alone does not determine the id of its Raft group. The name and the shape
+/// (kind and type arguments) give a base id, which is then combined with the safety mode (quorum rule).
 /// </summary>
+/// <remarks>
+/// The search first tries the id that the command line implies. It then reads the shapes and safety modes that members announce for the name
+/// (docs/protocol/definitions.md#announcements). An announcement is accepted if it fits the command line and reproduces the announced id.
+/// </remarks>
 /// <param name="commandContext">The running command and its node.</param>
 /// <param name="name">The name of the collection.</param>
 /// <param name="assumedShape">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
@@ -22,8 +24,10 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
     /// <summary>The value of <c>--safety</c>, or null if the option is absent.</summary>
     public Safety? Safety { get; init; }
 
+    /// <summary>The collection secret, which is part of the base id.</summary>
     public UniqueId? Secret { get; init; }
 
+    /// <summary>The capacity of a priority queue, which is part of the base id.</summary>
     public ulong QueueCapacity { get; init; }
 
     /// <summary>Describes an announced collection that has the name but does not match the command's options; null if there is none.</summary>
@@ -46,11 +50,13 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
     private (CollectionShape, Safety)? Find(Catalog catalog)
     {
         var collectionsContext = commandContext.Network.Collections.Context;
+
+        // The family is an id that all groups with this name share, whatever their settings. The description is not needed.
         var definition = new GroupDefinition(ComputeBaseId(assumedShape), GroupDefinition.GetCollectionFamily(Key), Safety ?? Safety.Available, "");
         if (catalog.Peers.Any(peer => peer.Groups.Contains(definition.Id)))
             return (assumedShape, definition.Safety);
 
-        // No peer is in the group that the command line implies, so check the announced groups.
+        // No peer is in that group, so check the other groups with this name. Inferred groups are those of which peers list only the id.
         collectionsContext.Definitions.Peers.Refresh(() => collectionsContext.Discovery.Driver.State);
         List<(GroupId Id, CollectionShape Shape, Safety Safety)> found = [];
         var groupsWithSameName = collectionsContext.Definitions.Peers.Find(definition, includeInferred: true);
@@ -59,7 +65,7 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
             if (!group.HasFlags(GroupStateFlags.Bootstrapped) || group.HasFlags(GroupStateFlags.Suspended))
                 continue;
             var shape = CollectionShape.Parse(group.Description, TextType.FromWireName) ?? assumedShape;
-            // group.Safety is null in Strict mode, because members do not announce its voter list.
+            // The safety mode Strict includes a voter list, which members do not announce. group.Safety is then null.
             var safety = group.Safety ?? Safety;
             if (safety is not null && MatchesOptions(shape, safety) && GroupIdentity.WithSafety(ComputeBaseId(shape), safety) == group.Id)
             {
@@ -88,6 +94,7 @@ internal sealed class CollectionSearch(CommandContext commandContext, string nam
     private CollectionShape EnsureSupported(CollectionShape shape, Catalog catalog, GroupId id)
     {
         // The CLI's node holds a replica of the collection, so it must sort and compare values exactly as the other members do.
+        // It cannot do that for application-defined types (RawType).
         if (shape.Kind == CollectionKind.PriorityQueue && shape.Types[0] is RawType priority)
             throw new ToolException($"the priorities of the queue '{name}' are of type {priority.Name}; only string, bool and integer priorities are supported");
         if (!shape.HasOnlyBuiltInTypes

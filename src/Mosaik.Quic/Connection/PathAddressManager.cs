@@ -5,15 +5,15 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// Handles address validation and migration for one path id (RFC 9000 §8, §9). Tracks the peer's current and previous addresses, the
-/// candidate address that a client is validating, and the source of the last PATH_CHALLENGE. Only this class changes a path's address.
+/// Handles address validation and migration for one path (RFC 9000 §8, §9). Tracks the peer's current and previous addresses, the address
+/// that a client is validating, and the source of the last PATH_CHALLENGE. A multipath connection has one instance per path.
 /// </summary>
 /// <remarks>
 /// <para>A server switches at once when the client's address changes, and falls back to the previous address if validation fails. A client
 /// first validates the new address, the <em>candidate</em>, and then switches. A candidate is either <em>requested</em> by the application
 /// (<see cref="TryBeginMigration"/>) or learned from the source of the server's packets (<see cref="ShouldProcess"/>).</para>
-/// <para><see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A spare connection
-/// id is reserved for each address that is probed. An <em>off-path</em> packet goes to an address other than the current address.</para>
+/// <para><see cref="PathMigration"/> stores the addresses. This class drives it, and then updates loss detection and connection ids. A spare
+/// connection id is reserved for each probed address. An <em>off-path</em> packet goes to an address other than the current address.</para>
 /// <para>On a <see cref="PathAddress"/>, == compares only the remote address. IsSamePath also compares the local address and socket.</para>
 /// </remarks>
 internal sealed class PathAddressManager(
@@ -30,13 +30,13 @@ internal sealed class PathAddressManager(
     /// <summary>The maximum number of bytes that <see cref="WriteFrames"/> writes: a PATH_RESPONSE, a PING and a PATH_CHALLENGE.</summary>
     public const int MaxFrameBytes = 19;
 
-    /// <summary>Limits the decryption attempts for packets from unexpected addresses.</summary>
+    /// <summary>Limits the decryption attempts for packets from unknown addresses.</summary>
     private const int MaxStrayPacketsPerSecond = 100;
 
     private RateWindow _strayPacketLimiter = new(MaxStrayPacketsPerSecond, TimeSpan.FromSeconds(1));
     private ConnectionId _lastDestinationId;   // the local id that the peer used last
-    private ulong? _pendingResponseData;
-    private (PathAddress To, ulong Data, int MaxSize, bool HasNewId)? _offPathResponse;
+    private ulong? _pendingResponseData; // the PATH_CHALLENGE data to echo on the current path
+    private (PathAddress To, ulong Data, int MaxSize, bool HasNewId)? _offPathResponse; // HasNewId: the challenge used a new connection id
     private CandidatePath? _candidate;
     private bool _isMigrationAllowed;
     private bool _needsPadding;
@@ -94,9 +94,10 @@ internal sealed class PathAddressManager(
         // Packets from the previous address may still be in flight. A client accepts them only shortly after its migration.
         if (migration.IsPreviousAddress(packet.Address) && (!isClient || migration.HasJustMigrated(now)))
             return true;
-        // An iroh (Rust) client sends its first packets to every known server address, so copies may arrive from any of the client's
-        // addresses. The server processes the copies, but does not count them toward the allowance or reply to their source.
-        packet.IsFromUnknownAddress = isClient; // only a client discards such packets, in ShouldProcess
+        // The address is unknown. A client decrypts the packet only to detect a changed server address (see ShouldProcess).
+        // A server processes the packet, because a client that uses the Rust library iroh sends copies of its first packets from several
+        // addresses. The server does not count these copies toward the allowance or reply to their source.
+        packet.IsFromUnknownAddress = isClient;
         return (!isClient || _isMigrationAllowed) && _strayPacketLimiter.TryAcquire(now);
     }
 
@@ -122,6 +123,7 @@ internal sealed class PathAddressManager(
             // Omit the local address: a client lets the OS choose it.
             var to = new PathAddress(packet.Address.Remote, null, packet.Address.DedicatedSocketId) { SharedSocketId = packet.Address.SharedSocketId };
             _candidate = new CandidatePath(to, isRequested: false);
+            // Delay the first challenge, so that a packet on the current path can still cancel the candidate.
             _candidate.BeginValidation(packet.Now + loss.ProbeTimeout, loss.ProbeTimeout);
         }
         _candidate.OnDatagramReceived(packet.DatagramLength);
@@ -318,7 +320,7 @@ internal sealed class PathAddressManager(
 
     private void AbandonCandidate(CandidatePath candidate)
     {
-        // Retire the ids only if the peer is reachable and can replace them.
+        // Retire the ids that were reserved for probing, but only if the peer can replace them. A probe timeout suggests that it cannot.
         if (candidate.ExpectsResponse && loss.ProbeTimeoutCount == 0)
             ids.Remote.RetireReservedExcept(excludedAddress: null);
         ClearCandidate();

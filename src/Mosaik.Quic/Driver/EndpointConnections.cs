@@ -23,7 +23,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         var connection = new ConnectionDriver(driver, connectionCore);
         connectionCore.Listener = connection;
         connection.ListNode = _connections.AddLast(connection);
-        driver.EventLoop.TimerResolution.SetHighResolution(true);
+        driver.EventLoop.TimerResolution.SetHighResolution(true); // the default of 15.6 ms on Windows would delay packets and ACKs
         return connection;
     }
 
@@ -55,7 +55,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
             return;
         if (_pendingAccepts.TryDequeue(out var operation))
         {
-            core.ReleaseAcceptSlot(connection.Core);
+            core.ReleaseAcceptSlot(connection.Core); // the connection no longer counts toward AcceptQueueCapacity
             operation.SetResult(connection.Connection);
         }
         else
@@ -126,7 +126,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     }
 
     // ICMP is not authenticated, so accept a report only if it contains a current connection id, which an off-path attacker cannot guess
-    // (RFC 9000 §14.2.1).
+    // (RFC 9000 §14.2.1). The argument starts with the rejected packet's destination connection id.
     private void ReportPortUnreachable(byte[] destination)
     {
         Interlocked.Decrement(ref _queuedIcmpReportCount);

@@ -18,7 +18,7 @@ namespace Mosaik.Groups;
 /// </para>
 /// </remarks>
 /// <typeparam name="TCommand">
-/// The type of the commands that change the state. It needs a type shape or a codec.
+/// The type of the commands that change the state. To be serializable, it needs a type shape (<c>[GenerateShape]</c>) or a codec.
 /// </typeparam>
 /// <typeparam name="TQuery">The type of the queries.</typeparam>
 /// <typeparam name="TResult">The type of the query results.</typeparam>

@@ -5,8 +5,8 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections;
 
-// Optimistic transactions. An attempt runs the application's function on the local replica and yields a proposal: the function's writes,
-// and its reads as conditions. The proposal is committed through the Raft log, and is rejected (a conflict) if a condition no longer holds.
+// Optimistic transactions. An attempt runs the application's function on the local replica (Instance) and yields a proposal: the function's
+// writes, and its reads as conditions. The proposal goes through the Raft log, and is rejected (a conflict) if a condition no longer holds.
 //
 // After a conflict, or if a key is known to be contended, the transaction waits for its turn in a local queue for that key. The head of the
 // queue may run the waiting transactions too, and commit them together with its own. Such a combined commit is called a chain.
@@ -42,24 +42,25 @@ public sealed partial class Table<TKey, TValue>
         {
             for (var conflictCount = 0u; ; conflictCount++)
             {
-                // 1. Run the function. If it writes nothing, no commit may validate its reads, so catch up and rerun it if the state changed.
+                // 1. Run the function. First wait if the table has no leader, or a migration is still filling it from another collection.
                 if (!Instance.Group.IsOnline || Instance.IsMigrating)
                     await EnsureCurrentAsync().ConfigureAwait(false);
                 var historyDiscarded = _driver.HistoryDiscarded; // canceled if the table's log is replaced, which invalidates the reads
                 var (state, proposal, error) = RunAttempt(transaction, conflictCount);
                 if (proposal.Writes.Length == 0 && !isCurrent)
                 {
+                    // A read-only transaction usually skips the log, which would validate its reads. It must therefore read current data.
                     await EnsureCurrentAsync().ConfigureAwait(false);
                     if (Instance.State.Revision != state.Revision || historyDiscarded.IsCancellationRequested)
                         (state, proposal, error) = RunAttempt(transaction, conflictCount);
                 }
 
-                // 2. Commit, unless another transaction has priority on a written key.
+                // 2. Commit, unless other transactions are queued on a written key, or one with more conflicts needs that key.
                 var contention = _driver.Contention.FindContendedKey(proposal, isQueued: waiter is not null);
                 if (contention is null)
                 {
                     var hasJobs = proposal.HasJobs();
-                    if (hasJobs)
+                    if (hasJobs) // the group must enable the outbox feature before its first use
                         await _driver.Writer.ActivateOutboxAsync(cancellationToken).ConfigureAwait(false);
                     ulong? outcome = NothingChanged; // the committed revision, or null after a conflict
                     if (NeedsLogEntry(state, proposal, rejectedProposal))
@@ -91,6 +92,7 @@ public sealed partial class Table<TKey, TValue>
                 if (waiter is null)
                 {
                     // Queue on the contended key, or else on a key whose read is outdated, or else on the first key that was read.
+                    // A condition's From is the key that was read, or the start of the range.
                     var queueKey = contention?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From;
                     waiter = _driver.Contention.JoinQueue(queueKey, CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
                 }
@@ -157,7 +159,7 @@ public sealed partial class Table<TKey, TValue>
 
     /// <summary>
     /// Runs the function once. An exception is captured instead of thrown, because stale data may have caused it. The caller rethrows it
-    /// after the reads have been validated.
+    /// after the reads have been validated. In a chain, <paramref name="pendingState"/> includes the earlier transactions' uncommitted writes.
     /// </summary>
     private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) RunAttempt(
         Action<TableTransaction<TKey, TValue>> function, uint conflictCount, TableState? pendingState = null)

@@ -18,9 +18,11 @@ namespace Mosaik.Caching.Driver;
 
 /// <summary>Runs one cache on this node: connects the protocol logic (<see cref="CacheCore"/>) to a broadcast channel and a timer.</summary>
 /// <remarks>
+/// <para>The cache has no leader. Each node broadcasts its writes, and the last write wins. A node that has missed writes invalidates the
+/// values that may be stale, and <i>refills</i> its cache by copying the entries of other nodes.</para>
 /// <para>Three loops run until the cache closes: one receives messages, one sends them, and one handles timeouts. The <i>catalog</i> is the
 /// node's gossiped list of peers, and shows which peers have this cache open. Such a peer becomes a <i>member</i> once cache messages flow
-/// in both directions. The <i>warm-up</i> ends when a new cache has found all members and copied their entries.</para>
+/// in both directions. The <i>warm-up</i> ends when a new cache has found all members and finished its first refill.</para>
 /// <para>Callers invoke the core directly under <c>_lock</c>, so that a write is immediately visible to reads. A cache hit takes no lock.
 /// Acquire <c>_sendLock</c> before <c>_lock</c>.</para>
 /// </remarks>
@@ -34,7 +36,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private readonly Signal _sendSignal, _closedSignal;
     private readonly TaskSet _loops;
     private readonly LogLimiter _logLimiter;
-    private readonly JoiningComponent _readiness;
+    private readonly JoiningComponent _readiness; // reports this cache to the node's readiness check
     private readonly FailureDetector _failureDetector;
     private readonly ChunkAssembler _chunkAssembler;
     private readonly int _chunkBytes;
@@ -56,7 +58,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
-        var writerId = context.Random.NextUInt64();
+        var writerId = context.Random.NextUInt64(); // identifies this instance as the author of its writes
         _core = new CacheCore(writerId, settings, wallClockOffset: context.TimeProvider.GetUtcNow().UtcTicks - context.ApplicationNow.Ticks);
         _core.Table.SetMemoryLimit(context.Budget.GetCacheLimit(bytes: 0), context.ApplicationNow);
         _chunkAssembler = new ChunkAssembler(_core.WriterId, MaxEntryBytes);
@@ -71,8 +73,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
         var codec = new CacheCodec(keyConverter, valueCodec, LogUndecodable, LogIncompatible);
         var broadcastOptions = new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false }; // _readiness reports instead
+
+        // formatMismatch lets the broadcast detect peers that have opened this cache with another serialization format.
         _broadcast = streams.JoinCacheBroadcast(channelName, codec, broadcastOptions, formatMismatch);
-        _broadcast.HasDataToDeliver = HasWritten;
+        _broadcast.HasDataToDeliver = HasWritten; // shutdown waits for the delivery of writes, but not of heartbeats
         SyncWithCatalog();
         ProcessOutputs();
         foreach (var loop in (Func<Task>[])[ReceiveAsync, SendAsync, TickLoopAsync])
@@ -136,7 +140,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             Close();
         }
 
-        ReportUnconfirmedWrites();
+        ReportUnconfirmedWrites(); // the writes that completed without a peer's acknowledgement
         await _broadcast.DisposeAsync().ConfigureAwait(false);
         await sendTask.ConfigureAwait(false);
         await _loops.WhenEmptyAsync().ConfigureAwait(false);
@@ -225,6 +229,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             LogUndecodable();
     }
 
+    /// <summary>The send loop. It sleeps while the core has no message to send.</summary>
     private async Task SendAsync()
     {
         while (!_isClosed)
@@ -317,13 +322,15 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         if (remainingSyncTime is null)
             return; // no configured seed node has responded yet
         var hasFoundAllMembers = remainingSyncTime == TimeSpan.Zero;
+
+        // Let calls stop waiting for peers, unless a search (DNS, mDNS or DHT) may still find this node's first peer.
         if (hasFoundAllMembers || !isSearchingForFirstPeer)
             _core.OnKnownPeersConnected(hasFoundAllMembers, _context.ApplicationNow);
     }
 
     /// <summary>
-    /// Prevents a member from timing out while a large message is in transit, such as a large value from an older node that does not
-    /// support chunks. The core sees only complete messages, but the node's failure detector also sees partial transfers.
+    /// Prevents a member that seems silent from timing out while a large message is in transit. For example, an older node does not split
+    /// large values into chunks. The core sees only complete messages, but the node's failure detector also sees partial transfers.
     /// </summary>
     private void CheckQuietMembers()
     {

@@ -9,7 +9,7 @@ namespace Mosaik.Codecs.Json;
 internal static class JsonText
 {
     /// <summary>
-    /// The maximum JSON nesting depth. Postcard allows 64 levels, and each union or map can need two additional levels in JSON.
+    /// The maximum JSON nesting depth. The binary format (Postcard) allows 64 levels, and each union or map can need two more in JSON.
     /// </summary>
     public const int MaxDepth = 256;
 

@@ -4,8 +4,9 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>A search key (probe) that finds an entry in a priority queue's B+tree, which is ordered by priority and then by key.</summary>
 /// <remarks>
-/// The tree first compares <c>Rank</c>, a 64-bit summary of that order, and calls <c>CompareTo</c> on a tie. A priority is compared by the
-/// first eight bytes of its encoding (the prefix), then by a tie-breaker. A key is compared by its own 64-bit rank, then by its bytes.
+/// <para>Priorities are ordered by the first eight bytes of their encoding (<c>PriorityPrefix</c>). If eight bytes are not enough,
+/// <c>TieBreaker</c> decides. Keys are ordered by a 64-bit number derived from the key (<c>KeyRank</c>), and then by their bytes.</para>
+/// <para>For speed, the tree first compares <c>Rank</c>, a 64-bit approximation of this whole order. It calls <c>CompareTo</c> on a tie.</para>
 /// </remarks>
 internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 {
@@ -14,12 +15,12 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
     public static int Compare(StoredItem left, StoredItem right)
     {
         var (a, b) = ((QueueItem)left, (QueueItem)right); // a queue holds only QueueItems
-        var order = a.PriorityPrefix.CompareTo(b.PriorityPrefix);
-        if (order == 0)
-            order = PriorityOrdering.Compare(a.TieBreaker, b.TieBreaker);
-        if (order == 0)
-            order = a.KeyRank.CompareTo(b.KeyRank);
-        return order != 0 ? order : a.KeyBytes.SequenceCompareTo(b.KeyBytes);
+        var comparison = a.PriorityPrefix.CompareTo(b.PriorityPrefix);
+        if (comparison == 0)
+            comparison = PriorityOrdering.Compare(a.TieBreaker, b.TieBreaker);
+        if (comparison == 0)
+            comparison = a.KeyRank.CompareTo(b.KeyRank);
+        return comparison != 0 ? comparison : a.KeyBytes.SequenceCompareTo(b.KeyBytes);
     }
 
     public int CompareTo(StoredItem item) => Compare(entry, item);
@@ -27,7 +28,7 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 
 /// <summary>A tree probe for the boundary before or after all entries of one priority. It never matches an entry.</summary>
 /// <param name="priorityPrefix">The first eight bytes of the priority's order-preserving encoding.</param>
-/// <param name="order">The tie-breaker for priorities that have equal prefixes. Null if the prefix alone determines the order.</param>
+/// <param name="order">Orders priorities that have equal prefixes. Null if the prefix alone determines the order.</param>
 /// <param name="isAfter">Whether the boundary is after the entries of this priority.</param>
 internal readonly struct PriorityBoundaryProbe(ulong priorityPrefix, object? order, bool isAfter) : ITreeProbe<StoredItem>
 {

@@ -7,7 +7,7 @@ internal sealed record NodePolicy
 {
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromMilliseconds(25);
 
-    private readonly long _startTimestamp;
+    private readonly long _startTimestamp; // the timestamp of ApplicationTime when that property was set
 
     /// <summary>Whether the node refuses risky configurations that other nodes only warn about. <c>AddMosaikCluster</c> sets this property.</summary>
     public bool IsStrict { get; init; }
@@ -15,7 +15,7 @@ internal sealed record NodePolicy
     /// <summary>Whether the node's format is JSON only because that is the default of <c>AddMosaikCluster</c>.</summary>
     public bool IsFormatImplicit { get; init; }
 
-    /// <summary>Whether a local read throws until its collection has been online.</summary>
+    /// <summary>Whether a local read throws until its collection has come online for the first time.</summary>
     public bool RejectsEarlyReads { get; init; }
 
     /// <summary>Whether each local read of a mutable value returns a separate copy.</summary>

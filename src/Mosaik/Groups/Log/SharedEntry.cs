@@ -65,6 +65,8 @@ internal sealed class SharedEntry : MemoryManager<byte>
 
         var matchedValues = values[..gapLengths.Count];
         values = values[gapLengths.Count..];
+
+        // The log copies entries of up to MaxCopiedBytes anyway, so sharing must save more than that.
         return sharedBytes <= Math.Max(LogSegment.MaxCopiedBytes, (long)matchedValues.Length * MinAverageValueBytes)
             ? entry
             : new SharedEntry(entry.Span, matchedValues.ToArray(), [.. gapLengths], entry.Length - sharedBytes).Memory;

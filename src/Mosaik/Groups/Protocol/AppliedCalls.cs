@@ -67,6 +67,7 @@ internal sealed class AppliedCalls(int capacity = AppliedCalls.DefaultCapacity)
                 throw new MosaikDecodeException("the list of call ids contains a duplicate", 0);
         }
 
+        // No missed id was evicted if the set has never been full, or still reaches back to the last call that this member applied.
         return _order.Count < capacity || (previousNewest is { } lastKnownId && Contains(lastKnownId));
     }
 }

@@ -1,11 +1,12 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The state of one consumer group: its settings, the jobs that are not assigned to a worker, and the ordering keys in use.</summary>
+/// <summary>
+/// The state of one consumer group, a named set of workers that share a work queue's jobs. Holds the group's settings and the jobs that are
+/// not running. Each such job is in one list (<see cref="JobListKind"/>). Times are Unix milliseconds on the queue's replicated clock.
+/// </summary>
 /// <remarks>
-/// Each job is in one list (<see cref="JobListKind"/>). Jobs with the same ordering key run one at a time: when a Delayed job becomes due,
-/// it acquires its key and is Ready, or is Blocked while another job owns the key. A job keeps its key across retries, so a pending job with
-/// a <c>History</c> of attempts already owns its key. Interrupted holds the ready jobs whose worker has crashed, and Successor holds the
-/// jobs that wait for a running job that they replace. Times are Unix milliseconds on the queue's replicated clock.
+/// Jobs with the same ordering key run one at a time. When a Delayed job becomes due, it acquires its key and is Ready, or is Blocked while
+/// another job owns the key. A job keeps its key across retries, so a pending job with a <c>History</c> of attempts already owns its key.
 /// </remarks>
 internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 {
@@ -24,6 +25,7 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
 
     public string Name => Counters.Name;
 
+    /// <summary>The settings, such as the subscribed job types. A new group accepts all types, and has no unsubscribed types to track.</summary>
     public GroupPolicy Policy { get; set; } = new(Subscription.Unrestricted, TypeRetentionDeadline: null, IsPaused: false, FormerTypes: []);
 
     /// <summary>The size of the group's jobs, including its running jobs.</summary>
@@ -34,6 +36,7 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     /// </summary>
     public (long Count, string LastError) RecentFailures { get; set; } = (0, "");
 
+    /// <summary>The DeadLetters list, indexed by job number. The due time of a dead letter is the time of its final failure.</summary>
     public SortedDictionary<long, StoredJob> DeadLetters { get; } = [];
 
     public bool HasReadyJobs => this[JobListKind.Ready].Count > 0;
@@ -41,7 +44,8 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     public int WaitingCount =>
         this[JobListKind.Ready].Count + this[JobListKind.Blocked].Count + this[JobListKind.Interrupted].Count + _unloadedWaitingCount;
 
-    public int Delayed => this[JobListKind.Delayed].Count + this[JobListKind.Successor].Count + _unloadedDelayedCount; // a job count
+    /// <summary>The number of jobs that are reported as delayed.</summary>
+    public int Delayed => this[JobListKind.Delayed].Count + this[JobListKind.Successor].Count + _unloadedDelayedCount;
 
     public long NextDueAt => GetEarliestDueTime(JobListKind.Delayed);
 
@@ -152,7 +156,7 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     /// <summary>Whether a job with the ordering key of <paramref name="body"/> is ready, running or waiting for a retry.</summary>
     public bool IsKeyInUse(byte[] body) => _ownedKeys.Contains(body);
 
-    /// <summary>Returns a shallow copy of all job lists. Blocked jobs keep their order.</summary>
+    /// <summary>Returns a shallow copy of all lists, as a snapshot stores them. Blocked jobs keep their order.</summary>
     public (JobListKind Place, StoredJob[] Jobs)[] CopyLists() =>
     [
         (JobListKind.Delayed, [.. this[JobListKind.Delayed]]),
@@ -163,7 +167,8 @@ internal sealed class ConsumerGroupState(ConsumerGroupCounters counters)
     ];
 
     /// <summary>
-    /// Drops the waiting and delayed jobs to free memory. The counts are preserved, so that the statistics do not report an empty queue.
+    /// Drops the waiting and delayed jobs to free memory, because a snapshot is about to replace them. The counts are preserved, so that the
+    /// statistics do not report an empty queue meanwhile.
     /// </summary>
     public void Unload()
     {
@@ -207,6 +212,6 @@ internal enum JobListKind : byte
     /// <summary>The job has replaced a running job with the same id, and waits for that attempt to end.</summary>
     Successor,
 
-    /// <summary>The job is ready, and has been interrupted by an expired lease. Snapshots store such a job as <see cref="Ready"/>.</summary>
+    /// <summary>The job is ready again after its worker crashed (its lease expired). Snapshots store it as <see cref="Ready"/>.</summary>
     Interrupted,
 }

@@ -1,6 +1,6 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>Describes a work queue for operators. Times are Unix milliseconds.</summary>
+/// <summary>Describes a work queue for operators. Times are Unix milliseconds, and <c>maxBytes</c> is the queue's size limit.</summary>
 internal static class JobReports
 {
     private const long WakeUpTimeoutMs = 5000;
@@ -9,6 +9,7 @@ internal static class JobReports
         [.. replica.Groups.Select(group => GetGroupStatistics(replica, group, Math.Max(now, replica.Time), maxBytes))];
 
     // Fencing tokens increase with each attempt, so the lowest tokens belong to the oldest attempts.
+    // JobStatus reads its time from DueAt, so the start time is passed there. An attempt's Session identifies its worker process.
     public static JobStatus[] GetLongestRunningJobs(QueueReplicaCore replica, int limit) =>
     [
         .. replica.RunningJobs.OrderBy(static attempt => attempt.FencingToken).Take(limit).Select(attempt => new JobStatus(
@@ -36,7 +37,8 @@ internal static class JobReports
         counters.SampleIfDue(now);
         var seconds = Math.Max(1, (now - counters.OlderSample.TakenAt) / 1000.0);
 
-        // An idle worker has a long lease, but reacts to a ready job immediately. If the worker has not reacted, it has probably crashed.
+        // An idle worker requests no jobs and has a long lease, so its crash is detected late. A live worker would wake up as soon as a
+        // job is ready. If a job has been ready for too long, the idle workers have therefore probably crashed.
         var isWakeUpOverdue = !group.Policy.IsPaused && group.OldestReadyAt < now - WakeUpTimeoutMs;
         bool IsPresumedCrashed(WorkerProcess process) =>
             isWakeUpOverdue && process is { HasNoSlotsOrJobs: true, Heartbeat.LeaseMs: >= JobLimits.MinIdleLeaseMs };
@@ -47,6 +49,7 @@ internal static class JobReports
         return new ConsumerGroupStatistics
         {
             Name = group.Name,
+            // A process has an offer for each consumer group that it serves.
             Workers = replica.Processes.Count(process => process.FindOffer(group.Name) is not null && !IsPresumedCrashed(process)),
             Waiting = group.WaitingCount,
             Delayed = group.Delayed,

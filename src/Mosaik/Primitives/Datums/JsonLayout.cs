@@ -12,19 +12,20 @@ namespace Mosaik.Primitives;
 
 /// <summary>
 /// Builds the <see cref="Layout"/> (schema description) of a type that is serialized as JSON (docs/protocol/layouts.md#json-values).
-/// Nodes and the CLI use layouts to check values without having the application's types. A layout is a list of layout nodes, one per
-/// type, that refer to each other by index. Index 0 lists the roles: the named top-level items, such as a map's "key".
+/// Replicas and the CLI use layouts to check values without having the application's types.
 /// </summary>
 /// <remarks>
-/// <para>This class adds the role "json", which holds two things. The first is a list of the numeric enums, which replicas compare, so that
-/// 1 cannot mean Paid on one replica and Canceled on another. The second is the full schema, against which the CLI validates writes. The
-/// schema is a separate layout, embedded as bytes in the role's Default field.</para>
-/// <para>The layout format has no fields for JSON details, so Tag and Size hold the constants below. A type that cannot be described, for
-/// example because of a custom converter, is "opaque". A contract is a type's <see cref="JsonTypeInfo"/>.</para>
+/// <para>A layout is a list of nodes, one per type, that refer to each other by index. Node 0 lists the <i>roles</i>: the named top-level
+/// items, such as a map's "key". This class adds the role "json", which has two parts.</para>
+/// <para>The role's type lists the enums that are serialized as numbers. Replicas compare these lists, so that 1 cannot mean Paid on one
+/// replica and Canceled on another.</para>
+/// <para>The role's Default field holds the full schema, encoded as a separate layout. The CLI validates writes against it.</para>
 /// </remarks>
 internal sealed class JsonLayout
 {
     public const string RoleName = "json";
+
+    // The layout format has no fields for JSON details, so the fields Tag and Size are reused for the following constants.
 
     /// <summary>Values of <see cref="LayoutMember.Tag"/> for a record's members. A computed member is never deserialized.</summary>
     public const ulong OptionalTag = 0, RequiredTag = 1, ComputedTag = 2;
@@ -35,7 +36,8 @@ internal sealed class JsonLayout
     /// <summary>The <see cref="LayoutNode.Size"/> of an enum that is serialized by name, or of a number that allows literals such as NaN.</summary>
     public const int UsesNames = 1;
 
-    private const int MaxPaths = 4096, MaxDepth = 64, OpaqueNodeIndex = 1;
+    private const int MaxPaths = 4096, MaxDepth = 64; // limit the search for enums
+    private const int OpaqueNodeIndex = 1; // stands for a type that cannot be described, for example because of a custom converter
 
     private readonly List<LayoutNode> _nodes = [new(NodeKind.Roles, "", []), new(NodeKind.Opaque, "", [])];
     private readonly Dictionary<(Type Type, bool IsUnionCase), int> _nodeIndexes = [];
@@ -48,7 +50,7 @@ internal sealed class JsonLayout
     public static Layout? Extend(Layout? keyLayout, JsonTypeInfo type, int maxBytes)
     {
         var builder = new JsonLayout();
-        var root = builder.GetOrAddNode(type.Options.FindContract(type.Type));
+        var root = builder.GetOrAddNode(type.Options.FindContract(type.Type)); // a contract is a JsonTypeInfo
         var schemaRoles = new LayoutNode(NodeKind.Roles, Name: "", [new("value", root)], Size: type.Options.MaxDepth);
         var schema = new Layout([schemaRoles, .. builder._nodes.Skip(1)]); // replaces the empty placeholder at index 0
 
@@ -74,6 +76,7 @@ internal sealed class JsonLayout
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The trimmer keeps the fields of an enum.")]
     private static LayoutNode? DescribeEnum(JsonTypeInfo type)
     {
+        // The output of an application's converter is unknown, unlike that of this library's own enum converter.
         if (type.HasCustomConverter() && type.Converter.GetType().Assembly != typeof(JsonLayout).Assembly)
             return null;
         var isFlags = type.Type.IsDefined(typeof(FlagsAttribute), inherit: false);
@@ -104,8 +107,8 @@ internal sealed class JsonLayout
         var firstEnumIndex = destination.Count;
         destination.AddRange(enums.Select(index => _nodes[index]));
 
-        // Represent the list as a union, with one case per property path and the path's hash as the tag. Every version of this
-        // library compares union cases by tag and allows new cases, which is the check that the enums need.
+        // Two releases must agree on the enum at each property path that both have. Layouts already compare unions in that way: by tag,
+        // allowing new cases. So store the list as a union, with one case per path and the path's hash as the tag.
         var cases = enumPaths.Select(static entry => (Tag: XxHash64.HashToUInt64(Encoding.UTF8.GetBytes(entry.Path)), entry.Node))
             .DistinctBy(static entry => entry.Tag)
             .Select(entry => new LayoutMember(FormattableString.Invariant($"{entry.Tag:x}"), firstEnumIndex + enums.IndexOf(entry.Node), entry.Tag));

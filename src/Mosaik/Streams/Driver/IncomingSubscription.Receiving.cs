@@ -54,8 +54,8 @@ internal sealed partial class IncomingSubscription<T>
     }
 
     /// <summary>
-    /// Starts checking that the connected producer process is still alive. If it is not, the subscription reconnects immediately. Returns
-    /// false if there is no connection.
+    /// Starts checking that the connection still works, because the producer may have restarted. If the check fails, the subscription
+    /// reconnects immediately. Returns false if there is no connection.
     /// </summary>
     public bool TryStartLivenessCheck()
     {
@@ -66,13 +66,12 @@ internal sealed partial class IncomingSubscription<T>
         return true;
     }
 
-    /// <summary>
-    /// Receives until the link closes, and sends control messages concurrently. Only broadcasts have receive hooks. The hooks send their
-    /// own messages to the producer (the back channel), and create markers: queue items that stand for a loss or a disconnect.
-    /// </summary>
+    /// <summary>Receives until the link closes, and sends control messages concurrently.</summary>
     private async ValueTask ReceiveAsync(Link link, ChannelInfo channel)
     {
         using var receiveCancellation = new CancellationTokenSource();
+
+        // ReceiveHooks is set only if this consumer is part of a Broadcast, which sends its own messages back to the producer.
         var backChannel = _consumer.Options.ReceiveHooks?.OnConnected(link, _sendSignal);
         var controlTask = _context.Scheduler.Start(() => SendControlAsync(link, backChannel, receiveCancellation.Token));
         var tooSlowWatcher = WatchForTooSlowAsync(link, channel, receiveCancellation.Token);
@@ -151,11 +150,11 @@ internal sealed partial class IncomingSubscription<T>
             try
             {
                 DecodeBatch(receiver, channel, payload);
-                var isLittleLeftToDecode = receiver.BufferedBytes <= SmallBatchBytes;
+                var isLittleLeftToDecode = receiver.BufferedBytes <= SmallBatchBytes; // if so, the reader may resume on this thread
                 var queuedCount = _consumer.Queue.PostMany(CollectionsMarshal.AsSpan(_batch), isLittleLeftToDecode);
                 for (var i = queuedCount; i < _batch.Count; i++) // the messages that did not fit
                 {
-                    // If the producer applies no backpressure (Rust), the consumer reads ahead instead of pausing at a full queue.
+                    // A Rust producer disconnects a consumer that pauses. _readsAhead then lets the queue overflow by MaxReadAheadBytes.
                     if (_consumer.TryDeliver(_batch[i], _readsAhead))
                         continue;
                     receiver.ReleasePayload(); // the wait for the application may be long
@@ -298,7 +297,8 @@ internal sealed partial class IncomingSubscription<T>
     }
 
     /// <summary>
-    /// Queues a marker even if the queue is full. Markers cannot pile up, because the producer's next message waits for space.
+    /// Queues a marker: an item that notifies a Broadcast of a loss or a disconnect. The marker is queued even if the queue is full. Markers
+    /// cannot pile up, because the producer's next message waits for space.
     /// </summary>
     private void EnqueueMarker(T marker) => _consumer.Queue.TryPostBeyond(new Delivery<T>(marker, Bytes: 0));
 }

@@ -57,6 +57,7 @@ internal sealed partial class GossipConnection(ITransportConnection transport, G
     /// <summary>Whether a timer is checking that the full send queue makes progress.</summary>
     public bool IsStallTimerRunning { get; set; }
 
+    /// <summary>The number of received payloads that did not match their message id. Too many close the connection.</summary>
     public int InvalidMessageIdCount { get; set; }
 
     /// <summary>Sends and receives until the connection closes, then posts a close notification after the last message.</summary>
@@ -72,7 +73,7 @@ internal sealed partial class GossipConnection(ITransportConnection transport, G
         }
         finally
         {
-            // A null message reports the close. Without it, the peer would stay a neighbor.
+            // A null message reports the close. Without it, the driver would keep the peer as a gossip neighbor.
             await inbox.PostAsync(new InboundGossip(this, Topic: default, Message: null)).ConfigureAwait(false);
         }
     }

@@ -11,8 +11,8 @@ namespace Mosaik.Groups.Backups.Driver;
 /// follower checks that they arrive (<see cref="BackupAudit"/>), and a member without data restores them (<see cref="GroupRestore"/>).
 /// </summary>
 /// <remarks>
-/// <para>Each bootstrap, restore or recovery starts an independent Raft log, called a <i>history</i>, which is backed up separately. The
-/// <see cref="HistoryGate"/> knows which history the local log belongs to.</para>
+/// <para>A group starts an independent Raft log, called a <i>history</i>, when it is bootstrapped, restored from a backup, or recovered from
+/// a lost quorum. Each history is backed up separately. The <see cref="HistoryGate"/> knows which history the local log belongs to.</para>
 /// <para>Each term of leadership has its own uploader. A closed uploader accepts no more entries but still sends its buffer, so it can overlap
 /// with the next uploader. The methods run on the group's event loop unless they are asynchronous or marked as thread-safe.</para>
 /// </remarks>
@@ -62,15 +62,16 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>A snapshot that lacks a chunk in the store, and that the next uploader must therefore replace.</summary>
     public SnapshotName? DamagedSnapshot { get; set; }
 
-    /// <summary>Whether a migration is still filling the group. The backup waits, so that no restore point has only some of the items.</summary>
+    /// <summary>Whether items are still being copied in from another collection. The backup waits, so that it never has only some of them.</summary>
     public Func<bool> IsMigrationPending { get; set; } = static () => false;
 
     /// <summary>When the last upload succeeded, in Unix milliseconds, or 0. Thread-safe.</summary>
     public long LastUploadTime { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
+    // The group's directory in the store. It stays the same when the group's safety mode (its quorum rule) changes.
     public string GroupDirectory => BackupNames.GetGroupDirectory(Context.Definition.IdWithoutSafety);
 
-    // Lets readers find the backup by the group's name. HostedId and Family are both derived from that name.
+    // Lets readers find the backup by the group's name. Both ids are derived from that name; only groups of the .NET host have a HostedId.
     public string NamePrefix => BackupNames.GetNamePrefix(Context.HostedId ?? Context.Definition.Family);
 
     public string Name => Context.Metadata.Name ?? Context.Definition.Description;
@@ -176,6 +177,8 @@ internal sealed class GroupBackup : IAsyncDisposable
             _uploader?.Close();
             _hasFinalFlushStarted = true;
         }).ConfigureAwait(false);
+
+        // Wait no longer than a leaving voter waits for its replacement.
         var node = Context.NodeContext;
         using var deadline = new Deadline(Context.TimeProvider, node.VoteHandoverTimeout, "Completing a backup", cancellationToken: node.Termination);
         await Task.WhenAll(uploaders.Select(static uploader => uploader.Completion))
@@ -222,11 +225,12 @@ internal sealed class GroupBackup : IAsyncDisposable
 
     private GroupHistory? FindHistoryToBackUp(HistoryGate gate)
     {
-        var localLog = gate.Claim;
+        var localLog = gate.Claim; // describes the local log
         if (localLog.History is not { } history)
             return null;
 
         // A newly bootstrapped history without writes may still lose against a concurrent bootstrap, so it must not occupy the store yet.
+        // RecoveryTerm is zero unless a restore or recovery started the history.
         var isUnusedBootstrap = !localLog.HasWrites && history.RecoveryTerm.IsZero && !IsStateless;
         return isUnusedBootstrap || IsMigrationPending() ? null : history;
     }
@@ -240,7 +244,7 @@ internal sealed class GroupBackup : IAsyncDisposable
             return;
         }
 
-        // This member is not uploading, so it gives the newest writes to the audit.
+        // This member is not uploading. Find the newest write, so that the audit can check later that it has reached the store.
         for (var index = lastIndex; index >= firstIndex && audit.CanScheduleCheck; index--)
         {
             if (History is not { } history || !Components.Log.TryGet(new LogIndex(index), out var entry))

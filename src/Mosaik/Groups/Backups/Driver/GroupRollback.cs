@@ -8,14 +8,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Returns a running group to a point in its backup (docs/protocol/cluster.md#point-in-time-restore). The leader discards its own copy and
-/// loads the point, while the other voters keep serving. This starts a new history (an independent Raft log), which replaces the history of
-/// the other members. Synchronous methods run on the group's event loop. <c>group</c> is the group's backup driver.
+/// Returns a running group to an earlier state in its backup, the restore point (docs/protocol/cluster.md#point-in-time-restore). The leader
+/// discards its own copy and loads the point, while the other voters keep serving. This starts a new history (an independent Raft log),
+/// which replaces the history of the other members. Synchronous methods run on the group's event loop.
 /// </summary>
 /// <remarks>
 /// <see cref="PlanAsync"/> finds the restore point, <see cref="Start"/> discards the leader's copy, and <see cref="StartDownload"/> loads the
 /// point. <see cref="Complete"/> or <see cref="Abandon"/> then reports the result.
 /// </remarks>
+/// <param name="group">Coordinates the group's backup.</param>
 internal sealed partial class GroupRollback(GroupBackup group)
 {
     private Request? _request;
@@ -24,7 +25,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     /// <summary>Whether the group must never be rolled back, because it holds live coordination state such as lock ownership.</summary>
     public bool IsExcluded { get; set; }
 
-    /// <summary>Whether a migration has filled the group, so that earlier data is in another group.</summary>
+    /// <summary>Whether a migration has copied this group's data from another group. Earlier states are then not in this group's backup.</summary>
     public bool IsMigrationTarget { get; set; }
 
     public bool IsActive => _request is not null;
@@ -46,7 +47,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
             return new RollbackPlan(Point: null, "it coordinates the running processes or holds their keys");
         if (status.IsSealed)
             return new RollbackPlan(Point: null, "a migration has made it read-only");
-        if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true })
+        if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true }) // a zero RecoveryTerm means that the history started empty
             return new RollbackPlan(Point: null, "it has never been written");
 
         var reader = GetReader();
@@ -58,12 +59,14 @@ internal sealed partial class GroupRollback(GroupBackup group)
         Require(hasReachedTime, upload.ExclusionReason ?? upload.Error ?? "the backup has not reached that time yet; try again");
 
         var point = await reader.FindRestorePointAsync(group.GroupDirectory, time, cancellationToken).ConfigureAwait(false);
+
+        // An epoch is a section of the backup that one history has written.
         var isHistoryBackedUp = status.History is { } history && point?.Index.FindEpoch(history) is not null;
         Require(isHistoryBackedUp, "the backup does not contain its current history yet; try again");
         var restoresEmptyState = point?.Snapshot is null;
         Require(!restoresEmptyState || !IsMigrationTarget, "the time precedes its migration; choose a later time, or use Mosaik:RestoreFrom");
 
-        // A mistyped year must not restore every group to the empty state before its first write.
+        // A mistyped year must not restore every group to its empty initial state. The store's owner record says when the backup started.
         if (restoresEmptyState && await reader.ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is { } owner)
         {
             var start = BackupLocation.FormatTime(owner.CreatedAt);
@@ -81,6 +84,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     /// <summary>Discards the leader's copy. The result is null when the restored history has started, and otherwise the reason for the failure.</summary>
     public Completion<string?> Start(RestorePoint point, HistoryGate gate, RaftCore core, RaftEffects effects)
     {
+        // With three or more voters, the others still form a majority without this node.
         _request = new Request(point, core.LogPosition, OthersHaveQuorum: core.Voters.Count > 2, new Completion<string?>(group.Context.Scheduler));
         LogStarted(group.Context.Logger, group.Context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
         gate.Discard(group.Context.Now, effects);
@@ -97,7 +101,10 @@ internal sealed partial class GroupRollback(GroupBackup group)
             group.Restore.Start(GetReader(), request.Point);
     }
 
-    /// <summary>Ends an active rollback, and marks the restored history as confirmed, so that it replaces a history that still serves.</summary>
+    /// <summary>
+    /// Ends an active rollback. Marks the restored history as confirmed by an operator, because only then does it replace the history that
+    /// the other voters still serve.
+    /// </summary>
     public GroupHistory Complete(GroupHistory restoredHistory)
     {
         if (_request is not { } request)
@@ -107,8 +114,8 @@ internal sealed partial class GroupRollback(GroupBackup group)
         UndoTime = 0;
         request.Result.TrySetResult(null);
 
-        // The restored log's first index is StartedAt in microseconds, and must exceed the old log's last index. The current time usually
-        // ensures that, but not if an earlier restore used a clock that was ahead. So start at least a second after that last index.
+        // A restored log uses its start time in microseconds as its first index, which must exceed the old log's last index. The current
+        // time may be too early if a previous restore used a clock that was ahead. So convert the last index to a time, and add a second.
         var lastIndexAsUnixMs = (long)(request.LastLogPosition.Index.Value / 1000);
         return restoredHistory with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restoredHistory.StartedAt, lastIndexAsUnixMs + 1000) };
     }
@@ -122,7 +129,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
         if (!_awaitsQuorum)
             return;
         _awaitsQuorum = false;
-        UndoTime = group.NodeBackup.UnixTimeMs - 1;
+        UndoTime = group.NodeBackup.UnixTimeMs - 1; // strictly before anything that the restored history uploads
     }
 
     public void Abandon(Exception cause)

@@ -31,7 +31,7 @@ internal sealed partial class BondConnection
     private const int MaxBatchBytes = 64 * 1024;
 
     /// <summary>
-    /// Messages larger than this are written in chunks, so that progress can be reported each time the transport accepts a chunk.
+    /// Larger messages are written in chunks. Each chunk counts as progress, so that a slow transfer is not mistaken for a failed peer.
     /// </summary>
     private const int LargeMessageBytes = 512 * 1024;
 
@@ -57,7 +57,7 @@ internal sealed partial class BondConnection
         Extension = extension;
         var capabilities = extension?.Capabilities ?? 0;
         ClockProbe = (capabilities & BondExtension.ReportsClock) != 0 ? new ClockProbe() : null;
-        _sendQueue = new BondQueue(canRepairGaps: extension is not null);
+        _sendQueue = new BondQueue(canRepairGaps: extension is not null); // a .NET peer can fetch the log entries that a full queue drops
         Handle = new Bond(this, BondSecrets.DeriveBondId(link));
         _inbox = new BondInbox(context);
         _writeSignal = new Signal(context.Scheduler, context.TimeProvider);
@@ -79,6 +79,7 @@ internal sealed partial class BondConnection
 
     public Link Link => _link;
 
+    /// <summary>The application's view of this bond.</summary>
     public Bond Handle { get; }
 
     /// <summary>The raw <see cref="TimeProvider"/> timestamp of the last read on this bond.</summary>
@@ -127,7 +128,7 @@ internal sealed partial class BondConnection
 
     public bool IsSendQueueEmpty => _sendQueue.IsEmpty;
 
-    /// <summary>Whether both ends support the .NET extensions and the last received message was a Raft message.</summary>
+    /// <summary>Whether the last received message was a Raft message from a .NET member. More will follow, so a ping may be skipped.</summary>
     public bool HasRaftTraffic { get; private set; }
 
     /// <summary>The close code. It is valid once the bond is closed.</summary>
@@ -169,8 +170,8 @@ internal sealed partial class BondConnection
     }
 
     /// <summary>
-    /// Queues a frame for the next <see cref="Flush"/>. The caller must still release its own reference to the frame. If the queue is full,
-    /// either the frame is dropped or the bond is closed.
+    /// Queues a frame for the next <see cref="Flush"/>. Frames are reference-counted, and the caller must still release its own reference.
+    /// If the queue is full, either the frame is dropped or the bond is closed.
     /// </summary>
     public void Enqueue(SharedFrame frame, FrameKind kind)
     {
@@ -213,7 +214,7 @@ internal sealed partial class BondConnection
     {
         Send(BondMessage.DepartureFrame, FrameKind.Message);
         Volatile.Write(ref _isDeparting, true);
-        _writeSignal.Set();
+        _writeSignal.Set(); // wake the writer again, so that it sees the flag and waits for the acknowledgement
         try
         {
             await _departureAcknowledged.WaitAsync(cancellationToken).ConfigureAwait(false);

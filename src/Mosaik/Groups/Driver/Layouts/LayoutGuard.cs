@@ -12,10 +12,13 @@ namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
 /// Prevents this node from misreading data that another application release has written. Compares the layouts (serialization schemas) of
-/// the local types with the layouts recorded on disk and with those in a peer's handshake (the peer's claim). Compatible layouts are merged.
-/// An incompatible directory suspends this node. An incompatible peer is refused, and whichever of the two nodes has made less progress in
-/// the group is suspended (docs/protocol/layouts.md#groups). Used only on the group's event loop, except for <see cref="Members"/>.
+/// the local types with the layouts on disk, in backups and in a peer's handshake (<see cref="LayoutClaim"/>). Compatible layouts are merged.
 /// </summary>
+/// <remarks>
+/// <para>An incompatible data directory suspends this node, which then takes no part in the group. An incompatible peer is refused, and the
+/// less established node is suspended, such as the node without log entries (docs/protocol/layouts.md#groups).</para>
+/// <para>Used only on the group's event loop, except for <see cref="Members"/>.</para>
+/// </remarks>
 internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayouts)
 {
     private GroupId _group = context.GroupId;
@@ -34,13 +37,13 @@ internal sealed class LayoutGuard(GroupContext context, GroupLayouts localLayout
     /// <summary>Whether the conflict is with the data in this node's own directory. If so, the directory is not opened.</summary>
     public bool IsDirectoryIncompatible { get; private set; }
 
-    /// <summary>The members that run other, compatible releases.</summary>
+    /// <summary>Tracks what the members with other, compatible releases cannot decode. Setting two nulls clears a member's record.</summary>
     public MemberTypeCompatibility Members { get; } = new();
 
     /// <summary>Creates the guard for a group, or returns null if the group's types are not checked.</summary>
     public static LayoutGuard? Create(GroupContext context, GroupLayouts? layouts)
     {
-        if (layouts is null || context.Options.DisablesExtensions)
+        if (layouts is null || context.Options.DisablesExtensions) // layouts are a .NET extension of the Rust protocol
             return null;
         if (layouts.Data.Encoded.Length <= GroupLayouts.MaxBytes)
             return new LayoutGuard(context, layouts);

@@ -45,7 +45,7 @@ internal static class GroupFindings
                 "Check the disks, the CPU and the bandwidth of the voters, and restart a voter that hangs.");
         }
 
-        // A sealed (read-only) group is not reported while a migration on this node holds the seal.
+        // A migration seals the group that it copies from, making it read-only. That is expected if this node runs the migration (HasHolders).
         if (status.Core is not { IsSealed: true, CanVote: true } || group.SealHolders.HasHolders || !group.Options.AffectsReadiness)
             return null;
         return Create(

@@ -23,7 +23,7 @@ internal sealed partial class JournalBatch
 
     private static bool TryReadRecord(Kind kind, ReadOnlySpan<byte> body, ref PostcardReader reader, IJournalReplayTarget target)
     {
-        // These records have no content. They exist only to make earlier releases reject the journal.
+        // These records have no content. They mark features that earlier releases do not support, so that those releases reject the journal.
         if (kind is Kind.Resized or Kind.FeatureLevel)
             return true;
         if (kind == Kind.SetKnownPeers)
@@ -59,7 +59,7 @@ internal sealed partial class JournalBatch
             var start = reader.Position;
             if (!reader.TryReadBytes(out var bytes))
                 return false;
-            target.Append(index, term, bytes, body[start..reader.Position], start);
+            target.Append(index, term, bytes, lengthPrefixedBytes: body[start..reader.Position], position: start);
         }
 
         return true;

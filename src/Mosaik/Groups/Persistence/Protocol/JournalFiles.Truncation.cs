@@ -1,9 +1,13 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
+// Detects a journal file that has lost its end (docs/protocol/storage.md#truncated-segments). This is unrelated to Raft log truncation.
+//
 // The journal (write-ahead log) is a series of preallocated files, called segments, that are filled with batches of entries. A truncated last
-// segment would look like a valid but shorter journal. A segment's header records the file length, unless an earlier release wrote it. For
-// such a legacy segment, this code checks whether that release could have chosen the observed length: the usual length after the previous
-// segment, the minimum length, or a length that fits one large batch (docs/protocol/storage.md#truncated-segments).
+// segment would look like a valid but shorter journal, so a segment's header records the file length. A legacy segment, written by an
+// earlier release, lacks that length. This code checks that its file has one of the lengths that such a release chose:
+// - the usual length, which is twice the previous segment's length, up to a maximum;
+// - the minimum length;
+// - the space reserved for the first batch, if that batch is large.
 internal sealed partial class JournalFiles
 {
     // The maximum ratio of the space reserved for a batch to its actual size. The worst case is an empty entry: 5 bytes reserved, 1 used.
@@ -32,8 +36,8 @@ internal sealed partial class JournalFiles
 
         // If unused blocks follow the last batch, no batch was lost. Only a completely full segment is compared with the previous segment.
         var isFull = reader.Position == bytes.Count;
-        var mayBeSizedForBatch = bytes.Count > _sizes.MinBytes && bytes.Count <= MaxReservedPerByte * firstBatchEnd;
-        var mustMatchPrevious = isFull && !mayBeSizedForBatch && segments.Count > 1;
+        var mayBeSizedForFirstBatch = bytes.Count > _sizes.MinBytes && bytes.Count <= MaxReservedPerByte * firstBatchEnd;
+        var mustMatchPrevious = isFull && !mayBeSizedForFirstBatch && segments.Count > 1;
         if (bytes.Count < _sizes.MinBytes || (mustMatchPrevious && !IsPlausibleLength(GetFileLength(segments[^2].Name), bytes.Count)))
             throw new JournalDamagedException($"{lastSegment.Name} is truncated to {bytes.Count} bytes");
     }
@@ -47,11 +51,12 @@ internal sealed partial class JournalFiles
         if (length != _sizes.MinBytes)
             return false;
 
-        // When the disk is full, a segment is created with the minimum length instead. Accept that length, unless the preallocated next
-        // segment has a length that can only follow the usual length.
+        // When the disk is full, a segment is created with the minimum length instead. The preallocated next segment can disprove that,
+        // because its length was derived from this segment's original length.
         if (!_disk.ListFiles().Contains(PreallocatedName, StringComparer.Ordinal))
             return true;
         var nextLength = GetFileLength(PreallocatedName);
-        return nextLength != _sizes.GetNextLength(usualLength) || nextLength == _sizes.GetNextLength(length);
+        var originallyHadUsualLength = nextLength == _sizes.GetNextLength(usualLength) && nextLength != _sizes.GetNextLength(length);
+        return !originallyHadUsualLength;
     }
 }

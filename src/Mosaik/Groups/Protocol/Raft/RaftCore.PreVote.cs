@@ -8,9 +8,12 @@ namespace Mosaik.Groups.Protocol.Raft;
 // lost contact with the leader. A member that was paused, isolated or restarted therefore does not depose a healthy leader.
 // 1. After an election timeout, a member starts a round by broadcasting a PreVote request over its bonds (connections to members).
 // 2. A receiver that considers the leader alive does not answer. It saves the request, in case the leader turns out to have crashed.
-// 3. Other voters grant the request, unless they are running a round themselves and have priority.
+// 3. Other voters grant the request, unless they are running a round themselves and are the better candidate (see CampaignOrGrant).
 // 4. With a quorum of grants, the member starts an ordinary election.
-// Majority mode has a fixed voter set; in Available mode, only connected members count. Quiescence suspends an idle group's heartbeats.
+//
+// Majority mode has a fixed voter set; in Available mode, only connected members count toward a quorum.
+// An idle group is quiescent: it sends no Raft heartbeats, and relies on a heartbeat that all groups on a connection share.
+// _acceptedLeader is the leader that this node follows. _election is set on a candidate, and _leadership on the leader.
 internal sealed partial class RaftCore
 {
     // The current pre-vote round. Votes is null once this node has withdrawn in favor of another member.
@@ -25,7 +28,7 @@ internal sealed partial class RaftCore
             if (!CanPreVote)
                 return false;
             if (_settings.IsMajorityMode)
-                return !_log.Last.Index.IsZero;
+                return !_log.Last.Index.IsZero; // the election that bootstraps a group needs no pre-vote
 
             // In Available mode, a member that cannot reach the leader must not stay offline, so it tries only one round.
             return _acceptedLeader is not null && _preVote is null;
@@ -62,6 +65,8 @@ internal sealed partial class RaftCore
         leader.LastContactAt = TimeSpan.MinValue; // makes ConsidersLeaderAlive false
         if (MayCampaign)
             _electionTimer.OnLeaderCrashed();
+
+        // Answer the recent requests that were ignored while the leader seemed alive.
         foreach (var bond in _bonds)
         {
             if (bond.IgnoredPreVote is var (request, receivedAt) && _step.Now < receivedAt + _settings.ElectionTimeout)
@@ -69,6 +74,7 @@ internal sealed partial class RaftCore
         }
     }
 
+    // In Available mode, a failed leader does not count toward the quorum size, even if its bond is still open.
     private Election CreateElection() => new(_settings.Member, _bonds, includesFailedLeader: _settings.IsMajorityMode);
 
     private void StartPreVote()
@@ -79,7 +85,7 @@ internal sealed partial class RaftCore
         EndQuiescence();
         _preVote = (CreateElection(), _step.Now);
 
-        // A heartbeat of the underlying connection also counts as contact with the leader, and extends the election timeout. If that was
+        // A shared heartbeat counts as contact with the leader until ContactExtendedUntil, which delays the election timeout. If that was
         // the last contact, shorten this round to compensate. Otherwise a failed leader would be dropped late.
         var wasTimeoutExtended = _acceptedLeader is { } leader && leader.LastContactAt == leader.ContactExtendedUntil;
         _electionTimer.RestartFrom(wasTimeoutExtended ? _step.Now - (_settings.HeartbeatInterval / 2) : _step.Now);
@@ -100,11 +106,11 @@ internal sealed partial class RaftCore
 
     private void OnPreVote(BondView bond, in PreVote request)
     {
-        bond.HasLog |= !request.Last.Index.IsZero;
+        bond.HasLog |= !request.Last.Index.IsZero; // Last is the position of the requester's last log entry
         bond.IgnoredPreVote = ConsidersLeaderAlive ? (request, _step.Now) : null;
         if (ConsidersLeaderAlive)
         {
-            // Probe the leader. If it has crashed, the packet triggers a "port unreachable" error.
+            // Probe the leader. Wake makes a quiescent leader resume its heartbeats, and triggers "port unreachable" if it has crashed.
             if (LeaderBond is { HasSharedHeartbeat: true } leader)
                 _step.Send(leader, RaftFrames.EncodeWake());
             return;

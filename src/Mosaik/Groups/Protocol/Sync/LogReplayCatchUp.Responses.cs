@@ -8,7 +8,8 @@ namespace Mosaik.Groups.Protocol.Sync;
 // unusable response, they drop the request, so that its range is requested again. There are two kinds of request:
 // - While _probeIndex is above 0, a probe fetches that one entry, to find the prefix that the local log shares with the leader's log.
 // - Afterwards, ranges are fetched. A request normally starts one entry early, and this overlap must match the local log.
-// The sender (a BondView) is the leader or another connected member. A response's Range.End is inclusive; a request's End is exclusive.
+// _ranges tracks the requests of both kinds. A request's End is exclusive, but a response's Range.End is inclusive.
+// The sender is the leader or another follower. Host gives access to the local Raft member.
 internal sealed partial class LogReplayCatchUp
 {
     private bool OnFetchResponse(BondView sender, ReplayMessage.FetchResponse response)
@@ -19,11 +20,12 @@ internal sealed partial class LogReplayCatchUp
         // Because of the overlap, two requests can start at the same index. Choose a request whose range contains the whole response.
         var range = _ranges.FindInFlight(
             sender.Peer, r => GetRequestStart(r.Start) == response.Range.Start.Value && response.Range.End.Value < r.End);
-        // Requests to legacy (Rust) peers are sized adaptively, because an oversized response closes the connection.
+        // Requests to a legacy (Rust) peer, which lacks the .NET extensions, are sized adaptively. An oversized response closes the connection.
         if (!sender.SupportsExtensions)
             Host.LegacyBatchLimit.OnResponse(sender.Peer, response.Entries.Count, response.Entries.Size);
         if (response.Entries.Count == 0)
         {
+            // The peer cannot serve the entries, so drop all requests to it.
             if (_ranges.DropInFlight(sender.Peer) > 0)
                 BackOff(sender);
             return true;
@@ -90,6 +92,7 @@ internal sealed partial class LogReplayCatchUp
         }
     }
 
+    // Pauses the requests to the leader. A follower is instead no longer asked, until it reports again which entries it has.
     private void BackOff(BondView sender)
     {
         if (sender.Peer == Leader.Peer)

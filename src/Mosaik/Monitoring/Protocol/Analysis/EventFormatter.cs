@@ -34,8 +34,7 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
         var subject = data.Subject is null ? "" : Phrases.FormatList(similarEvents.Select(other => GetSubjectName(overview, other.Data)));
         var isReportedLocally = item.Reporters.Contains(localId);
 
-        // The meaning of data.Text and data.Number depends on the kind. TakenBack is a rollback. A collection (a group with a store) merges
-        // the rolled-back writes, so its event is not a problem.
+        // The meaning of data.Text and data.Number depends on the kind (see NodeEventKind).
         var (level, text, cause) = data.Kind switch
         {
             NodeEventKind.Joined => (Level.Healthy, $"{peer} joined", ""),
@@ -52,6 +51,7 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
                 Level.Healthy, $"{peer} is reached directly", $"The path from {reporterNames} now goes to {data.Text} instead of through a relay."),
             NodeEventKind.NewLeader => (Level.Healthy, $"{peer} became the leader of {subject}", ExplainElection(item)),
             NodeEventKind.NoQuorum => (Level.Degraded, $"{reporterNames} lost the quorum of {subject}", $"The group has {data.Text}."),
+            // TakenBack is a rollback. It is harmless for a collection (a group with a Store), which merges the rolled-back writes.
             NodeEventKind.TakenBack when overview.Groups.Any(group => (UniqueId)group.Id == data.Subject && group.Store is not null) =>
                 (Level.Healthy, $"a partition of {subject} healed", $"The history of {peer} continues, and the writes of {reporterNames} are merged into it."),
             NodeEventKind.TakenBack => (
@@ -74,7 +74,7 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
             NodeEventKind.ClockCorrected => (Level.Healthy, $"the agreed time of {subject} is correct again", ""),
             NodeEventKind.OtherNetwork => (Level.Degraded, $"{peer} uses a different network name", $"It is a configured peer of {reporterNames}."),
             NodeEventKind.IdentityShared => (Level.Degraded, $"two processes use the identity of {peer}", $"The other process is at {data.Text}."),
-            _ => (Level.Healthy, $"only one process uses the identity of {peer} again", ""),
+            _ => (Level.Healthy, $"only one process uses the identity of {peer} again", ""), // IdentityFree
         };
         return item with { Level = level, Text = text, Reason = cause };
     }

@@ -1,9 +1,9 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Ensures that identically configured voters bootstrap only one group in Majority mode (docs/protocol/groups.md#bootstrapping). Until the
-/// bootstrap entry is known to be committed, elections and commits need a bootstrap quorum of F voters. If at most 2F − 1 voters are
-/// running, any two such quorums overlap. After the bootstrap, the ordinary quorum applies.
+/// Prevents two sets of voters from bootstrapping the same group separately in Majority mode (docs/protocol/groups.md#bootstrapping). A new
+/// group has no agreed voter set of which to take a majority. Until its first configuration is known to be committed, elections and commits
+/// therefore need a fixed number of votes, F. If at most 2F − 1 nodes run as voters, any two such bootstrap quorums overlap.
 /// </summary>
 internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
 {
@@ -31,13 +31,13 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
         }
     }
 
-    /// <summary>The maximum number of voters that may run after the bootstrap.</summary>
+    /// <summary>The number of running voters above which a surplus is reported. Only the legacy rule has such a limit.</summary>
     public int MaxVotersAfterBootstrap => _usesLegacyRule ? settings.InitialVoterCount + (settings.InitialVoterCount / 2) : int.MaxValue;
 
-    /// <summary>Whether F voters are needed in addition to a quorum of the voter set.</summary>
+    /// <summary>Whether F votes are needed in addition to the ordinary quorum.</summary>
     public bool IsActive => configs.Committed is null && !_usesLegacyRule;
 
-    /// <summary>Computes F from the voter count and the configured maximum number of members, which is 0 if it is not set.</summary>
+    /// <summary>Computes F: the configured voter count, or a majority of <paramref name="maxMembers"/> (0 if not set) if that is more.</summary>
     public static int ComputeSize(int voterCount, int maxMembers) => Math.Max(voterCount, (maxMembers / 2) + 1);
 
     /// <summary>Called when a bond (a connection to another member) is established.</summary>
