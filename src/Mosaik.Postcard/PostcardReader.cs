@@ -223,11 +223,12 @@ public ref partial struct PostcardReader
     /// </summary>
     internal bool TryReadCount(int minimumElementSize, int elementMemory, out int count)
     {
+        const long MaxMemoryPerInputByte = 64;
         var start = _position;
         if (!TryReadCount(minimumElementSize, out count))
             return false;
         return minimumElementSize > 0
-            || (long)count * elementMemory <= (64L * _input.Length) + MaxEmptyElements
+            || (long)count * elementMemory <= (MaxMemoryPerInputByte * _input.Length) + MaxEmptyElements
             || Fail(PostcardError.TooLarge, start);
     }
 

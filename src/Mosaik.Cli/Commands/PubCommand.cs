@@ -31,15 +31,15 @@ internal static class PubCommand
     };
 
     private static readonly Option<int?> Buffer = StreamOptions.CreateIntegerOption<int>(
-        "--buffer", "How many lines a subscriber may fall behind before --lagging applies. Default: 1024.", 1);
+        "--buffer", "How many lines a subscriber may fall behind before --lagging applies. Default: 1024.", min: 1);
 
     private static readonly Option<long?> BufferBytes = StreamOptions.CreateIntegerOption<long>(
         "--buffer-bytes",
-        "How many bytes a subscriber may fall behind before --lagging applies. Default: 67108864 (64 MiB).", 1);
+        "How many bytes a subscriber may fall behind before --lagging applies. Default: 67108864 (64 MiB).", min: 1);
 
     private static readonly Option<int?> MaxSubscribers = StreamOptions.CreateIntegerOption<int>(
         "--max-subscribers",
-        "The maximum number of subscribers. Further subscribers are rejected and retry. Default: unlimited.", 1);
+        "The maximum number of subscribers. Further subscribers are rejected and retry. Default: unlimited.", min: 1);
 
     private static readonly Option<TimeSpan?> StallTimeout = NodeOptions.CreateDurationOption(
         "--stall",

@@ -117,6 +117,7 @@ internal static class LayoutCodec
     private static bool HasValidMemberTypes(LayoutNode node) =>
         node.Members.All(member => node.IsEnum ? member.Type == LayoutMember.NoType : member.Type > 0);
 
+    // The Tag of a role is a LayoutUse, and the Size of an integer is its width in bits.
     private static bool IsValidForItsKind(LayoutNode node) =>
         node.Kind switch
         {

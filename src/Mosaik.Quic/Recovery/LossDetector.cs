@@ -38,7 +38,7 @@ internal sealed partial class LossDetector
 
     private TimeSpan? _firstRttSampleAt;
     private TimeSpan _lastLargePacketLossAt;
-    private int _ackDelayExponent = 3;
+    private int _ackDelayExponent = 3; // the default of RFC 9000 §18.2
     private bool _handshakeAckReceived;
     private bool _amplificationLimited;
     private TimeSpan? _nextTimeout;
@@ -126,7 +126,7 @@ internal sealed partial class LossDetector
 
     public PacketSpace this[PacketSpaceId space] => _spaces[(int)space];
 
-    /// <summary>Applies the peer's ACK delay transport parameters.</summary>
+    /// <summary>Applies the peer's ACK delay transport parameters. RFC 9000 §18.2 limits the exponent to 20.</summary>
     public void SetPeerAckDelay(int ackDelayExponent, TimeSpan maxAckDelay)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)ackDelayExponent, 20u, nameof(ackDelayExponent));

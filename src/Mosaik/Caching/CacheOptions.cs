@@ -82,7 +82,8 @@ public sealed record CacheOptions
             "must be positive or infinite");
         OptionCheck.RequirePositiveUpToDays(1, ResponseTimeout); // at most 1 day
         OptionCheck.RequirePositiveUpToDays(1, FactoryTimeout);
-        OptionCheck.Require(InvalidationSpread >= TimeSpan.Zero && InvalidationSpread <= TimeSpan.FromDays(1), nameof(InvalidationSpread), "must be from zero to one day");
+        OptionCheck.Require(InvalidationSpread >= TimeSpan.Zero && InvalidationSpread <= TimeSpan.FromDays(1), nameof(InvalidationSpread),
+            "must be from zero to one day");
         OptionCheck.RequireNoNulls(Tickets);
     }
 

@@ -25,7 +25,10 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     where TKey : notnull
 {
     // Every write is submitted as a Proposal: "if these reads are unchanged, apply these writes". Its result (ulong?) is the new revision,
-    // 0 if nothing changed, or null after a conflict. Rows are indexed by their sort key, an order-preserving encoding of the key.
+    // 0 if nothing changed, or null after a conflict.
+    //
+    // Instance is this node's replica. It publishes immutable states, whose Items are the serialized rows. They are indexed by sort key, an
+    // order-preserving encoding of the key. Synchronous reads share deserialized values through a cache; other reads bypass that cache.
     private readonly TableDriver _driver;
     private readonly GroupsContext _context;
     private readonly TimeSpan _writeTimeout;
@@ -51,7 +54,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public TableSnapshot<TKey, TValue> Snapshot()
     {
         var state = TableState.FromPublishedState(State);
-        return new(state.Items, (0, state.Items.Count), Codec, state.Checkpoint, bypassesDecodeCache: false);
+        return new(state.Items, (Start: 0, state.Items.Count), Codec, state.Checkpoint, bypassesDecodeCache: false);
     }
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
@@ -225,7 +228,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         ThrowIfDisposed();
 
         // Catch up first. A checkpoint from another member may be ahead of this replica, which would look like a restore from backup and
-        // cause an unnecessary reset.
+        // cause an unnecessary reset. The timeout is long because the feed must outlast an outage.
         await When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
         await Instance.ReadBarrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken).ConfigureAwait(false);
         await foreach (var (previousState, currentState) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
@@ -237,7 +240,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 var row = item is null ? null : new TableRow<TKey, TValue>(item, Codec.ValueCodec, bypassesDecodeCache: true);
-                yield return new TableChange<TKey, TValue>(row, checkpoint);
+                yield return new TableChange<TKey, TValue>(row, checkpoint); // a change without a row is a reset
             }
 
             after = state.Checkpoint;
@@ -272,7 +275,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             return gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken);
         return Submit();
 
-        // Checks the quota before submitting. getGrowth is the more precise estimate, because it takes the existing rows into account.
+        // Reserves quota, then submits. If the upper bound (bytes) does not fit, getGrowth also takes the existing rows into account.
         ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
             bytes: TableCore.EstimateGrowth(proposal),
             state: (Table: this, proposal, chain, timeout, historyDiscarded, cancellationToken),
@@ -281,6 +284,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
             getGrowth: static call => TableCore.EstimateGrowth(call.proposal, call.Table.Instance.PublishedState.Items));
     }
 
+    // Commits a single write. It is unconditional if the expected revision is null.
     private ValueTask<ulong?> WriteAsync(RowWrite write, Revision? expected, CancellationToken cancellationToken)
     {
         var proposal = new Proposal(expected is { } revision ? [ReadCondition.FromKey(write.SortKey, revision.Value)] : [], [write]);

@@ -5,8 +5,8 @@ using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <content>
-/// Loads a value after a miss in the memory cache. Concurrent callers share one load. The load first looks for an existing value in the L2
-/// cache and among the shared values, which <c>SetAsync</c> replicates to all servers. Otherwise it runs the factory and caches the result.
+/// Loads a value after a miss in the memory cache. Concurrent callers share one load. A value has three possible sources: the optional
+/// second-level (L2) cache, a "shared value" that <c>SetAsync</c> has replicated from another server, and, if both miss, the factory.
 /// <para>
 /// Every key and tag has a generation, a cluster-wide version number that changes on invalidation. Before it reads anything, a load records
 /// the generations in its <c>Dependencies</c>: the key's first, then the tags'. The value is valid only while they are all current.
@@ -25,9 +25,9 @@ internal sealed partial class MosaikHybridCache
         // Match .NET's HybridCache, which does not run the factory in the caller's synchronization context if the call is cancellable or
         // reads an L2 cache.
         var dropsContext = cancellationToken.CanBeCanceled || request.ReadableL2 is not null;
-        var caller = new CallerScheduler(TaskScheduler.Current, dropsContext ? null : SynchronizationContext.Current);
+        var callerScheduler = new CallerScheduler(TaskScheduler.Current, dropsContext ? null : SynchronizationContext.Current);
         await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
-        var load = JoinOrStartLoad(request, token => caller.RunAsync(() => factory(state, token), WarnCallerBlocked));
+        var load = JoinOrStartLoad(request, token => callerScheduler.RunAsync(() => factory(state, token), WarnCallerBlocked));
         return await load.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -80,13 +80,13 @@ internal sealed partial class MosaikHybridCache
         var mayRunFactory = settings.IsFlagClear(DisableUnderlyingData); // otherwise a miss returns the default value
         if (request.ReadableL2 is null && !mayRunFactory && _generations.IsKnownAbsent(request.KeyId))
             return new Payload<T>(default!); // a key without a generation has no shared value
-        ulong[] ids = [request.KeyId, .. request.TagIds];
+        ulong[] keyAndTagIds = [request.KeyId, .. request.TagIds];
 
         // Look for an existing value. Repeat the search if a concurrent SetAsync has given the key a new generation.
         for (var attempt = 1; ; attempt++)
         {
             // A value read from L2 depends on one more generation, which changes when the L2 entry is replaced or removed.
-            var lookupIds = request.ReadableL2 is null ? ids : ids.Append(Generations.GetL2CopyId(request.KeyId));
+            var lookupIds = request.ReadableL2 is null ? keyAndTagIds : keyAndTagIds.Append(Generations.GetL2CopyId(request.KeyId));
             load.Dependencies = await _generations.AcquireAsync(lookupIds, settings.LocalExpiration).ConfigureAwait(false);
 
             // SetAsync or another load may have stored a value since the caller's lookup.
@@ -102,12 +102,12 @@ internal sealed partial class MosaikHybridCache
             return new Payload<T>(default!); // a miss
 
         // Run the factory. Its value depends only on the key and the requested tags.
-        var dependencies = load.Dependencies[..ids.Length];
+        var dependencies = load.Dependencies[..keyAndTagIds.Length];
         load.Dependencies = dependencies;
         var keyGeneration = dependencies[0];
 
-        // For each tag, L2 stores a mark: the time of the tag's last removal. An L2 entry is valid only if all its tags have a mark that is
-        // older than the entry, so missing marks must be restored before the entry gets its timestamp.
+        // For each tag, L2 stores a "mark": a time before which entries with that tag are invalid. A missing mark also invalidates them, so
+        // write the missing marks. Await only the choice of their times, which must precede createdAt. The writes run in the background.
         if (request.WritableL2 is not null)
             _ = await StartRestoringMarksAsync(request.WritableL2, request, tagGenerations: dependencies[1..]).ConfigureAwait(false);
         var createdAt = GetNextTimestamp();
@@ -116,7 +116,7 @@ internal sealed partial class MosaikHybridCache
         if (Payload<T>.IsImmutable && request.WritableL2 is null && !writesLocalCache)
             return new Payload<T>(value); // the value is neither cached nor copied, so skip the serialization
 
-        // Store the value in memory and in the second-level (L2) cache.
+        // Store the value in memory and in L2.
         var payload = Serialize(value, out var bytes);
         StoreLocal(request, new LocalEntry<T>(payload, dependencies), bytes, settings.LocalExpiration);
         if (request.WritableL2 is { } secondLevel && FitsSecondLevel(bytes) && _generations.AreCurrent(dependencies))
@@ -133,6 +133,7 @@ internal sealed partial class MosaikHybridCache
         return payload;
     }
 
+    // Whether SetAsync has replaced the key's generation. MayHaveValue distinguishes a set from an invalidation.
     private bool WasSetSince(Dependency keyGeneration) =>
         _generations.Find(keyGeneration.Id) is { MayHaveValue: true } current && current != keyGeneration;
 

@@ -4,9 +4,11 @@ using Mosaik.Codecs.Protocol;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// The deterministic state machine of a replicated map. It validates and applies set, remove, clear and compare-and-swap commands. A stored
-/// item has two parts: the key (0) and the value (1). The same code only validates a command if <c>ShouldApply</c> is false.
+/// The deterministic state machine of a replicated map. A stored item has two serialized parts: the key (0) and the value (1).
+/// Each handler first reads its command, which validates it. The handler changes the map only if <c>command.ShouldApply</c> is true.
 /// </summary>
+/// <param name="keyCodec">Gives equal keys the same bytes.</param>
+/// <param name="valueNormalizer">If not null, lets compare-and-swap recognize equal values that have different bytes.</param>
 internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNormalizer) : KeyedCore(keyCodec)
 {
     /// <summary>The command tags, which are part of the wire format.</summary>
@@ -24,7 +26,7 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
 
         SetMany = 4,
 
-        /// <summary>Carries a <see cref="SnapshotRequest"/>.</summary>
+        /// <summary>Carries a <see cref="SnapshotRequest"/>. It is handled by the base class.</summary>
         TakeSnapshot = 5,
     }
 
@@ -70,6 +72,8 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         var start = command.Position;
         var key = command.ReadKey(KeyCodec);
         var value = command.ReadValue();
+
+        // The item's 2 parts are adjacent in the command, from "start". In CompareExchange they are not contiguous.
         if (command.ShouldApply)
             Items.Upsert(new KeyProbe(key), command.CreateItem(start, 2, key, value));
     }
@@ -86,8 +90,8 @@ internal sealed class MapCore(CanonicalCodec keyCodec, CanonicalCodec? valueNorm
         var probe = new KeyProbe(key);
         var isFound = Items.TryFind(in probe, out var path, out var item);
 
-        // The key must be absent as expected, or have the expected value. A sender with an older value type may have dropped fields that
-        // it does not know from the expected value. If it has dropped none, it ends the command with the "complete value" marker byte.
+        // The key must be absent as expected, or have the expected value. An older node omits trailing fields that it does
+        // not know, so the comparison tolerates that, unless a marker byte at the end of the command says that the value is complete.
         var isMatch = isFound == expectsValue
             && (item is null || ValueComparison.Matches(item.GetPart(1), expected, valueNormalizer, command.IsAtCompleteValueMarker));
         if (!isMatch)

@@ -1,24 +1,29 @@
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Packs a priority and a key hash into one order-preserving 64-bit sort key, the rank. Priorities near zero, signed or unsigned, leave 22
-/// bits for the key hash. Those bits distinguish thousands of entries with equal priority, so a search rarely has to compare the entries
-/// themselves.
+/// Packs a 64-bit priority and a key hash into one 64-bit number, the rank, which preserves the order of priorities. A priority queue
+/// compares ranks first, and needs the slower comparison of whole entries only if the ranks are equal.
 /// </summary>
+/// <remarks>
+/// Both values cannot fit, so the layout favors priorities near zero. A signed priority is encoded with an offset, which puts its zero at 2^63.
+/// <code>
+/// top 2 bits  encoded priority   remaining 62 bits
+/// 0           near 0             exact: 40 bits of priority, 22 bits of key hash
+/// 1           in between         rounded: the priority without its lowest 2 bits
+/// 2           around 2^63        exact
+/// 3           above              rounded
+/// </code>
+/// </remarks>
 internal static class PriorityRank
 {
     private const int KeyHashBits = 22;
-    private const int PriorityBits = sizeof(ulong) * 8 - KeyHashBits - 2;
+    private const int PriorityBits = 62 - KeyHashBits;
 
-    /// <summary>
-    /// The size of each of the two priority ranges that have spare bits for the key hash: small unsigned values, and signed values around
-    /// zero.
-    /// </summary>
     private const ulong ExactRangeSize = 1UL << PriorityBits;
 
     private const ulong MinExactSignedPriority = (1UL << 63) - (ExactRangeSize / 2);
 
-    /// <summary>Computes the rank. Its top two bits select one of four priority ranges; the two large ranges omit the key hash.</summary>
+    /// <summary>Computes the rank.</summary>
     /// <param name="priority">The priority's complete order-preserving encoding.</param>
     /// <param name="keyHash">The hash of the entry's key.</param>
     public static ulong Compute(ulong priority, ulong keyHash) => priority switch

@@ -42,7 +42,7 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
         {
             (_commandType, _commandCount, _startedAt) = (commandType, count, time.GetTimestamp());
             if (_isArmed)
-                return;
+                return; // the timer still runs for an earlier batch, and OnTimer extends it
             _isArmed = true;
 
             // The timer is created on the loop, so that it does not capture the execution context of the caller that joined the group.

@@ -34,7 +34,7 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     /// <summary>Set if the group was created together with many other groups.</summary>
     public StartupBurst? Burst { get; set; }
 
-    /// <inheritdoc cref="StartupBurst.TimeoutExtension"/>
+    /// <summary>Extra time for the election timeout, because creating many groups at once can delay heartbeats.</summary>
     public TimeSpan TimeoutExtension => Burst?.TimeoutExtension ?? TimeSpan.Zero;
 
     public bool HasItems => _items.Count > 0;

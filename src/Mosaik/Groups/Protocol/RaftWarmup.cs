@@ -19,7 +19,7 @@ internal sealed class RaftWarmup
         _nodes = [new(1, isMajority, random), new(2, isMajority, random), new(3, isMajority, random)];
 
     /// <summary>
-    /// Runs the warm-up in Majority or Available mode. Returns whether the leader has changed and all members have both writes.
+    /// Runs the warm-up with or without a required quorum. Returns whether the leader has changed and all members have both writes.
     /// </summary>
     public static bool Run(bool isMajority, RandomSource random) => new RaftWarmup(isMajority, random).Run();
 
@@ -38,10 +38,10 @@ internal sealed class RaftWarmup
 
         _now = leader.Core.ElectionDeadline;
         leader.Core.Advance(_now, leader.Effects);
-        Deliver();
+        DeliverUntilQuiet();
         SubmitWrite(caller);
         leader.Core.TransferLeadership(_now, leader.Effects);
-        Deliver();
+        DeliverUntilQuiet();
         SubmitWrite(caller);
         return leader.Core.Role == RaftRole.Follower && Array.TrueForAll(_nodes, static a => a.AppliedCount == 2);
     }
@@ -49,10 +49,10 @@ internal sealed class RaftWarmup
     private void SubmitWrite(WarmupNode caller)
     {
         caller.Core.Submit(caller, [new byte[1]], SubmitMode.WaitForCommit, _now, caller.Effects);
-        Deliver();
+        DeliverUntilQuiet();
     }
 
-    private void Deliver()
+    private void DeliverUntilQuiet()
     {
         bool isQuiet;
         do

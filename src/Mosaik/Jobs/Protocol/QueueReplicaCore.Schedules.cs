@@ -4,8 +4,10 @@ using Mosaik.Jobs.Protocol.Schedules;
 namespace Mosaik.Jobs.Protocol;
 
 // This part of the work queue's state machine stores cron schedules (docs/protocol/schedules.md). Nodes evaluate the cron expressions, and
-// propose a ScheduleChange: a compare-and-swap of one schedule that also enqueues a job if its RunAt is not 0.
-// The old storage format (level 1) keeps a schedule as several records. The first change replaces them with one StoredSchedule.
+// propose a ScheduleChange: a compare-and-swap of one schedule. If its RunAt time is not 0, the change also enqueues the job for that time.
+//
+// "Level one" is the storage format of older Mosaik versions, which keeps a schedule as several records in _levelOneSchedules. The first
+// change to such a schedule replaces its records with one StoredSchedule.
 internal sealed partial class QueueReplicaCore
 {
     private ImmutableSortedDictionary<string, StoredSchedule> _storedSchedules =
@@ -14,7 +16,7 @@ internal sealed partial class QueueReplicaCore
 
     public ScheduleSet GetSchedules() => new(_storedSchedules, [.. _levelOneSchedules.Values], FeatureLevel);
 
-    /// <summary>Applies a change, and returns a <see cref="JobReply"/> code.</summary>
+    /// <summary>Applies a change, and returns a <see cref="JobReply"/> code. <paramref name="admission"/> has the queue's size limit.</summary>
     private int ChangeSchedule(ScheduleChange change, AdmissionSettings admission)
     {
         var currentSchedule = _storedSchedules.GetValueOrDefault(change.Name);
@@ -24,18 +26,19 @@ internal sealed partial class QueueReplicaCore
         if (change.ExpectedVersion != currentVersion || isTooEarly)
             return JobReply.Ignored;
 
-        // A schedule without a stored Job is defined in application code. It may leave the old format even in a full queue, so that an
-        // operator can pause it.
+        // A full queue rejects a change that needs space. The exception is converting a level-one schedule that application code defines
+        // (it stores no Job), because an operator could not pause that schedule otherwise.
         var newSchedule = change.Value; // null deletes the schedule
         var isUpgradedFromLevelOne = levelOneRecords.Length > 0 && newSchedule?.Job is null;
         var growth = (newSchedule?.CountBytes() ?? 0) - (currentSchedule?.CountBytes() ?? 0);
         if (growth > 0 && !isUpgradedFromLevelOne && Bytes + growth > admission.MaxBytes)
             return JobReply.Full;
 
+        // Enqueue the job, if a run is due. For a schedule that application code defines, the change carries the job.
         var job = change.Job ?? newSchedule?.Job;
         if (change.RunAt > 0 && newSchedule is not null && job is not null)
         {
-            // The previous run is unfinished while any consumer group still has a job with the same ordering key.
+            // All runs of a schedule have the same ordering key. While any consumer group has a job with that key, a run is unfinished.
             var skipsOverlap = newSchedule.Rule.Overlap == OverlappingRuns.Skip && !change.IsTriggered;
             if (skipsOverlap && _groups.Exists(group => group.IsKeyInUse(job.Body)))
             {
@@ -61,6 +64,7 @@ internal sealed partial class QueueReplicaCore
         _storedSchedules = newSchedule is null ? _storedSchedules.Remove(name) : _storedSchedules.SetItem(name, newSchedule);
     }
 
+    // Returns the schedules as chunks for a snapshot of the queue.
     private IEnumerable<SavedExtension> SaveSchedules() =>
         Split([.. _storedSchedules.Values], static schedule => schedule.CountBytes()).Select(static chunk => new SavedExtension { Schedules = chunk });
 

@@ -129,7 +129,7 @@ internal sealed class LinkState
 
         if (IsCancelled)
         {
-            return Context.Termination.IsCancellationRequested
+            return Context.Termination.IsCancellationRequested // the whole node is stopping
                 ? new NetworkClosedException(error)
                 : new OperationCanceledException("The link was cancelled by the component that owns it.", error, _ownerToken);
         }

@@ -12,6 +12,12 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// the digest of all commands. If the leader fails after 300 items, and the next leader computes the same digest, that leader resumes with
 /// item 301 (docs/protocol/migrations.md#copying).</para>
 /// </summary>
+/// <param name="target">This node's replica of the new collection.</param>
+/// <param name="migration">The application's conversion of the items.</param>
+/// <param name="plan">Encodes the converted items as commands for the target.</param>
+/// <param name="createScratchReplica">
+/// Creates a temporary collection for a dry run. The returned function applies one command to it and returns its item count.
+/// </param>
 internal sealed class MigrationCopier(
     CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<Func<byte[], int>> createScratchReplica)
 {
@@ -27,10 +33,7 @@ internal sealed class MigrationCopier(
     /// </summary>
     public bool CanTargetReceiveCopy => target.State.Items.Count == 0 && !(IsTargetRestored && MigrationSource.WasWritten(target));
 
-    /// <summary>
-    /// Converts the source's items into commands for the target, and checks them on a scratch replica: a function that applies a command to
-    /// a temporary state and returns the item count.
-    /// </summary>
+    /// <summary>Converts the source's items into commands for the target, and checks them with a dry run.</summary>
     /// <exception cref="MigrationFailedException">The conversion has failed.</exception>
     public List<byte[]> Convert(CollectionReader source)
     {
@@ -65,15 +68,15 @@ internal sealed class MigrationCopier(
         if (!await IsLeaderInTermAsync(term, cancellationToken).ConfigureAwait(false))
             return null;
         if (record is { IsComplete: true } && target.ContainsRevision(record.TargetRevision))
-            return null;
+            return null; // the target already has the complete copy
         await source.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         var isSealed = source.SharedInstance.Group.IsSealed; // read this first: if it is true, the state below is final
         var sourceState = source.State;
         var isResuming = record is { IsComplete: false };
         if (!isResuming && !CanTargetReceiveCopy)
         {
-            // Check whether a restored target is already a complete copy. A sealed source cannot have changed since it was copied. Each
-            // copied item increments the target's revision, so a backup taken during the copy has a revision below the item count.
+            // The target is in use, so nothing may be copied. It may be a restored backup of a complete copy, though. That requires a sealed
+            // source, which cannot have changed since. It also requires a high enough revision, because each copied item adds one.
             var isRestoredWithoutRecord = IsTargetRestored && record is null;
             var isCompleteCopy = isRestoredWithoutRecord && isSealed && target.ContainsRevision((ulong)Convert(source).Count);
             if (sourceState.Items.Count > 0 && !isCompleteCopy)
@@ -97,7 +100,7 @@ internal sealed class MigrationCopier(
         var digest = MigrationPlan.ComputeDigest(commands);
         var copiedDigest = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
         if (!source.State.HasSameItemsAs(sourceState))
-            return null;
+            return null; // the source changed during the conversion
 
         // 3. Write this term to the record, which fences off earlier leaders: their next compare-exchange fails. Then check leadership
         // again, in case this node has just overwritten a later leader's record.
@@ -115,8 +118,9 @@ internal sealed class MigrationCopier(
 
         await WriteAsync(commands, term, cancellationToken).ConfigureAwait(false);
 
-        // 5. Mark the record as complete, unless the source has changed meanwhile.
-        var sourceDigest = MigrationPlan.ComputeDigest(sourceState); // lets nodes detect later writes to the source
+        // 5. Mark the record as complete, unless the source has changed meanwhile. A complete record holds the digest of the source instead
+        // of the commands, so that nodes can detect later writes to the source.
+        var sourceDigest = MigrationPlan.ComputeDigest(sourceState);
         var completedRecord = new MigrationRecord(IsComplete: true, term.Value, sourceDigest, sourceState.Revision, target.State.Revision)
         {
             KeepsSourceSealed = isSealed,
@@ -177,11 +181,12 @@ internal sealed class MigrationCopier(
             return;
         var encodeClear = plan.EncodeClear ?? throw new MigrationFailedException(
             "the converted value has changed since it was written, and it can be written only once; migrate to a new name");
-        await target.Group.ExecuteAsLeaderAsync([encodeClear(default)], term, cancellationToken).ConfigureAwait(false);
+        await target.Group.ExecuteAsLeaderAsync([encodeClear(default(Unit))], term, cancellationToken).ConfigureAwait(false);
     }
 
     private async Task WriteAsync(List<byte[]> commands, Term term, CancellationToken cancellationToken)
     {
+        // Each command adds one item, so the target's item count is the position at which to resume.
         for (var next = target.State.Items.Count; next < commands.Count;)
         {
             var first = next++; // a batch has at least one command, however large

@@ -2,15 +2,19 @@ namespace Mosaik.Collections.Protocol.Migrating;
 
 /// <summary>
 /// A node's next step in a migration, which copies a source collection to a target collection during a rolling update. Once all replicas run
-/// the new release, the target's leader seals the source (makes it read-only) if required, and copies the items. A replicated register
-/// records the progress (docs/protocol/migrations.md).
+/// the new release, the target's leader seals the source (makes it read-only) if required, and copies the items. The progress is recorded
+/// in a register (a replicated single value). Source, target and register are three Raft groups, and each is online once it has a leader.
+/// See docs/protocol/migrations.md.
 /// </summary>
 internal enum MigrationStep
 {
     /// <summary>The source is not online, or its local replica is not yet confirmed to be up to date.</summary>
     AwaitSource,
 
-    /// <summary>The source's name may be misspelled and is still being checked, so a rolling update must not continue yet.</summary>
+    /// <summary>
+    /// The initial step, before <see cref="MigrationRule"/> is used. The node is still looking for the source, whose name may be misspelled,
+    /// so a rolling update must not continue yet.
+    /// </summary>
     VerifySourceName,
 
     /// <summary>The register that stores the progress record is not online.</summary>
@@ -55,6 +59,7 @@ internal sealed record MigrationRule
     /// </summary>
     public bool? HasLateWrites { get; init; }
 
+    /// <summary>Whether the source is still writable, although it can and should be sealed.</summary>
     public bool MustSealSource { get; init; }
 
     /// <summary>
@@ -97,8 +102,8 @@ internal sealed record MigrationRule
         if (Progress is { IsComplete: true })
             return GetStepAfterCopy(Progress);
 
-        // During a rollback from a later release, unaware replicas already use the filled target. They do not open the progress register,
-        // so it has no quorum, and this node must not wait for it.
+        // Suppose that release 2 migrated the data and release 3 dropped the declaration. During a rollback to release 2, the replicas of
+        // release 3 use the target but do not open the progress register. It then has no quorum, so this node must not wait for it.
         var isTargetInUse = IsTargetUsedByUnawareReplicas && IsTargetOnline && !IsTargetEmpty;
         if (isTargetInUse && !IsProgressRegisterOnline)
             return MigrationStep.Open;
@@ -128,6 +133,7 @@ internal sealed record MigrationRule
         if (TargetRevision < record.TargetRevision || IsCopyDiscarded)
             return IsTargetLeader && IsTargetOnline && isSourceReady ? SealOrCopy : MigrationStep.AwaitTarget;
 
+        // The target has the items. Wait until the source has been checked for changes, except where it may never come online.
         if (IsTargetUsedByUnawareReplicas || IsRestoredWithoutSource)
             return MigrationStep.Open;
         if (HasLateWrites is null)

@@ -6,19 +6,20 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-// The download phase of a lagging member's catch-up. The member has selected an offer: a snapshot that one or more other members (its
-// sources) can serve. This part requests ranges of items from the sources in parallel, adds the responses (chunks) to a tree in item order,
-// and then starts the installation. TryHandleChunk returns false only for invalid data; an ignored chunk returns true.
+// Downloads a collection's snapshot to a member that lags behind. The member has selected an offer: a snapshot that one or more other
+// members (its sources) can serve. This part requests ranges of items from the sources in parallel. It adds the responses (chunks) in item
+// order to a new search tree, which replaces the collection's items at the end. Host is the Raft layer, which provides the clock and I/O.
 internal sealed partial class SnapshotCatchUp
 {
     private const int MaxRanges = 32;
 
     /// <summary>
-    /// Once this many bytes are in flight, each source is limited to its minimum window (number of concurrent requests). A connection
-    /// between members starts to drop log entries at four times this amount.
+    /// Once this many bytes are in flight, each source is limited to its minimum window (number of concurrent requests). This leaves room for
+    /// Raft log entries, which share the connection and are dropped at four times this amount.
     /// </summary>
     private const long MaxBytesInFlight = 4 * 1024 * 1024;
 
+    /// <summary>The longest time for which a source is avoided after a timeout.</summary>
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
 
     // The requested ranges of item positions. Only a chunk that arrives out of order is buffered, in a pooled array.
@@ -37,6 +38,7 @@ internal sealed partial class SnapshotCatchUp
         _treeBuilder = needsSorting ? new RustSnapshotBuilder(_replica.Core) : new OrderedSnapshotBuilder(_replica.Core);
     }
 
+    // Requests the gaps (items that are not requested yet), one batch at a time, until all sources are busy.
     private void SendFetchRequests()
     {
         while (!IsDone && _selectedOffer is { } offer && _ranges.Count < MaxRanges)
@@ -82,19 +84,20 @@ internal sealed partial class SnapshotCatchUp
         foreach (var peer in timedOutSources)
             _ranges.GetOrAddSource(peer).OnTimeout(now);
 
-        // A Rust member that has discarded its snapshot sends no error, so treat a timeout without any data as a discarded snapshot.
-        var hasReceivedNothing = _selectedOffer is { IsFromRust: true } && _treeBuilder.Count == 0 && _ranges.InFlightCount == _ranges.Count;
+        // A member that runs the Rust implementation sends no error if it has discarded its snapshot. Assume so if no chunk has arrived.
+        var isSnapshotGone = _selectedOffer is { IsFromRust: true } && _treeBuilder.Count == 0 && _ranges.InFlightCount == _ranges.Count;
         var hasResponsiveSource = timedOutSources.Length > 0 && _selectedOffer is not null
             && _selectedOffer.Sources.Any(s => _ranges.GetOrAddSource(s).BackoffUntil <= now);
         foreach (var peer in timedOutSources)
         {
-            if (_ranges.GetOrAddSource(peer).IsUnresponsive || hasReceivedNothing)
+            if (_ranges.GetOrAddSource(peer).IsUnresponsive || isSnapshotGone)
                 RemoveSource(peer);
             else if (hasResponsiveSource)
                 _ranges.DropInFlight(peer);
         }
     }
 
+    /// <summary>Returns false only for invalid data. An ignored chunk returns true.</summary>
     private bool TryHandleChunk(BondView sender, SnapshotMessage.Chunk chunk)
     {
         var range = _ranges.FindInFlight(sender.Peer, p => p.Start == chunk.Offset);
@@ -135,7 +138,8 @@ internal sealed partial class SnapshotCatchUp
             _ranges.Advance(nextRange.End);
         }
 
-        // If the heap cannot hold both the old items and the growing snapshot, the host discards the old items.
+        // If the heap cannot hold both the old items and the growing snapshot, the host discards the old items. Unchanged items are shared
+        // between the two (ReusedBytes), and need no additional memory.
         Host.FreeMemoryForSnapshot(chunk.LastIncluded.Index, (long)SnapshotBytes.GetValueOrDefault() - _treeBuilder.ReusedBytes);
         if (_treeBuilder.Count < _selectedOffer.ItemCount)
             return true;

@@ -21,7 +21,10 @@ internal sealed class SnapshotUpload(GroupBackup groupBackup, SnapshotName name,
 
     public SnapshotName Name => name;
 
-    /// <summary>Releases the state machine's snapshot. The upload fails unless all chunks have been read. Called on the loop.</summary>
+    /// <summary>
+    /// Releases the state machine's snapshot. The backup calls this early, and so abandons the upload, if the state has changed so much that
+    /// the snapshot retains too much memory. Called on the loop.
+    /// </summary>
     public void Release()
     {
         _isAbandoned = !_isFullyRead;

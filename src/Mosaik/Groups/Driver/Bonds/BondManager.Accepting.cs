@@ -8,8 +8,9 @@ using Mosaik.Networking.Frames;
 namespace Mosaik.Groups.Driver.Bonds;
 
 // The accepting side of the handshake that creates a bond (a connection between two group members; docs/protocol/groups.md#handshake).
-// The initiator needs valid tickets (credentials) and a proof that it knows the group key. A .NET node also sends an extension block, which
-// must show that its release can read the group's log: compatible serialized types, and a sufficient feature level (state machine version).
+// The initiator needs valid tickets (credentials) and a proof that it knows the group key. The proof is bound to a secret exported from TLS.
+// A .NET node, unlike a Rust node, also sends an extension block. The block must show that the node can read the group's log, which
+// depends on its serialized types, its feature level (state machine version), and its support for changing the voter count (resizing).
 internal sealed partial class BondManager
 {
     /// <summary>Validates an incoming handshake. It runs outside the group's loop.</summary>
@@ -36,9 +37,11 @@ internal sealed partial class BondManager
     private CloseCode? AcceptOrReject(InboundHandshake handshake)
     {
         var peer = handshake.Link.RemoteId;
-        var extension = FilterExtension(handshake.Body.Extension);
+        var extension = FilterExtension(handshake.Body.Extension); // null if either side does not use extensions
         if (_isStopped || _context.IsSuspended || !_context.NodeContext.Cluster.IsPeerAllowed(handshake.Initiator))
             return CloseCode.GroupNotFound;
+
+        // The dial table allows one bond per peer. A new bond may replace the existing one if the peer has restarted or seems unresponsive.
         var hasMissedHeartbeat = _bonds.TryGet(peer, out var existing) && existing.HasMissedHeartbeat;
         var decision = _dialTable.CheckInbound(peer, extension?.ProcessInstanceId, hasMissedHeartbeat);
         if (decision == InboundBondDecision.AlreadyBonded)
@@ -65,6 +68,7 @@ internal sealed partial class BondManager
             return CloseCode.GroupNotAllowed;
         }
 
+        // Accept. Each side lists the members that it is connected to (their peer entries), so that the other side can connect to them too.
         var bondNumber = ++_lastBondNumber;
         var peerEntries = CollectMemberEntries(handshake.Link);
         _dialTable.AcceptInbound(peer, bondNumber, extension?.ProcessInstanceId, _context.Now);

@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>A call from the application that is queued for a group's loop. It is completed exactly once.</summary>
+/// <summary>A call from the application that is queued for a Raft group's event loop. It is completed exactly once.</summary>
 internal abstract class GroupCall
 {
     public virtual int CommandCount => 0;
@@ -22,7 +22,7 @@ internal abstract class GroupCall
 
     public abstract void Fail(Exception error);
 
-    /// <summary>Fails the call because the node did not come online in time.</summary>
+    /// <summary>Fails the call because the node did not come online (receive the group's state) in time.</summary>
     public virtual void FailWithTimeout() => throw new NotSupportedException("Only local queries wait for the node to come online.");
 
     /// <summary>The retry state of a call. Retries stop when the caller cancels the call.</summary>
@@ -84,6 +84,10 @@ internal class CommandCall(ReadOnlyMemory<byte>[] commands, long bytes, SubmitMo
 
     public override void Fail(Exception error) => Result.TrySetException(error);
 
+    /// <summary>
+    /// Retries a call that has a unique id. The group remembers recent ids, and applies each only once. A retry is therefore safe until the
+    /// id is evicted, and needless once any attempt has a result.
+    /// </summary>
     private sealed class DeduplicatedRetry(
         CommandCall call, TimeSpan now, RetrySettings settings, DeduplicatedCall deduplicatedCall, CancellationToken cancellationToken)
         : CancelableRetry(call, call._commands, now, settings, cancellationToken)
@@ -140,14 +144,14 @@ internal sealed class LocalQueryCall<TResult>(Func<TResult> query, Func<Exceptio
 
     public override void Start(GroupDriver driver)
     {
-        if (driver.DivergedAt is { } divergedAt)
+        if (driver.DivergedAt is { } divergedAt) // the state includes entries that the leader lacks, and could not be rolled back
         {
             Fail(new GroupDivergedException(driver.GroupId, divergedAt));
             return;
         }
 
         if (driver.TryDeferQuery(this))
-            return;
+            return; // the query waits until this node has received the group's state
         try
         {
             Result.TrySetResult(new QueryResultAt<TResult>(query(), driver.Committed.Index));

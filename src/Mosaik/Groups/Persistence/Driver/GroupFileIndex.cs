@@ -21,8 +21,8 @@ internal sealed class GroupFileIndex(IDisk groupsDirectory)
     /// <summary>Returns the groups whose metadata matches a filter, ordered by id.</summary>
     /// <param name="isMatch">The filter. It may see outdated cached metadata, so it must test only properties that never change.</param>
     /// <param name="earlierListings">
-    /// The <see cref="ListingCount"/> when the search was requested. A listing that started later is recent enough and is reused, so that
-    /// queued searches share one listing. By default, the directory is always listed again.
+    /// Lets queued searches share one directory listing. Pass the <see cref="ListingCount"/> from when the search was queued; any listing
+    /// that started after that is reused. By default, the directory is listed again.
     /// </param>
     public List<(GroupId Id, GroupFile File)> Find(Func<GroupFile, bool> isMatch, long earlierListings = long.MaxValue)
     {

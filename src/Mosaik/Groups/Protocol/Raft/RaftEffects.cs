@@ -43,7 +43,8 @@ internal sealed class RaftEffects
     public bool IsStaleRestore { get; set; }
 
     /// <summary>
-    /// In Majority mode, a leader whose term or log proves that it belongs to a separate bootstrap, restore or recovery of the group.
+    /// A leader whose term or log proves a split brain: it belongs to a separate bootstrap, restore or recovery of the group. Set only in
+    /// groups that require a quorum.
     /// </summary>
     public PeerId? ConflictingLeader { get; set; }
 

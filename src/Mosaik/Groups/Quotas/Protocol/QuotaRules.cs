@@ -1,13 +1,17 @@
 namespace Mosaik.Groups.Quotas.Protocol;
 
 /// <summary>The formulas for a node's memory and disk quotas (docs/protocol/groups.md#quotas).</summary>
+/// <remarks>
+/// A <c>quota</c> is the configured maximum. A <c>limit</c> is the maximum in effect, which can be lower. Writes that would exceed it are
+/// rejected. The <c>heapLimit</c> is the memory that is available to the garbage collector.
+/// </remarks>
 internal static class QuotaRules
 {
     /// <summary>The percentage of the heap limit that live objects can occupy before allocations start to fail.</summary>
     public const int MaxHeapPercent = 85;
 
     /// <summary>
-    /// The peak disk usage as a multiple of the snapshot size. While a journal writes a new snapshot, it still keeps two older snapshots
+    /// The peak disk usage as a multiple of the snapshot size. While a group writes a new snapshot, it still keeps two older snapshots
     /// and two logs, each about as large as a snapshot.
     /// </summary>
     public const int DiskAmplification = 5;
@@ -29,14 +33,14 @@ internal static class QuotaRules
         Math.Clamp((heapLimit / 100 * MaxHeapPercent) - untrackedHeapBytes, quota / 8, quota);
 
     /// <summary>
-    /// Returns the number of bytes that the node cannot discard. History (tombstones and logs kept for merging) is counted only up to one
-    /// eighth of the limit. Removing items does not free history, so without this cap an emptied collection might still reject writes.
+    /// Returns the number of bytes that the node cannot discard. History is the tombstones and logs that are kept to merge data after a
+    /// network partition. Removing items does not free it, so it is capped. Otherwise an emptied collection might still reject writes.
     /// </summary>
     public static long GetNonEvictableBytes(long limit, long stateBytes, long historyBytes) => stateBytes + Math.Min(historyBytes, limit / 8);
 
     /// <summary>
-    /// Returns how many of the removed bytes that snapshots still reference count against the limit. One eighth of the limit is exempt, so
-    /// that writes can always resume immediately after a removal.
+    /// Removed items stay in memory while a snapshot references them. Returns how many of their bytes count against the limit. One eighth
+    /// of the limit is exempt, so that writes can always resume immediately after a removal.
     /// </summary>
     public static long GetChargedRemovedBytes(long limit, long removedBytes) => Math.Max(0, removedBytes - (limit / 8));
 
@@ -47,7 +51,7 @@ internal static class QuotaRules
     public static long GetMinSpareBytes(long limit) => limit / 16;
 
     /// <summary>
-    /// Returns one consumer's limit in a shared pool: the larger of an equal share and the amount that the other consumers leave unused.
+    /// Returns how much of a memory pool one consumer, such as a cache, may use: an equal share, or more if the others leave it unused.
     /// </summary>
     public static long GetFairShare(long pool, long usedByOthers, long consumerCount) => Math.Max(pool / Math.Max(1, consumerCount), pool - usedByOthers);
 

@@ -11,10 +11,13 @@ namespace Mosaik.Jobs.Driver.Outbox;
 
 /// <summary>
 /// Moves jobs from a transactional outbox, where an application commits them as rows, to the work queues that are open on this node
-/// (docs/protocol/outbox.md). Each row names its queue by an address. The forwarder reads rows, sends them to the queue as a batch, and
-/// acknowledges the queue's receipt in the outbox. Any number of forwarders may run, and each may stop at any point. Each queue has its own
-/// task, so that an unavailable queue does not delay the others. A blocker is a sentence that explains why the last attempt failed.
+/// (docs/protocol/outbox.md). The forwarder reads rows, sends them to their queue as a batch, and records the queue's answer in the outbox.
+/// Any number of forwarders may run, and each may stop at any point.
 /// </summary>
+/// <remarks>
+/// <see cref="ForwarderCore"/> decides when to poll and which queues are due. Each queue has its own task, so that an unavailable queue does
+/// not delay the others. A string that identifies a queue is its address (<see cref="FormatAddress"/>).
+/// </remarks>
 internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry services, ILogger logger)
 {
     private readonly GroupsContext _context = services.Groups.Context;
@@ -49,11 +52,11 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         {
             if (_context.Now >= _core.NextPollAt)
                 await PollAsync(stopToken).ConfigureAwait(false);
-            List<(string Queue, string? Blocker)> dueQueues;
+            List<(string Address, string? LastFailure)> dueQueues;
             lock (_lock)
                 dueQueues = _core.TakeDueQueues();
             tasks.RemoveAll(static task => task.IsCompleted);
-            tasks.AddRange(dueQueues.Select(dueQueue => DrainAsync(dueQueue.Queue, dueQueue.Blocker, stopToken)));
+            tasks.AddRange(dueQueues.Select(dueQueue => DrainAsync(dueQueue.Address, dueQueue.LastFailure, stopToken)));
             await _signal.WaitAsync(TimeMath.Max(_core.NextPollAt - _context.Now, TimeSpan.Zero), CancellationToken.None).ConfigureAwait(false);
         }
 
@@ -70,31 +73,32 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         }
         catch (Exception error)
         {
-            var blocker = ReportFailure(error, _core.PollFailureReason, stopToken);
+            var failure = ReportFailure(error, _core.PollFailureReason, stopToken);
             lock (_lock)
-                _core.OnPollFailed(blocker, _context.Now);
+                _core.OnPollFailed(failure, _context.Now);
         }
     }
 
-    private async Task DrainAsync(string address, string? blocker, CancellationToken stopToken)
+    private async Task DrainAsync(string address, string? lastFailure, CancellationToken stopToken)
     {
+        string? failure;
         try
         {
             var queues = services.GetInstances<QueueInstance>().ConvertAll(static openQueue => openQueue.Driver);
 
             // A retry starts with one job, because even a rejected batch is written to the queue's log.
-            var maxRows = blocker is null ? OutboxBatch.MaxJobs : 1;
-            blocker = queues.Find(openQueue => store.IsAddressedTo(address, openQueue)) is { } queue
+            var maxRows = lastFailure is null ? OutboxBatch.MaxJobs : 1;
+            failure = queues.Find(openQueue => store.IsAddressedTo(address, openQueue)) is { } queue
                 ? await ForwardAsync(queue, address, maxRows, stopToken).ConfigureAwait(false)
                 : store.ExplainUnknownAddress(address, queues);
         }
         catch (Exception error)
         {
-            blocker = ReportFailure(error, blocker, stopToken);
+            failure = ReportFailure(error, lastFailure, stopToken);
         }
 
         lock (_lock)
-            _core.OnAttemptFinished(address, blocker);
+            _core.OnAttemptFinished(address, failure);
         _signal.Set();
     }
 
@@ -103,6 +107,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     {
         while (await store.ReadAsync(address, maxRows, stopToken).ConfigureAwait(false) is { } page)
         {
+            // The random number identifies the batch. SharesQuota means that the rows already count against the storage quota of the node.
             var batch = page.CreateBatch(_context.Random.NextUInt64(), queue.QuorumUnixTimeMs);
             var receipt = await queue.ForwardAsync(batch, store.SharesQuota, stopToken).ConfigureAwait(false);
             if (page.CreateAck(receipt) is not { } ack)
@@ -116,13 +121,13 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         return null;
     }
 
-    /// <summary>Logs a failure unless it is a repeat. The result omits the exception's message, because all nodes can read it.</summary>
-    private string ReportFailure(Exception error, string? previousBlocker, CancellationToken stopToken)
+    /// <summary>Describes a failure, and logs it unless it is a repeat. All nodes can read the text, so it omits the exception's message.</summary>
+    private string ReportFailure(Exception error, string? lastFailure, CancellationToken stopToken)
     {
-        var blocker = $"The last attempt failed with {error.GetType().Name.Split('`')[0]}; log event 9150 has the details.";
-        if (blocker != previousBlocker && !stopToken.IsCancellationRequested)
+        var failure = $"The last attempt failed with {error.GetType().Name.Split('`')[0]}; log event 9150 has the details.";
+        if (failure != lastFailure && !stopToken.IsCancellationRequested)
             JobsLog.ForwardingFailed(logger, error, store.Name);
-        return blocker;
+        return failure;
     }
 
     private Finding[] GetFindings()
@@ -132,10 +137,10 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     }
 
     /// <summary>Creates a finding (a problem in the node's health report). A null queue means that polling the outbox fails.</summary>
-    private Finding CreateFinding(string? queue, TimeSpan delay, string? blocker)
+    private Finding CreateFinding(string? queue, TimeSpan delay, string? lastFailure)
     {
         var problem = queue is null ? "cannot be read" : $"has overdue jobs for the work queue {SettingText.Visible(queue)}";
-        var reason = blocker ?? "Forwarding is slow, or is waiting for a reply.";
+        var reason = lastFailure ?? "Forwarding is slow, or is waiting for a reply.";
         return new Finding(
             "outbox-stuck", FindingLevel.Degraded, $"The outbox of {store.Name} {problem}.",
             Cause: FormattableString.Invariant($"The delay is {delay.TotalSeconds:F0} s. {reason}"),

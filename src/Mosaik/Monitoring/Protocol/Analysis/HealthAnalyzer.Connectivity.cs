@@ -6,9 +6,12 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 
 // Health rules for settings that prevent nodes from connecting: network keys, identities, peer names, clocks and network names. Each rule
 // reads _overview (the status reports of all nodes), and adds a Problem: a level, summary, cause, impact and fix.
-// Most rules start from faults, which are failed connections: fault.Node reports the failure, and fault.Data.Target is the other side.
-// One wrong setting also makes nodes look down and Raft groups miss voters. To keep later rules from reporting these symptoms again, a
-// rule marks them as explained: it adds the nodes to _explainedNodes, and passes the groups to AddRootCause.
+//
+// Most rules start from faults, which are failed connections. fault.Node reports the failure. The other side has the address or DNS name
+// fault.Data.Target and, if known, the id fault.Data.Peer. A seed is a peer that is configured in Mosaik:Peers.
+//
+// One wrong setting also makes nodes look down and Raft groups miss voters. Later rules must not report these symptoms again, so they skip
+// the nodes in _explainedNodes and the groups that were passed to AddRootCause.
 internal sealed partial class HealthAnalyzer
 {
     private const string DiscoveryLogHint = "The log of each node says why it finds no peer (events 2022, 2040, 2041).";
@@ -34,15 +37,16 @@ internal sealed partial class HealthAnalyzer
         // A client is unknown if it has never been part of the network, and no node has tried to connect to it.
         var outboundTargets = keyFaults.Where(static fault => !IsInbound(fault)).Select(static fault => fault.Data.Target).ToList();
         var unknownClientFaults = keyFaults.FindAll(fault => IsInbound(fault) && !HasKnownName(fault) && !outboundTargets.Contains(fault.Data.Target));
-        var memberFaults = keyFaults.Except(unknownClientFaults).ToList();
+        var nodeFaults = keyFaults.Except(unknownClientFaults).ToList();
 
-        // Unknown clients that keep retrying count as members too, if they could be the voters that a group is missing.
+        // Unknown clients that keep retrying count as nodes of this network too, if they could be the voters that a group is missing.
         var persistentFaults = unknownClientFaults.FindAll(static fault => fault.Data.LastSeenAt - fault.Data.FirstSeenAt >= PersistentClientThreshold);
         if (FindGroupsMissingVotersUpTo(CountTargets(persistentFaults)).Count > 0)
-            memberFaults.AddRange(persistentFaults);
-        if (memberFaults.Count > 0)
-            ReportKeyMismatch(memberFaults);
-        var clientFaults = persistentFaults.Except(memberFaults).ToList();
+            nodeFaults.AddRange(persistentFaults);
+        if (nodeFaults.Count > 0)
+            ReportKeyMismatch(nodeFaults);
+
+        var clientFaults = persistentFaults.Except(nodeFaults).ToList();
         if (clientFaults.Count > 0)
         {
             _problems.Add(new Problem(
@@ -130,6 +134,8 @@ internal sealed partial class HealthAnalyzer
         var name = _overview.GetNodeName(node);
         var laterProcess = nodeStartedLater switch { true => name, false => $"the process at {address}", null => "the process that started later" };
         _explainedNodes.UnionWith(_overview.Nodes.Where(other => other.Address == address).Select(static other => other.Id));
+
+        // The excluded process explains one missing voter in any group. If it is this node, it also explains why its groups have no leader.
         var leaderlessGroups = nodeStartedLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [];
         AddRootCause(
             new Problem(
@@ -142,7 +148,7 @@ internal sealed partial class HealthAnalyzer
             [.. FindGroupsMissingVotersUpTo(1).Union(leaderlessGroups)]);
     }
 
-    /// <summary>Finds sets of nodes that have not discovered each other. A seed fault is a failure to reach a configured peer.</summary>
+    /// <summary>Finds sets of nodes that have not discovered each other.</summary>
     private void FindSeparateClusters()
     {
         if (_overview.SeparateClusters is not { Count: > 1 } clusters)
@@ -166,6 +172,7 @@ internal sealed partial class HealthAnalyzer
                 fix)
             {
                 Since = _overview.Faults.Where(static fault => fault.Data.IsSeedFault).Min(static fault => (DateTimeOffset?)fault.Since),
+                // The clusters are sorted by size. If one is larger than all others, only the nodes outside it are marked.
                 Nodes = clusters[0].Count > clusters[1].Count ? [.. nodes.Except(clusters[0])] : nodes,
                 Subjects = ToSubjects(splitBrainGroups, Level.Unhealthy),
             },
@@ -179,6 +186,7 @@ internal sealed partial class HealthAnalyzer
             .FirstOrDefault(item => nodes.Contains(item.Data.Peer.GetValueOrDefault()) && item.Reporters.Any(nodes.Contains));
         if (skew is not null)
         {
+            // The event's Text is a phrase such as "3 min ahead of".
             var skewedNode = _overview.GetNodeName(skew.Data.Peer.GetValueOrDefault());
             return ($"The clock of {skewedNode} is {skew.Data.Text} that of {FormatNames(skew.Reporters)}.", ClockSkewFix);
         }
@@ -200,6 +208,8 @@ internal sealed partial class HealthAnalyzer
     {
         if (_overview.SeparateClusters.Count > 0)
             return; // FindSeparateClusters reports these faults
+
+        // A node reports one fault per unresolved seed, up to MaxFaultsPerKind.
         var unresolvedByNode = _overview.Faults
             .Where(fault => fault.Data.Kind == ContactFaultKind.NameNotResolved && _overview.At - fault.Since >= DnsGracePeriod)
             .GroupBy(static fault => fault.Node)
@@ -301,7 +311,7 @@ internal sealed partial class HealthAnalyzer
 
     /// <summary>
     /// Whether the peer's display name is known. A rejected node cannot report its name, so a known name proves that the peer was
-    /// previously part of the network.
+    /// previously part of the network. For an unknown peer, <c>GetNodeName</c> returns the short id (format "S").
     /// </summary>
     private bool HasKnownName(FaultView fault) => fault.Data.Peer is { } peer && _overview.GetNodeName(peer) != peer.ToString("S", null);
 

@@ -13,7 +13,11 @@ internal sealed partial class HealthAnalyzer
 
     private const double BusyCpuPercent = 90;
 
-    private static readonly TimeSpan RecentWindow = TimeSpan.FromSeconds(3), MaxMissInterval = TimeSpan.FromMinutes(1);
+    /// <summary>How long a consumer counts as slow after it has missed a message.</summary>
+    private static readonly TimeSpan RecentWindow = TimeSpan.FromSeconds(3);
+
+    /// <summary>Replaces <see cref="RecentWindow"/> for a consumer that is still falling behind.</summary>
+    private static readonly TimeSpan MaxMissInterval = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// An event younger than this indicates an ongoing problem. Nodes repeat an event about once a minute while its problem persists.

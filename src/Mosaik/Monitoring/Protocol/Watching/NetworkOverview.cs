@@ -18,7 +18,7 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
 
     public IReadOnlyList<NodeView> Nodes { get; init; } = [];
 
-    /// <summary>The paths between the nodes, as reported by the responsive nodes.</summary>
+    /// <summary>Which node can reach which other node, as reported by the responsive nodes.</summary>
     public IReadOnlyList<PathView> Paths { get; init; } = [];
 
     public IReadOnlyList<StreamView> Streams { get; init; } = [];
@@ -34,7 +34,7 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
     /// <summary>The connection faults that the responsive nodes and the watcher currently report.</summary>
     public IReadOnlyList<FaultView> Faults { get; init; } = [];
 
-    /// <summary>The groups that a node has opened but does not currently participate in.</summary>
+    /// <summary>The groups that a node has opened but cannot participate in, for example because its types differ from the members'.</summary>
     public IReadOnlyList<SuspensionView> Suspensions { get; init; } = [];
 
     /// <summary>The members that report a split brain: conflicting histories of their group's log.</summary>
@@ -54,6 +54,7 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
     /// <summary>Returns the name of a current or former node, or its short id if the name is unknown.</summary>
     public Func<PeerId, string> GetNodeName { get; init; } = static id => id.ToString("S", null);
 
+    /// <summary>The names that the user gave the watcher for the ids of tags, streams and collections.</summary>
     public IReadOnlyDictionary<UniqueId, string> UserSuppliedNames { get; init; } = new Dictionary<UniqueId, string>();
 
     public HealthAssessment Health { get; init; } = new([]);
@@ -83,7 +84,7 @@ internal enum NodeState
     Unresponsive,
 }
 
-/// <summary>The state of a node, under a name that is unique in the overview. Live values are null while the node is unresponsive.</summary>
+/// <summary>The state of a node, under a name that is unique in the overview. Measurements are null while the node is unresponsive.</summary>
 internal sealed record NodeView(PeerId Id, string Name, NodeState State)
 {
     /// <summary>A small integer that identifies the node for as long as it is monitored.</summary>
@@ -95,7 +96,7 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
     /// <summary>The node's advertised address, or null if it has none.</summary>
     public string? Address { get; init; }
 
-    /// <summary>The path from the watcher to the node, or null if unknown.</summary>
+    /// <summary>The IP address or relay through which the watcher reaches the node, or null if unknown.</summary>
     public TransportAddress? Path { get; init; }
 
     /// <summary>The round-trip time from the watcher.</summary>
@@ -172,6 +173,7 @@ internal sealed record StreamView(StreamId Id, string Name)
     /// <summary>The rate of payload bytes sent.</summary>
     public double? BytesPerSecond { get; init; }
 
+    /// <summary>The number of messages that consumers have lost.</summary>
     public long MissedCount { get; init; }
 }
 

@@ -79,9 +79,9 @@ internal sealed class PortGuesser(
     {
         lock (_lock)
         {
-            if (_observation is not { } observation || _schedule.TryStartOutbound(Now, relayEndPoint.Peer) is not { } round)
+            if (_observation is not { } observation || _schedule.TryStartOutbound(Now, relayEndPoint.Peer) is not { } failedAttempts)
                 return;
-            var localOffer = new PortGuessOffer(observation, round);
+            var localOffer = new PortGuessOffer(observation, Round: failedAttempts);
             tasks.Start(() => RunAsync(relayEndPoint.Peer, localOffer, ConnectAsync, isOutbound: true));
         }
 

@@ -11,6 +11,8 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 internal static class RaftFrames
 {
     private const int MaxVarintBytes = 10;
+
+    // An upper bound for everything in a message except its entries, commands, query or result.
     private const int MaxFixedFieldBytes = 128 + MessageTail.MaxLength;
 
     /// <summary>
@@ -49,8 +51,8 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
-    // The extension fields can describe the candidate's side of a network partition. Only then do they include its lineage, an id that
-    // distinguishes logs that were bootstrapped separately.
+    // When a network partition heals, "side" describes the candidate's side of it. "lineage" is an id that distinguishes logs that were
+    // bootstrapped separately. In a leadership transfer, the candidate names itself as the old leader's successor.
     public static SharedFrame EncodeRequestVote(
         Term term, PeerId candidate, LogCursor last, bool isLeadershipTransfer = false, PartitionSide? side = null, UniqueId? lineage = null)
     {
@@ -74,6 +76,8 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
+    // Forward messages carry a follower's commands and queries to the leader, and the leader's answers back. If a term is given, a leader
+    // of any other term ignores the commands.
     public static SharedFrame EncodeForwardCommand(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ulong? requestId, Term? term = null)
     {
         long size = MaxFixedFieldBytes;
@@ -134,6 +138,7 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
+    // The kind is PreVote or PreVoteGranted. A grant echoes the request.
     public static SharedFrame EncodePreVote(RaftMessageKind kind, in PreVote request)
     {
         var frame = SharedFrame.Rent(MaxFixedFieldBytes);
@@ -143,6 +148,7 @@ internal static class RaftFrames
         return EndMessage(frame, ref writer);
     }
 
+    // Asks to enable a newer version (feature level) of the state machine.
     public static SharedFrame EncodeActivateLevel(int featureLevel) => Encode(RaftMessageKind.ActivateLevel, [(byte)featureLevel]);
 
     // Asks to seal the group (make it read-only), or to unseal it.
@@ -151,6 +157,7 @@ internal static class RaftFrames
     // Asks an idle leader to resume its heartbeats.
     public static SharedFrame EncodeWake() => Encode(RaftMessageKind.Wake, []);
 
+    // A step of a member's graceful shutdown. It is urgent if the member's shutdown timeout is about to expire.
     public static SharedFrame EncodeLeaving(LeavingStep step, bool isUrgent = false) =>
         Encode(RaftMessageKind.Leaving, isUrgent ? [(byte)step, 1] : [(byte)step]);
 
@@ -166,7 +173,7 @@ internal static class RaftFrames
     public static PostcardWriter BeginMessage(SharedFrame frame, RaftMessageKind kind)
     {
         var writer = new PostcardWriter(frame.FreeSpan);
-        writer.WriteByte(RaftWire.BondTag);
+        writer.WriteByte(RaftWire.BondTag); // distinguishes Raft messages from other messages on the connection
         writer.WriteByte((byte)kind);
         return writer;
     }
@@ -176,7 +183,7 @@ internal static class RaftFrames
         // A writer that outgrows the frame switches to another buffer, which means that the computed size was wrong.
         if (!writer.Written.Overlaps(frame.FreeSpan, out var offset) || offset != 0)
             throw new UnreachableException("A message is larger than the buffer that was allocated for it.");
-        frame.Seal(writer.Position);
+        frame.Seal(writer.Position); // sets the frame's final length
         return frame;
     }
 }
