@@ -16,7 +16,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
     public override async Task<T> InvokeConnectionAsync<T>(string connectionId, string methodName, object?[] args, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(connectionId);
-        CompletionMessage? completion;
+        CompletionMessage? completion; // null if the client disconnects before it responds
         try
         {
             completion = await (Clients.Find(connectionId) is { } client
@@ -78,7 +78,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
         try
         {
             var payloads = SerializePayloads(new InvocationMessage(invocationId, method, args));
-            var message = new HubDatum(HubDatumKind.Invoke, [connectionId, invocationId], Excluded: [], payloads);
+            var message = new HubDatum(HubDatumKind.Invoke, Targets: [connectionId, invocationId], Excluded: [], payloads);
             if (!await Backplane.SendRequestAsync(request, message, cancellationToken).ConfigureAwait(false))
                 throw new IOException($"Connection '{SettingText.Visible(connectionId)}' does not exist.");
             var result = await Backplane.WaitForResultAsync(request, connectionId, cancellationToken).ConfigureAwait(false);
@@ -89,7 +89,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub>
             Backplane.Requests.Remove(request);
             // Cancel the invocation on the server that owns the connection if no result arrived, or that server became unreachable.
             if ((!request.Result.IsCompleted || request.IsOwnerLost) && request.Recipients.Count > 0)
-                Backplane.Post(request.Recipients, new HubDatum(HubDatumKind.Withdraw, [invocationId], [], []));
+                Backplane.Post(request.Recipients, new HubDatum(HubDatumKind.Withdraw, Targets: [invocationId], Excluded: [], Payloads: []));
         }
     }
 

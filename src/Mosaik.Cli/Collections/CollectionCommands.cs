@@ -201,6 +201,7 @@ internal static class CollectionCommands
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
+            // A collection that needs a quorum may have lost it. An export then falls back to the most complete copy on any member.
             var canExportWithoutLeader = verb == Export && safety != Safety.Available && parseResult.GetValue(Prefix) is null;
             if (canExportWithoutLeader && await TryStaleExportAsync().ConfigureAwait(false))
                 return ExitCode.Success;
@@ -249,8 +250,9 @@ internal static class CollectionCommands
     {
         var parseResult = context.ParseResult;
         var collectionKind = CollectionShape.GetKind(kind);
-        var arguments = Array.ConvertAll(collectionKind.Roles, static role => role.ToUpperInvariant()); // for a map, KEY and VALUE
-        var types = Array.ConvertAll(arguments, a => GetArgumentType(parseResult.CommandResult, a)!); // the parser has rejected unknown types
+        // Start with the types on the command line. The value type is always last. An option is Implicit if the user has not specified it.
+        var argumentNames = Array.ConvertAll(collectionKind.Roles, static role => role.ToUpperInvariant()); // for a map, KEY and VALUE
+        var types = Array.ConvertAll(argumentNames, name => GetArgumentType(parseResult.CommandResult, name)!); // the parser has validated them
         var assumedShape = new CollectionShape(collectionKind, types);
         // Without --value, assume that a table's values are JSON.
         if (kind == "table" && parseResult.GetResult(ValueTypeOption) is not { Implicit: false })
@@ -262,7 +264,7 @@ internal static class CollectionCommands
             return (assumedShape, parseResult.GetValue(SafetyOption) ?? Safety.Available);
 
         // Types that the user has specified must match. The search takes the other types from the members.
-        var isExplicit = Array.ConvertAll(arguments, a => parseResult.GetResult(GetTypeOption(a).Option) is { Implicit: false });
+        var isExplicit = Array.ConvertAll(argumentNames, name => parseResult.GetResult(GetTypeOption(name).Option) is { Implicit: false });
         var search = new CollectionSearch(context, parseResult.GetRequiredValue(Name), assumedShape, isExplicit)
         {
             Safety = parseResult.GetValue(SafetyOption),
@@ -296,6 +298,7 @@ internal static class CollectionCommands
             Safety = safety,
             Secret = secret,
             TypeNames = shape.WireNames,
+            // Values in JSON or a custom format are passed through as bytes. Postcard is the default binary format.
             Format = JsonTranscoder.IsFormatName(shape.WireNames[^1]) ? RawBytes.Format : DatumFormat.Postcard,
             MaxCommandBytes = RaftWire.MaxCommandBytes,
             // If a temporary client became the leader, it could bootstrap a second, empty collection.

@@ -13,6 +13,7 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
 
     public int ImportedCount { get; private set; }
 
+    /// <summary>The number of items that were skipped because they had expired. The callback that writes the batches updates it.</summary>
     public int ExpiredCount { get; set; }
 
     /// <summary>
@@ -23,7 +24,7 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
         string[] fields, Func<JsonElement, TItem> readItem, Func<List<TItem>, ValueTask<Revision>> writeBatch, CancellationToken cancellation)
     {
         // The validation pass retains only the last batch. If the input has several batches, it is parsed a second time for writing.
-        (int Line, List<TItem> Items)[] lastBatch = [];
+        (int Line, List<TItem> Items)[] lastBatch = []; // empty, or one batch
         var totalCount = 0;
         try
         {
@@ -89,7 +90,7 @@ internal sealed class ItemImport(ImportFile file, TextWriter stderr)
             if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t\r"u8))
                 continue; // a blank line
             bytesLeft -= line.Length;
-            if (bytesLeft < 0)
+            if (bytesLeft < 0) // starts a new batch; also true for the first item
             {
                 if (items.Count > 0)
                     yield return (batchStartLine, items);

@@ -70,13 +70,13 @@ internal static partial class EnvironmentOptions
         var isBootstrap = commandPath is [BootstrapCommand.Name];
         if (isBootstrap)
             RejectUnknown(variables);
-        var additions = new List<(Variable From, string[] Words)>();
-        // Parse again after each table, so that the options that an earlier table has set take precedence.
-        Variable[][] tables = isBootstrap ? [BootstrapVariables, CommonVariables] : [CommonVariables];
-        foreach (var table in tables)
+        var additions = new List<(Variable Variable, string[] Arguments)>();
+        // Parse again after each list, so that MOSAIK_BOOTSTRAP_ variables take precedence over the common variables.
+        Variable[][] variableLists = isBootstrap ? [BootstrapVariables, CommonVariables] : [CommonVariables];
+        foreach (var list in variableLists)
         {
             var previousCount = additions.Count;
-            foreach (var variable in table.Where(v => parseResult.CommandResult.Command.Options.Contains(v.Option)))
+            foreach (var variable in list.Where(v => parseResult.CommandResult.Command.Options.Contains(v.Option)))
             {
                 if (variables.GetValueOrDefault(variable.Name) is not { Length: > 0 } text)
                     continue;
@@ -85,13 +85,13 @@ internal static partial class EnvironmentOptions
             }
 
             if (additions.Count > previousCount)
-                parseResult = parse([.. args[..insertIndex], .. additions.SelectMany(static a => a.Words), .. args[insertIndex..]]);
+                parseResult = parse([.. args[..insertIndex], .. additions.SelectMany(static a => a.Arguments), .. args[insertIndex..]]);
         }
 
         // If a variable has caused the first error, name that variable, because the user never typed the option.
         if (parseResult is not { UnmatchedTokens: [], Errors: [var error, ..] } || FindOption(error.SymbolResult) is not { } option)
             return parseResult;
-        if (additions.Find(addition => addition.From.Option == option).From is { } source)
+        if (additions.Find(addition => addition.Variable.Option == option).Variable is { } source)
             throw new UsageException($"{source.Name} is invalid: {UsageException.FormatFirstError(parseResult)}");
         return parseResult;
     }

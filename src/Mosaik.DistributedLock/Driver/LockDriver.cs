@@ -38,6 +38,11 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     protected override TimeSpan NextBatchAt => _session.NextCommandAt;
 
     /// <summary>Requests a lock and returns the claim that tracks the request. The caller must pass the claim to <see cref="Close"/>.</summary>
+    /// <param name="name">The application's name for the lock, which is used in log messages.</param>
+    /// <param name="key">The name as the lock table stores it. Long names are hashed.</param>
+    /// <param name="access">The request for a semaphore or reader-writer lock, or null for an exclusive lock.</param>
+    /// <param name="canWait">Whether the request is queued if the lock is unavailable.</param>
+    /// <returns>The claim, and the signals that tell the caller when the claim is granted, lost or removed from the table.</returns>
     public (Claim Claim, LockCaller Caller) OpenClaim(string name, string key, AccessRequest? access, bool canWait)
     {
         var caller = new LockCaller(name, Context.Scheduler);
@@ -87,10 +92,10 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         lock (SyncRoot)
         {
             _session.Now = Context.Now;
-            _session.SetSoleMember(IsSoleMember);
+            _session.SetSoleMember(IsSoleMember); // the lease never expires if no other process could take over
             _session.Advance();
             NotifyCallers(LossReason.LeaseExpired);
-            return _session.LossDeadline;
+            return _session.LossDeadline; // run again when the lease would expire
         }
     }
 
@@ -107,6 +112,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
             await Group.ExecuteManyAsync(_batch, RetryUntilAppliedOptions).ConfigureAwait(false);
     }
 
+    /// <summary>Prepares the batch for a retry, so that it acquires no lock whose caller has stopped waiting.</summary>
     protected override LockCommand[] RebuildBatch()
     {
         lock (SyncRoot)

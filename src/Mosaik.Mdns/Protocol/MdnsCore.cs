@@ -23,6 +23,8 @@ internal sealed class MdnsCore
     private static readonly TimeSpan IsolatedActiveDuration = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan MinLifetime = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan MaxLifetime = TimeSpan.FromMinutes(5);
+
+    // The query intervals plus half of their jitter.
     private static readonly TimeSpan MeanActiveInterval = TimeSpan.FromSeconds(0.735);
     private static readonly TimeSpan MeanIdleInterval = TimeSpan.FromSeconds(10.5);
 
@@ -31,7 +33,7 @@ internal sealed class MdnsCore
     private readonly KnownNodes _knownNodes = new();
     private readonly HashSet<string> _responders = new(StringComparer.Ordinal);
     private bool _isResponsePending;
-    private bool _overIpv6;
+    private bool _overIpv6; // a response uses the IP version of its query
     private bool _isIsolated = true;
     private int _backoffSteps; // extra response slots to wait, because this node has responded recently
     private TimeSpan _activatedAt;
@@ -67,7 +69,7 @@ internal sealed class MdnsCore
         return TimeSpan.FromTicks(Math.Clamp(lifetime.Ticks, MinLifetime.Ticks, MaxLifetime.Ticks));
     }
 
-    /// <summary>Switches to the short query interval.</summary>
+    /// <summary>Makes the node active, so that it uses the short query interval.</summary>
     public void BoostQueryRate(TimeSpan now)
     {
         _activatedAt = now;
@@ -110,7 +112,7 @@ internal sealed class MdnsCore
         _knownNodes.Expire(now);
         if (_isResponsePending)
         {
-            _backoffSteps = Math.Min(MaxBackoffSteps, NodeCount / ResponsesPerQuery);
+            _backoffSteps = Math.Min(MaxBackoffSteps, NodeCount / ResponsesPerQuery); // gives the other nodes their turn
             ScheduleQuery(now);
             return new MdnsSendRequest(IsQuery: false, _overIpv6);
         }
@@ -132,6 +134,8 @@ internal sealed class MdnsCore
         _isResponsePending = true;
         _overIpv6 = overIpv6;
         _responders.Clear();
+
+        // Spread the nodes over enough time slots that about ResponsesPerQuery of them fall into the first slot.
         NextTimeout = now + (ResponseSlot * ((_random() * NodeCount / ResponsesPerQuery) + _backoffSteps));
     }
 }

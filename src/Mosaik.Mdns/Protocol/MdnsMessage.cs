@@ -137,7 +137,7 @@ internal static class MdnsMessage
     /// <summary>Whether other hosts on the network can reach the address.</summary>
     private static bool ShouldAnnounce(IPAddress address) =>
         !IPAddress.IsLoopback(address) && !address.IsIPv6LinkLocal
-        && address.GetAddressBytes() is not [169, 254, _, _];
+        && address.GetAddressBytes() is not [169, 254, _, _]; // IPv4 link-local
 
     private static bool IsIpv6(IPAddress address) => address.GetAddressBytes().Length == 16;
 
@@ -163,6 +163,7 @@ internal static class MdnsMessage
             return true;
         }
 
+        // An SRV record holds the priority and weight (skipped), the port, and the host name.
         var reader = new DnsReader(data) { Position = record.DataStart };
         if (!reader.TryReadUInt32(out _) || !reader.TryReadUInt16(out var port) || !reader.TryReadName(out var target))
             return false;

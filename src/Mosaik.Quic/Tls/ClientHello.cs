@@ -23,7 +23,7 @@ internal ref struct ClientHello
     {
         hello = default;
         var reader = new TlsReader(body);
-        if (!reader.TryReadUInt16(out _)
+        if (!reader.TryReadUInt16(out _) // legacy_version
             || !reader.TryReadBytes(TlsConstants.RandomLength, out var random)
             || !reader.TryReadVector8(out var sessionId)
             || !reader.TryReadVector16(out var suites)
@@ -36,7 +36,7 @@ internal ref struct ClientHello
         {
             return false;
         }
-        hello.FixedFields = body[..^(extensions.Length + 2)];
+        hello.FixedFields = body[..^(extensions.Length + 2)]; // the extensions have a two-byte length prefix
         hello.Random = random;
         hello.SessionId = sessionId;
         hello.CipherSuites = suites;

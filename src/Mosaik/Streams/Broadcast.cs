@@ -36,11 +36,12 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         Name = name;
         _context = context;
         _streams = streams;
-        streams.CloseDisposedBroadcast(stream);
+        streams.CloseDisposedBroadcast(stream); // an earlier broadcast with this name may still be waiting in DisposeAsync
         _router = new BroadcastRouter(context, options.HasTopics);
         _participants = new BroadcastParticipants(context, stream, new PeerRules(context, stream.Describe(), options.AcceptIf, options.Tickets));
         _sender = new BroadcastSender<T>(streams, context, stream, codec, options, _router, _participants);
         try
+            // The mismatch identifies this stream in another serialization format, so that nodes that use the wrong format are reported.
         {
             _listener = new BroadcastListener<T>(streams, context, stream, codec, options, mismatch, _router, _participants);
         }
@@ -122,7 +123,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     {
         _context.Discovery.Driver.Readiness.Remove(_readiness);
         _isDisposed = true;
-        await LingerAsync(MaxLingerTime).ConfigureAwait(false);
+        await LingerAsync(MaxLingerTime).ConfigureAwait(false); // waits for the nodes that are still connecting
         ((ILingeringBroadcast)this).CloseProducer();
         _streams.RemoveBroadcast(StreamId, this);
         await _listener.DisposeAsync().ConfigureAwait(false);

@@ -11,7 +11,10 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Dependency(ulong Id, ulong Generation)
 {
-    /// <summary>Whether a value passed to <c>SetAsync</c> may have been replicated for this generation. The lowest bit stores this flag.</summary>
+    /// <summary>
+    /// Whether <c>SetAsync</c> may have shared a value with the other servers under this generation. If not, there is no need to query them.
+    /// The generation's lowest bit stores this flag.
+    /// </summary>
     public bool MayHaveValue => ulong.IsOddInteger(Generation);
 }
 
@@ -33,6 +36,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     // The shared cache is keyed by ids: the hash of a key or tag, followed by two bits for the kind (0 for a key). A hash collision only
     // invalidates an additional value. An id of TimestampKind maps to a time instead of a generation.
+    // Parameters of type ulong that are named key or tag are such ids.
     private const int KindBits = 2;
     private const ulong TagKind = 1, L2CopyKind = 2, TimestampKind = 3;
 
@@ -52,8 +56,8 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     public static ulong GetTagId(string tag) => (CacheText.ComputeDigest(tag) << KindBits) | TagKind;
 
     /// <summary>
-    /// Returns the id of a key's copy in the L2 cache. Only values that were read from L2 depend on this id, so invalidating it does not
-    /// discard a value that a factory is computing.
+    /// Returns a second id for a key, on which only the values that were read from the L2 cache depend. Invalidating this id discards those
+    /// values, but not a value that the application's factory is computing for the same key.
     /// </summary>
     public static ulong GetL2CopyId(ulong key) => key | L2CopyKind;
 
@@ -99,6 +103,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         return new Dependency(id, generation);
     }));
 
+    /// <summary>Allocates a generation without storing it. <paramref name="hasValue"/> sets <see cref="Dependency.MayHaveValue"/>.</summary>
     public Dependency Create(ulong id, bool hasValue) => new(id, AllocateGeneration() | (hasValue ? 1UL : 0));
 
     /// <summary>Replaces a generation on this server immediately. The task completes when all servers have the new one.</summary>
@@ -109,8 +114,8 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     }
 
     /// <summary>
-    /// Proposes a time (UTC ticks) for a tag's missing removal mark, and returns the first server's proposal. Servers that restored the mark
-    /// with different times would invalidate each other's entries.
+    /// Chooses the time (UTC ticks) with which to recreate a removal mark that the L2 cache lacks. The first server's proposal wins. Servers
+    /// that recreated the mark with different times would invalidate each other's entries.
     /// </summary>
     public async Task<long> AgreeOnTimeAsync(Dependency tag, long utcTicks)
     {
@@ -135,7 +140,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Removes a generation without waiting for the other servers.</summary>
     public void Invalidate(ulong id) => cache.Remove(id);
 
-    /// <summary>Copies the generations that another instance held when it was disposed.</summary>
+    /// <summary>Adopts the generations of a disposed instance that used the same memory cache, so that the values there stay valid.</summary>
     public void CopyFrom(Generations previous)
     {
         foreach (var (id, generation) in previous.FinalEntries)

@@ -37,7 +37,8 @@ internal static class WireNameLayouts
     /// <summary>Returns a layout that describes the named type, or null if the type or one of its type arguments is not built in.</summary>
     public static Layout? Parse(string name)
     {
-        List<LayoutNode> nodes = [new(NodeKind.Roles, "", [])]; // reserves the root node, which lists the top-level types
+        // Reserve the root node. It lists the top-level types by their role, such as "key" or "value".
+        List<LayoutNode> nodes = [new(NodeKind.Roles, "", [])];
         if (AddNode(name, nodes, depth: 0) is not { } type)
             return null;
         nodes[0] = new LayoutNode(NodeKind.Roles, "", [new LayoutMember("value", type)]);

@@ -31,6 +31,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     private Task _outboxLoop = Task.CompletedTask;
     private int _stopped;
 
+    /// <summary>Sends the outgoing announcements from a separate loop, so that a full gossip queue never blocks discovery.</summary>
     public AnnounceOutbox Outbox { get; } = new(driver);
 
     /// <summary>The maximum size of an announcement, in bytes.</summary>
@@ -54,6 +55,8 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     public async ValueTask AnnounceDepartureAsync(Departure departure, TimeSpan window, CancellationToken cancellationToken)
     {
         await Outbox.AnnounceDepartureAsync(departure, cancellationToken).ConfigureAwait(false);
+
+        // The signal is never set. It serves as a delay that resumes on the node's scheduler.
         await new Signal(driver.Scheduler, driver.TimeProvider).WaitAsync(window, cancellationToken).ConfigureAwait(false);
     }
 
@@ -181,7 +184,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         // An entry that arrives directly from its author was signed recently, so an out-of-range timestamp indicates clock skew.
         if (sender == entry.Id && rejection is UpsertResult.FromFuture or UpsertResult.Outdated)
             driver.ClockSkew.CheckInBackground(sender);
-        if (rejection is null && !driver.EntryVerifier.TryAcquireBudget(sender))
+        if (rejection is null && !driver.EntryVerifier.TryAcquireBudget(sender)) // the rate limit for signature checks
             rejection = UpsertResult.Throttled;
         if (rejection is null)
             _batch.Add(entry, sender);

@@ -9,9 +9,13 @@ namespace Mosaik.Groups.Protocol;
 /// Unix milliseconds (docs/protocol/groups.md#agreed-time). It is equal on all members at the same log index, and is included in snapshots.
 /// </summary>
 /// <remarks>
-/// <para>The leader normally stamps commands with the voters' wall time. If their wall clocks are set back, this clock is ahead of them. By
-/// default it then keeps running at 90% of real time until they catch up. With <see cref="FollowsWallClock"/>, it instead pauses if it is
-/// slightly ahead, and rewinds if it is far ahead: the leader sets a flag in the timestamp that lets the clock jump backward.</para>
+/// <para>The leader normally stamps commands with the voters' wall time. If their wall clocks are set back, this clock is <i>ahead</i> of
+/// them, and reacts in one of three ways:</para>
+/// <list type="bullet">
+/// <item>By default, it runs at 90% of real time until the wall clocks catch up (<see cref="GetMinTimestamp"/>).</item>
+/// <item>With <see cref="FollowsWallClock"/>, it <i>pauses</i> if it is slightly ahead.</item>
+/// <item>With that option, it <i>rewinds</i> if it is far ahead: a flag in the leader's timestamp lets it jump backward.</item>
+/// </list>
 /// <para>Every <c>now</c> parameter and every <c>TimeSpan?</c> field is a local monotonic time, which is not replicated.</para>
 /// </remarks>
 internal sealed class AgreedClock
@@ -26,8 +30,8 @@ internal sealed class AgreedClock
     public const int RewindLevel = 2;
 
     /// <summary>
-    /// If the clock is ahead by at most this much, it pauses until real time catches up, instead of rewinding. Clock skew that peer
-    /// discovery tolerates therefore never forces a feature level upgrade.
+    /// The clock pauses if it is ahead by at most this much, and rewinds otherwise. The value covers the clock skew that is tolerated between
+    /// nodes, so ordinary skew never forces a group to upgrade to <see cref="RewindLevel"/>.
     /// </summary>
     private const long MaxPauseMs = 50_000;
 
@@ -37,7 +41,7 @@ internal sealed class AgreedClock
     private static readonly TimeSpan PauseDelay = TimeSpan.FromSeconds(5), RewindDelay = TimeSpan.FromSeconds(30);
 
     private long _lowerBound; // the agreed time from which GetMinTimestamp extrapolates
-    private TimeSpan? _lowerBoundAt; // when _lowerBound was observed
+    private TimeSpan? _lowerBoundAt; // when that time was observed
     private TimeSpan? _aheadSince; // null unless this clock is ahead of the voters' wall clocks; comparisons with null are false
     private TimeSpan? _farAheadSince; // null unless this clock is ahead by more than MaxPauseMs
 
@@ -108,6 +112,7 @@ internal sealed class AgreedClock
             return;
         }
 
+        // Compare the clocks by their offsets from the local monotonic time.
         var isAhead = QuorumClock.ToOffset(GetMinTimestamp(now), now) - quorumOffset > QuorumClock.ToleranceMs;
         var isFarAhead = QuorumClock.ToOffset(Time, now) - quorumOffset > MaxPauseMs;
         _aheadSince = isAhead ? _aheadSince ?? now : null;
@@ -129,6 +134,7 @@ internal sealed class AgreedClock
         Time = ClearRewindFlag(timestamp);
 
         // Restart the extrapolation if the clock has overtaken it, or if the clock is paused and the extrapolation must not run ahead.
+        // Unlike GetNextTimestamp, this method has no wall time, so it relies on TrackSkew to know whether the clock is far ahead.
         var isPaused = _farAheadSince is null && _aheadSince is { } aheadSince && now - aheadSince >= PauseDelay;
         if (Time > GetMinTimestamp(now) || isPaused)
             (_lowerBound, _lowerBoundAt) = (Time, now);

@@ -3,12 +3,12 @@ using Mosaik.Jobs.Protocol.Outbox;
 
 namespace Mosaik.Jobs.Protocol;
 
-// The parts of a work queue's state machine that version 2 of the command format adds (docs/protocol/jobs.md#feature-level-2):
-// - A control is an administrative request, such as cancel or pause. Its result is the number of affected jobs, or a JobReply code.
-// - A subscription lists the job types that a consumer group receives. It is merged from the subscriptions of the group's workers, which
+// Applies controls and subscriptions to a work queue. Both need feature level 2, the second version of the command format
+// (docs/protocol/jobs.md#feature-level-2).
+// - A control is an administrative request, such as cancel or pause.
+// - A subscription lists the job types that a consumer group receives. It is merged from the subscriptions of the group's workers.
 // Every consumer group has its own copy of each job. A job has a number, assigned by the queue, and optionally an id, chosen by the
-// application. A running job cannot be deleted, so it is withdrawn: marked so that it is not retried.
-//   are the processes that have sent an offer (their capacity) for the group.
+// application. A running attempt (an Assignment) cannot be deleted, so it is withdrawn: marked so that the job is not retried.
 internal sealed partial class QueueReplicaCore
 {
     /// <summary>
@@ -29,12 +29,12 @@ internal sealed partial class QueueReplicaCore
 
     public IEnumerable<ConsumerGroupState> SelectGroups(string? name) => _groups.Where(group => name is null || group.Name == name);
 
-    /// <summary>Returns the running attempts of the jobs with the given id, including replaced jobs.</summary>
+    /// <summary>Returns the running attempts of the jobs with an id, including jobs that a newer job with the same id has replaced.</summary>
     public List<Assignment> FindRunning(string id)
     {
         var bytes = Encoding.UTF8.GetBytes(id);
         if (_ids.Find(id) is not { CopyCount: > 0 })
-            return [];
+            return []; // no consumer group has a copy of the job
         return [.. RunningJobs.Where(attempt => new JobBody(attempt.Job.Body).Id.SequenceEqual(bytes))];
     }
 
@@ -45,6 +45,9 @@ internal sealed partial class QueueReplicaCore
         return group.Find(number) is { } job && ConsumerGroupState.GetState(group.GetListKind(job)) == state ? [job] : [];
     }
 
+    /// <summary>Applies a control, and returns the number of affected jobs or a <see cref="JobReply"/> code.</summary>
+    /// <param name="control">The request.</param>
+    /// <param name="admission">The size limit and deduplication settings for any jobs that the control enqueues.</param>
     private int ApplyControl(JobControl control, AdmissionSettings admission)
     {
         switch (control.Verb)
@@ -94,7 +97,7 @@ internal sealed partial class QueueReplicaCore
 
     private bool TryWithdraw(Assignment attempt, WithdrawalReason reason)
     {
-        var withdrawnJobs = _processes[attempt.Session].WithdrawnJobs;
+        var withdrawnJobs = _processes[attempt.Session].WithdrawnJobs; // keyed by fencing token, which identifies an attempt
         if (withdrawnJobs.GetValueOrDefault(attempt.FencingToken) >= reason)
             return false; // already withdrawn; only Replaced can be upgraded, to Canceled
         withdrawnJobs[attempt.FencingToken] = reason;
@@ -163,11 +166,12 @@ internal sealed partial class QueueReplicaCore
             return;
         foreach (var group in _groups)
         {
-            var wasMember = Array.Exists(previousOffers, offer => offer.Group == group.Name);
-            var isMember = Array.Exists(currentOffers, offer => offer.Group == group.Name);
-            if (wasMember && !isMember)
+            // A process is a worker of each group to which it offers capacity.
+            var wasWorker = Array.Exists(previousOffers, offer => offer.Group == group.Name);
+            var isWorker = Array.Exists(currentOffers, offer => offer.Group == group.Name);
+            if (wasWorker && !isWorker)
                 group.Policy = group.Policy with { TypeRetentionDeadline = Time + TypeRetentionMs };
-            if (wasMember != isMember || (isMember && hasNewSubscriptions))
+            if (wasWorker != isWorker || (isWorker && hasNewSubscriptions))
                 MergeSubscriptions(group);
         }
     }
@@ -181,6 +185,8 @@ internal sealed partial class QueueReplicaCore
         var mergedSubscription = requestedSubscriptions.Aggregate(static (all, next) => all.Merge(next));
         if (group.Policy.TypeRetentionDeadline is not null) // a worker has left recently, so keep the current types too
             mergedSubscription = mergedSubscription with { Types = mergedSubscription.Merge(group.Policy.Subscription).Types };
+
+        // Remember the unsubscribed types, so that their remaining jobs fail for lack of a handler instead of being skipped.
         var formerTypes = group.Policy.Subscription.Types.Concat(group.Policy.FormerTypes).Except(mergedSubscription.Types, StringComparer.Ordinal);
         group.Policy = group.Policy with { Subscription = mergedSubscription, FormerTypes = [.. formerTypes.Take(JobLimits.MaxTypes)] };
     }

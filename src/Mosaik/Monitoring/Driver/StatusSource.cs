@@ -84,10 +84,11 @@ internal sealed class StatusSource(
                        where !voter.IsPresent
                        select (status.Id, voter),
                 ],
-                Probes = _prober.KeepProbing(request.ProbeDuration),
+                Probes = _prober.KeepProbing(request.ProbeDuration), // peers are probed only for as long as requests ask for it
                 Conflicts = [.. GetSplitBrainGroups().Select(MemberReports.Create)],
                 Events = GetEventsAfter(request.LastEventSequence),
                 Configuration = ReadConfiguration() with { Groups = [.. report.Groups.Take(StatusCodec.MaxListLength).Select(GetConfiguration)] },
+                // Other nodes can read the report, so omit the queues that are protected by a secret.
                 Queues = [.. from queue in jobs.OpenQueues where queue.Options.Secret is null select (queue.Group.Id, queue.GetStatistics())],
             },
         };
@@ -106,7 +107,7 @@ internal sealed class StatusSource(
     {
         Zone = groups.Context.Profile.Zone ?? "",
         SeedCount = seedCount,
-        Faults = _node.Faults.Current,
+        Faults = _node.Faults.Current, // configuration errors that prevent communication, such as a wrong network key
         SuspendedGroups = [.. groups.Drivers.Select(FindSuspension).OfType<SuspendedGroup>().OrderBy(static group => group.Id)],
     };
 
@@ -130,6 +131,8 @@ internal sealed class StatusSource(
                 var isSecret = queue.Options.Secret is not null;
                 var shownName = isSecret ? $"{queue.Group.Id:S}" : queue.Name;
                 var shownGroup = isSecret ? consumerGroup with { Name = "" } : consumerGroup;
+
+                // A job can hang indefinitely only on a worker that has no timeout.
                 var hungAfter = queue.HasWorkerWithoutTimeout(consumerGroup.Name) ? hungJobThreshold : default(TimeSpan?);
                 foreach (var finding in ConsumerGroupHealth.Evaluate(shownName, shownGroup, hungAfter))
                     yield return finding with { Group = queue.Group.Id };
@@ -140,6 +143,7 @@ internal sealed class StatusSource(
     /// <summary>Reports a heap that the application has filled. The memory quota does not reveal this while the node holds little data.</summary>
     private IEnumerable<Finding> FindFullHeap()
     {
+        // Untracked bytes are the part of the heap that the quota does not cover. A nearly full quota has its own warning.
         var report = groups.Context.Budget.CreateReport([]);
         if (groups.Context.Budget.Probe is not { } probe || report.UntrackedHeapBytes == 0 || report.Memory.Percent >= Usage.WarningPercent)
             yield break;
@@ -207,7 +211,9 @@ internal sealed class StatusSource(
         if (groups.Find(id) is not { } group)
             return null; // the node is leaving the group
         var status = group.Status.Current;
-        var collection = group.Options.OwningService is ServiceInstance { Count: not null } service ? service : null; // has an item count
+
+        // A collection is a service that is built on a group and has an item count. Its type is shown instead of the state machine's type.
+        var collection = group.Options.OwningService is ServiceInstance { Count: not null } service ? service : null;
         return new GroupFigures
         {
             Id = id,
@@ -220,7 +226,7 @@ internal sealed class StatusSource(
             Committed = status.Committed.Index,
             LogEnd = status.LogPosition.Index,
             Bonds = group.Bonds.Count,
-            Store = collection?.StoreId,
+            Store = collection?.StoreId, // derived from the collection's name
             Items = collection?.Count,
             MissingVoters = UnavailabilityText.Describe(status.Core),
             Persistence = status.Voters.Count > 0 || group.DiskTotals is not null

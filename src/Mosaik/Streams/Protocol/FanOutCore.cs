@@ -6,10 +6,11 @@ namespace Mosaik.Streams.Protocol;
 
 /// <summary>A producer's fan-out logic, without I/O: it distributes messages to subscriptions, applies backpressure and detects lag.</summary>
 /// <remarks>
-/// <para>Each subscription has a backlog of encoded messages (frames) that its transport has not yet accepted. A backlog is <i>full</i> at the
-/// buffer size, and <i>lagging</i> at twice that size. It is <i>stalled</i> if it blocks senders for the stall timeout without progress.</para>
-/// <para>With the SlowProducer policy, senders wait while any backlog is full. With Disconnect and Skip, they wait only while all are full, so
-/// slower subscriptions can fall behind. A lagging or stalled subscription is disconnected, or with Skip misses messages.</para>
+/// <para>A subscription connects the producer to one consumer. Its <i>backlog</i> holds the encoded messages (frames) that its <i>writer</i>
+/// has not yet passed to the transport. A backlog is <i>full</i> at the buffer size, and <i>lagging</i> at twice that size. It is
+/// <i>stalled</i> if it blocks the application's senders for the stall timeout without progress.</para>
+/// <para>With <see cref="LagPolicy.SlowProducer"/>, senders wait while any backlog is full. With Disconnect and Skip, they wait only while all
+/// are full, so slower subscriptions can fall behind. A lagging or stalled subscription is disconnected; with Skip, it misses messages.</para>
 /// <para>Call order per subscription: <see cref="Add"/>; then any number of <see cref="Publish"/>, <see cref="OnConsumerProgress"/>, and
 /// <see cref="Backlog.TakeBatch"/> followed by <see cref="OnBatchWritten"/>; then <see cref="Remove"/>. The caller serializes all calls and
 /// queues the waiting sends. A send goes to all subscriptions, unless it names its recipients.</para>
@@ -56,9 +57,9 @@ internal sealed class FanOutCore
             if (_policy == LagPolicy.SlowProducer)
                 return AllHaveCapacity;
 
-            // A subscription whose filter rarely matches never falls behind, so it must not disable backpressure. Publishing therefore
-            // continues only if the subscriptions with free space together match at least half as many messages as the busiest full
-            // subscription. MatchRate is the fraction of messages that match, from 0 to 1, so a sum of 0.5 is always enough.
+            // Normally one backlog with free space is enough. However, a subscription whose filter rarely matches always has free space, and
+            // would disable backpressure. Backlogs are therefore weighted by MatchRate, the fraction of messages that they receive (0 to 1).
+            // Those with free space must together reach half the rate of the busiest full backlog. A sum of 0.5 always does.
             var availableRate = 0f;
             var maxFullRate = 0f;
             foreach (var backlog in _activeBacklogs)
@@ -159,7 +160,7 @@ internal sealed class FanOutCore
                 continue;
             }
 
-            if (backlog.Push(frame))
+            if (backlog.Push(frame)) // true if the writer needs to be woken
                 effects.AddWriterToWake(backlog);
         }
 

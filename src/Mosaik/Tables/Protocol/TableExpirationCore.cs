@@ -7,6 +7,8 @@ namespace Mosaik.Tables.Protocol;
 /// <remarks>
 /// <para>Rows expire by the table's clock, which is the timestamp of the last applied command. The clock of an idle table stands still, so
 /// the leader must issue an Expire command (a sweep) when a row is due.</para>
+/// <para>If the table's clock has run far ahead of the wall clock, the leader rewinds it with a flag in a command's timestamp. The stored
+/// expiration times are then too late, so TTLs are also tracked on the leader's monotonic clock.</para>
 /// <para>An ephemeral row lives only as long as the process that owns it. Each write batch of the owner renews the owner's lease, and the table
 /// stores the number of the last batch. If that number stays the same for a lease duration, the leader revokes the lease.</para>
 /// </remarks>
@@ -16,14 +18,15 @@ internal sealed class TableExpirationCore
     // unnoticed.
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(10), MaxInterval = TimeSpan.FromSeconds(5);
 
+    // Only watches the owners' leases. The tracker holds no lease of its own, so its session id is a placeholder.
     private readonly LeaseTracker _leaseTracker = new(session: 0, TableLimits.LeaseDuration);
     private TimeSpan _nextSweepAt;
-    private ulong? _term;
+    private ulong? _term; // the Raft term in which the lease timeouts were started; null forces a restart
 
-    // Tracks TTLs on the monotonic clock, because the stored expiration times are too late once the table's clock is set back.
+    /// <summary>The rows' deadlines on the monotonic clock.</summary>
     public TtlTracker Ttls { get; set; } = new();
 
-    /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
+    /// <summary>Exempts this process's lease from expiring while no other process can be a member. Null ends the exemption.</summary>
     public void SetSoleHolder(ulong? session) => _leaseTracker.SoleHolder = session;
 
     /// <summary>
@@ -45,8 +48,8 @@ internal sealed class TableExpirationCore
             _leaseTracker.Clear();
         _term = term;
 
-        // First, revoke an expired lease. The tracker identifies a renewal by a TimeSpan, so the owner's batch number is passed as ticks. No
-        // real time is needed, because these leases are not used for mutual exclusion.
+        // First, revoke an expired lease. The tracker expects a TimeSpan to tell renewals apart. The batch number serves that purpose here, so it
+        // is passed as ticks, and converted back for the Revoke command.
         foreach (var (owner, batchNumber) in table.Leases)
             _leaseTracker.OnRenewed(owner, new TimeSpan((long)batchNumber), TableLimits.LeaseDuration, now);
         nextCheckAt = now;
@@ -57,11 +60,11 @@ internal sealed class TableExpirationCore
             _leaseTracker.Remove(owner);
         }
 
-        // Second, expire the rows whose TTL has elapsed although their stored time has not, because the table's clock was set back.
+        // Second, handle a rewind. Expire the rows whose TTL has elapsed although the table's clock has not reached their stored time.
         if (Ttls.NextDeadline <= now)
             return new TableCommand.ExpireRows(Ttls.GetOverdueRows(now));
-        var mustSetClockBack = timestamp != AgreedClock.ClearRewindFlag(timestamp);
-        if (mustSetClockBack)
+        var hasRewindFlag = timestamp != AgreedClock.ClearRewindFlag(timestamp);
+        if (hasRewindFlag)
             return new TableCommand.Expire(); // issued only to carry the flagged timestamp to the replicas
 
         // Third, expire rows at their stored times.

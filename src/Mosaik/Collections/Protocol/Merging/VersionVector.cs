@@ -12,7 +12,7 @@ namespace Mosaik.Collections.Protocol.Merging;
 /// </summary>
 internal sealed class VersionVector
 {
-    public const int MaxEncodedLength = 2 + (MaxTerms * EntryId.MaxEncodedLength);
+    public const int MaxEncodedLength = 2 + (MaxTerms * EntryId.MaxEncodedLength); // the count needs up to 2 bytes
 
     private const int MaxTerms = 256;
 
@@ -20,6 +20,7 @@ internal sealed class VersionVector
 
     public VersionVector(params IEnumerable<EntryId> entries)
     {
+        // The filter is lazy, so it also sees the entries that this loop has added.
         foreach (var entry in entries.Where(entry => !Contains(entry)))
         {
             _termEnds.RemoveAll(end => end.Term == entry.Term);
@@ -57,13 +58,13 @@ internal sealed class VersionVector
 }
 
 /// <summary>
-/// Identifies a log entry by term and index. The id is unique across all sides of a network partition, because two .NET leaders never use
-/// the same term.
+/// Identifies a log entry by term and index. The id is unique across all sides of a network partition, because in this implementation two
+/// leaders never use the same term. That guarantee does not cover Rust peers.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntryId(ulong Term, ulong Index)
 {
-    public const int MaxEncodedLength = 20;
+    public const int MaxEncodedLength = 20; // two varints of up to 10 bytes
 
     /// <summary>
     /// Creates an entry id. Term 1 is not unique, because every bootstrapped log starts with it. It is therefore replaced by a number

@@ -4,8 +4,9 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// Decides when this node runs a sync: a direct exchange of catalogs (all known peer entries) with one peer. The class does no I/O. The
-/// driver starts the syncs that <see cref="CollectDue"/> returns, and calls <see cref="OnSendingSnapshot"/> and <see cref="OnFinished"/>.
+/// Decides when this node runs a <i>sync</i>, in which it and one peer exchange snapshots of their catalogs. A catalog holds an <i>entry</i>
+/// (a signed self-description) for each known node. Entries normally spread by gossip, and syncs fill the gaps. The class does no I/O. Its
+/// caller starts the syncs that <see cref="CollectDue"/> returns, and calls <see cref="OnSendingSnapshot"/> and <see cref="OnFinished"/>.
 /// </summary>
 /// <remarks>
 /// <para>A peer moves from Queued to Syncing, and then to Synced or Failed. A failed peer is queued again after a backoff. A new gossip
@@ -20,8 +21,9 @@ namespace Mosaik.Discovery.Protocol.Syncing;
 /// </list>
 /// <para>An explicit <see cref="Request"/> bypasses the queues. It can share a running sync only until that sync sends its snapshot of the
 /// catalog, which guarantees that the snapshot includes the requester's changes.</para>
-/// <para>The first sync with a bootstrap peer can be "deferred" once: while many nodes sync with that peer, this node waits for gossip.</para>
 /// </remarks>
+/// <param name="random">Selects the sample of learned peers.</param>
+/// <param name="refreshInterval">The interval of refresh syncs, or null if gossip makes them unnecessary.</param>
 internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshInterval)
 {
     public const int MaxBackgroundSyncs = 8;
@@ -74,6 +76,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
         }
         if (peer.Phase == SyncPhase.AwaitingGossip)
         {
+            // Being reported as a neighbor again changes nothing. Any other reason ends the wait.
             if (reason != SyncReason.Neighbor)
                 EnqueueOrSkip(id, peer, reason, now, retryPeriod);
             return;
@@ -170,7 +173,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     public void CollectDue(TimeSpan now, Predicate<PeerId> hasUnexpiredEntry, List<SyncStart> starts)
     {
         RunDueTimers(now, hasUnexpiredEntry);
-        _learnedQueue.Refill(now);
+        _learnedQueue.Refill(now); // a token bucket limits the rate of syncs with learned peers
         while (_runningSyncs.BackgroundCount < MaxBackgroundSyncs && DequeueNext(out var kind) is { } nextPeer)
         {
             if (TryStartBackground(nextPeer, kind) is { } start)
@@ -206,11 +209,14 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
             sync.HasCapturedSnapshot = true;
     }
 
-    /// <summary>Whether the sync is a background sync with a bootstrap peer that has never been synced or deferred.</summary>
+    /// <summary>
+    /// Whether the sync is the first background sync with a bootstrap peer. Such a sync may be <i>deferred</i> once: while many nodes sync with
+    /// that peer, this node waits for gossip instead.
+    /// </summary>
     public bool IsFirstBootstrapSync(long syncId) =>
         _runningSyncs.Find(syncId) is { IsBackground: true } sync
         && _peers.TryGetValue(sync.Peer, out var peer)
-        && peer is { IsBootstrap: true, WasDeferred: false } && peer.SyncedAt == default;
+        && peer is { IsBootstrap: true, WasDeferred: false } && peer.SyncedAt == default; // never synced
 
     public void OnFinished(long syncId, SyncOutcome outcome, TimeSpan now)
     {
@@ -249,6 +255,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     private void EnqueueOrSkip(PeerId id, PeerSyncState peer, SyncReason reason, TimeSpan now, TimeSpan retryPeriod)
     {
         peer.RecordReason(reason, now, retryPeriod);
+        // A deferred sync is no longer needed once this node has learned the peer's entry from another node.
         if (ShouldSkip(reason) || (reason == SyncReason.Learned && peer.WasDeferred))
             Skip(peer);
         else
@@ -293,7 +300,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshIn
     private void OnNoNewPeersFound()
     {
         if (!UsesGossip || !_learnedQueue.RecordEmptySync())
-            return;
+            return; // RecordEmptySync returns true only after enough such syncs
         foreach (var id in _learnedQueue.Drain())
         {
             if (_peers.TryGetValue(id, out var peer) && peer is { Phase: SyncPhase.Queued, HasPriority: false })

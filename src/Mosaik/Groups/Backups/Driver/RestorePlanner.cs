@@ -6,8 +6,8 @@ namespace Mosaik.Groups.Backups.Driver;
 /// <summary>Decides how a group starts if no member has its data (docs/protocol/continuous-backup.md#starting-without-data).</summary>
 /// <remarks>
 /// Two optional stores matter, and they may be the same: the destination (<c>Mosaik:Backup</c>), to which this cluster uploads, and the source
-/// (<c>Mosaik:RestoreFrom</c>). The group is restored from the source, or starts empty if there is none. It must not start if its uploads
-/// would go to a destination that is occupied by data that it has not restored.
+/// (<c>Mosaik:RestoreFrom</c>). The group is restored from the source, or starts empty if there is none. The group must not start if the
+/// destination already holds a backup other than the one being restored.
 /// </remarks>
 internal sealed class RestorePlanner(GroupBackup groupBackup)
 {
@@ -15,9 +15,9 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
     /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
     public async Task<RestorePlan> PlanAsync(CancellationToken stopToken)
     {
+        // Read the destination. Its index lists what is stored for this group, and its owner record identifies the cluster that writes there.
         var destination = groupBackup.NodeBackup.Destination;
         var index = destination is null ? null : await destination.ReadIndexAsync(groupBackup.GroupDirectory, stopToken).ConfigureAwait(false);
-        // A store's owner record identifies the network and the cluster that write to the store.
         var owner = destination is null ? null : await destination.ReadOwnerAsync(stopToken).ConfigureAwait(false);
         if (owner is not null && owner.Network != (UniqueId)groupBackup.Context.NetworkId)
         {
@@ -70,8 +70,10 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
 
     private static BackupException CreateMismatchException(string reason) => new(BackupProblem.Mismatch, reason);
 
+    // A stateless group only elects a leader, so its snapshots hold no application data.
     private bool HasGroupData(BackupIndex? index) => index is { Snapshots.Count: > 0 } && !groupBackup.IsStateless;
 
+    // A cluster can have several ids, because the leaders of different groups may each create one at the same time. One match is enough.
     private bool IsAnotherCluster(BackupOwner? owner) =>
         owner is not null && !owner.Matches((UniqueId)groupBackup.Context.NetworkId, groupBackup.Context.NodeContext.Cluster.GetKnownIds());
 
@@ -92,6 +94,8 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
         }
 
         await ThrowIfDefinitionChangedAsync(reader, stopToken).ConfigureAwait(false);
+
+        // The reason is reported with a list of groups, to which "them" refers.
         return new RestorePlan(null, "the backup contains no write to them, so they started empty");
     }
 
@@ -108,6 +112,8 @@ internal sealed class RestorePlanner(GroupBackup groupBackup)
             var directory = name[groupBackup.NamePrefix.Length..];
             if (groupBackup.NodeBackup.IsOpen(directory))
                 continue; // this node runs that group too, so its data is not left behind
+
+            // An epoch is a section of a group's backup. The label of the latest epoch names the group's kind and types.
             if (await reader.ReadIndexAsync(directory, stopToken).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var otherEpoch] })
             {
                 throw CreateMismatchException(

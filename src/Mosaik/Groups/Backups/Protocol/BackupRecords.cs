@@ -12,7 +12,9 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <param name="Id">A random id, with which a node recognizes one backup under two URLs.</param>
 /// <param name="Network">The cluster's network.</param>
 /// <param name="CreatedAt">When the backup was started, in Unix milliseconds.</param>
-/// <param name="ClusterIds">The ids by which the cluster is known. A writer must have at least one of them.</param>
+/// <param name="ClusterIds">
+/// The cluster's ids, of which a writer must have at least one. There are several if different leaders each created an id at the same time.
+/// </param>
 internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt, IReadOnlyList<Guid> ClusterIds)
 {
     private const int MaxClusterIds = 64, GuidBytes = 16;
@@ -41,12 +43,16 @@ internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long CreatedAt
     }
 }
 
-/// <summary>Records which history of a group owns an epoch (a numbered section of the group's backup).</summary>
-/// <param name="History">The history, which identifies the Raft log since a bootstrap, restore or recovery.</param>
+/// <summary>
+/// Describes an epoch: the section of a group's backup that holds one Raft log. A bootstrap, restore or recovery starts a new log.
+/// </summary>
+/// <param name="History">Identifies the Raft log.</param>
 /// <param name="CreatedAt">When the epoch was claimed, in Unix milliseconds.</param>
 /// <param name="Name">The group's name.</param>
 /// <param name="Label">The group's kind and types.</param>
-/// <param name="AppliedRestoreDigest">The <see cref="BackupLocation.Digest"/> of the writer's <c>RestoreFrom</c> setting, or zero.</param>
+/// <param name="AppliedRestoreDigest">
+/// The <see cref="BackupLocation.Digest"/> of the writer's <c>RestoreFrom</c> setting, or zero. It prevents the same restore from being repeated.
+/// </param>
 internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string Name, string Label, UniqueId AppliedRestoreDigest)
 {
     public static EpochRecord? Decode(ReadOnlySpan<byte> body)
@@ -71,7 +77,7 @@ internal sealed record EpochRecord(GroupHistory History, long CreatedAt, string 
 
 /// <summary>Describes a snapshot. The manifest is written after all chunks, so a snapshot without a manifest does not exist.</summary>
 /// <param name="Term">The term of the last entry that the snapshot includes.</param>
-/// <param name="FeatureLevel">The active feature level.</param>
+/// <param name="FeatureLevel">The active version of the state machine's behavior, starting at 1.</param>
 /// <param name="IsSealed">Whether a migration has made the group read-only.</param>
 /// <param name="ContainsLogEntries">Whether the chunks hold the whole log, because the state machine has no snapshots.</param>
 /// <param name="Layout">The schema of the serialized types in Base64, or an empty string.</param>

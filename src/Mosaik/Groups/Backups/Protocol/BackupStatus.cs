@@ -13,6 +13,7 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
 
     public DateTimeOffset? LastUploadAt { get; init; }
 
+    /// <summary>Why the group's writes cannot be uploaded, or null.</summary>
     public string? Error { get; init; }
 
     /// <summary>Why the leader repeatedly fails to check the destination or to delete expired objects, or why a follower cannot read it.</summary>
@@ -24,6 +25,7 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
     /// <summary>Whether <see cref="Error"/> means that another cluster, or another Raft log of this group, uses the destination.</summary>
     public bool IsConflict { get; init; }
 
+    /// <summary>Why the group is not backed up at all, or null.</summary>
     public string? ExclusionReason { get; init; }
 }
 

@@ -2,9 +2,11 @@ using Mosaik.Networking;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Keeps this node out of the group while the node is suspended, or while an older process uses the same node identity. The other members
-// keep their bonds (connections) to the older process until it exits (docs/protocol/discovery.md#two-processes-with-one-key).
-// A duplicate counts as unauthorized. After each change, UpdateDialTarget decides again for every known member whether to connect to it.
+// Keeps this node from having bonds (connections to the group's members) in two cases:
+// - The node is suspended, for example because its settings or its log conflict with those of the other members.
+// - The node is a duplicate: an older process uses the same node identity. The members keep their bonds to that process until it exits, and
+//   the duplicate counts as unauthorized (docs/protocol/discovery.md#two-processes-with-one-key).
+// After each change, UpdateDialTarget decides again whether to connect to each peer that is believed to be a member (_membershipEvidence).
 internal sealed partial class BondManager
 {
     private bool _isDuplicateIdentity;
@@ -23,8 +25,8 @@ internal sealed partial class BondManager
             bond.Close(CloseCode.Cancelled);
         foreach (var (peer, evidence) in _membershipEvidence.ToArray())
             UpdateDialTarget(peer, evidence, entryChanged: true);
-        ExecuteDialTableEffects();
-        CheckExclusion(); // a suspended node must not start a separate log on its own
+        ExecuteDialTableEffects(); // acts on those decisions
+        CheckExclusion(); // tells Raft whether the node is kept out of the group, in which case it must not start a separate log
     }
 
     /// <summary>
@@ -49,7 +51,7 @@ internal sealed partial class BondManager
         }
         else
         {
-            _localTickets.StartValidation();
+            _localTickets.StartValidation(); // checks this node's credentials, and then calls SetAuthorized
         }
 
         foreach (var (peer, evidence) in _membershipEvidence.ToArray())

@@ -73,6 +73,8 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
     private void Load(ReadOnlySpan<byte> serializedIds)
     {
         Invariant.Holds(loop.IsCurrent);
+
+        // False if the snapshot may have evicted the ids of calls that this node has not applied itself.
         var hasAllIds = _applied.Load(serializedIds);
         lock (_lock)
         {

@@ -11,8 +11,8 @@ namespace Mosaik.Groups.Driver.Definitions;
 /// </summary>
 /// <remarks>
 /// An entry lists the ids of the peer's groups, and carries <i>tickets</i>: credentials and other metadata. One ticket holds the definitions
-/// (settings) of those groups. A <i>family</i> is all definitions with the same group name. If only ids and definitions have changed, the
-/// unaffected groups keep sleeping, and see the change when they next run. Any other change wakes all groups.
+/// (settings) of those groups. Groups with the same name form a <i>family</i>, and watch each other's definitions for conflicts. If only ids
+/// and definitions have changed, the unaffected groups keep sleeping, and see the change when they next run. Any other change wakes all groups.
 /// </remarks>
 internal sealed class CatalogWakeFilter(GroupsContext context)
 {
@@ -21,6 +21,7 @@ internal sealed class CatalogWakeFilter(GroupsContext context)
 
     public GroupDriver[] SelectGroups(CatalogUpdate update, GroupDriver[] groups)
     {
+        // With few groups, waking all of them is cheap.
         if (groups.Length <= DefinitionRegistry.MaxUnbatchedGroups)
         {
             _entries.Clear();
@@ -43,7 +44,7 @@ internal sealed class CatalogWakeFilter(GroupsContext context)
             var previousCount = reachedPeers.Count;
             reachedPeers.UnionWith(group.Bonds.Select(static bond => bond.Peer.Id));
             var reachesNewPeer = reachedPeers.Count > previousCount;
-            var validatesCredentials = group.Options.Tickets.Count > 0;
+            var validatesCredentials = group.Options.Tickets.Count > 0; // the group's validators may inspect any part of an entry
             if (reachesNewPeer || validatesCredentials)
                 return true;
             return changedIds.Contains(group.GroupId) || changedFamilies.Contains(DefinitionCodec.GetFamilyKey(group.Context.Definition.Family));
@@ -56,7 +57,7 @@ internal sealed class CatalogWakeFilter(GroupsContext context)
     private static IEnumerable<Ticket> GetOtherTickets(PeerEntry entry) =>
         entry.Tickets.Values.Where(static ticket => ticket.Class != Descriptions.GroupDefinitionsClass);
 
-    /// <summary>Adds the groups whose announcements have changed. Returns false if the entry has a change that concerns all groups.</summary>
+    /// <summary>Adds the ids and families that have changed in a peer's entry. Returns false if a change concerns all groups.</summary>
     private bool TryCollectChanges(PeerId peer, PeerEntry? entry, HashSet<GroupId> ids, HashSet<ulong> families)
     {
         _entries.Remove(peer, out var previous);

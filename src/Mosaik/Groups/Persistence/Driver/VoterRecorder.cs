@@ -7,8 +7,8 @@ namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>Keeps the <see cref="VotersFile"/> in a group's directory up to date. Only the group's event loop uses this class.</summary>
 /// <remarks>
-/// The file is written in the background, and no operation waits for it. A failed write is retried the next time the voters or their
-/// connections change. Detecting disk failures is left to the journal.
+/// The file lets a restarted member remember the voters' names, and which voters have a disk. It is written in the background, and no operation
+/// waits for it. A failed write is retried the next time the voters or their connections change. Disk failures are detected by the Raft log's writes.
 /// </remarks>
 internal sealed class VoterRecorder(GroupContext context, DiskJobTracker jobs, IDisk disk, IReadOnlyList<VoterRecord> storedVoters)
 {

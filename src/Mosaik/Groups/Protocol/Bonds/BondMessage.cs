@@ -10,9 +10,9 @@ internal static class BondMessage
 {
     public const byte Ping = 0;
     public const byte Pong = 1;
-    public const byte Departure = 2;
-    public const byte PeerEntryUpdate = 3;
-    public const byte BondFormed = 4;
+    public const byte Departure = 2; // the sender is leaving the group
+    public const byte PeerEntryUpdate = 3; // carries the sender's new discovery record
+    public const byte BondFormed = 4; // introduces a third member, to which the sender has connected
     public const byte Raft = 5;
 
     /// <summary>The maximum size of a message in bytes.</summary>

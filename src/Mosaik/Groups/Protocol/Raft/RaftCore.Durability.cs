@@ -6,10 +6,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 
 // Connects the Raft core to its storage (docs/protocol/groups.md#members-with-a-disk). The core performs no I/O: it issues a write request
 // after each event loop iteration, the storage calls OnDurable, and only then are the entries acknowledged. This file also starts a member
-// from its disk or from a backup. Only Majority mode (standard Raft) has a voter set. Besides term, vote and commit index, the hard state has:
-// - the lineage (the id of the log's bootstrap), and whether a legacy (Rust) peer was ever a member;
-// - the known peers, for which a restarted member waits before it joins elections (_restartBarrier);
-// - watermarks: the durable positions that peers have reported, which expose a peer that restarts from an old disk (_staleCopyDetector).
+// from its disk or from a backup. In Majority mode (standard Raft), configuration entries in the log define the voter set; other modes have
+// no such entries. BeginInput and EndInput enclose every call into the core, and the resulting messages and writes are added to "effects".
 internal sealed partial class RaftCore
 {
     /// <summary>The last durable index, which is the highest index that this node may acknowledge.</summary>
@@ -37,8 +35,8 @@ internal sealed partial class RaftCore
 
     /// <summary>
     /// Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.
-    /// The state machine has already loaded the snapshot; <paramref name="log"/> follows it, and <paramref name="voterSet"/> is its
-    /// configuration entry in Majority mode.
+    /// The state machine has already loaded the snapshot. <paramref name="log"/> holds the entries after the snapshot, and
+    /// <paramref name="voterSet"/> is the configuration entry that was in effect at the snapshot.
     /// </summary>
     public void Start(in HardState state, ILogStore log, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects)
     {
@@ -47,13 +45,20 @@ internal sealed partial class RaftCore
         // Deconstruction makes the compiler reject a new field that is not restored here.
         var (term, vote, commitIndex, lineage, hasHadLegacyPeer, knownPeers, watermarks) = state;
         (_term, _votedFor) = (term, vote);
+
+        // The lineage is the id that the log received when it was created. A legacy peer runs the Rust implementation.
         _bootstrapHistory.Restore(lineage, hasHadLegacyPeer);
+
+        // Watermarks are the durable positions that peers have reported. They expose a peer that restarts from an old copy of its disk.
         _staleCopyDetector.Restore(watermarks);
+
+        // A restarted member waits for the peers that it knew before it takes part in elections.
         _restartBarrier.Restore(knownPeers);
         _log.Restore(log, commitIndex, voterSet);
         _electionTimer.Start(knowsVoterSet: _log.Configs.Current is not null);
 
-        // An early election skips the startup delay, which is safe only if no other member can have state.
+        // A nonzero term means that this member has run before. It may then skip the delay before its first election only if it is known to
+        // have been alone, because no other member can have state in that case.
         if (!_term.IsZero)
             _earlyElection.OnStateRestored();
         if (!_term.IsZero && (_settings.IsMajorityMode || hasHadLegacyPeer || knownPeers.Count > 0))
@@ -88,12 +93,12 @@ internal sealed partial class RaftCore
     public void RequireMajority(ConfigEntry soleVoterEntry, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
-        var placeholder = _settings.Member with { Incarnation = Incarnation.Random(_random) };
+        var placeholder = _settings.Member with { Incarnation = Incarnation.Random(_random) }; // an instance of this node that never existed
         var addEntry = soleVoterEntry with { Change = ConfigChangeKind.Add, Subject = placeholder, VoterSet = soleVoterEntry.VoterSet.With(placeholder) };
         var removeEntry = soleVoterEntry with { Change = ConfigChangeKind.Remove, Subject = placeholder };
         if (soleVoterEntry.VoterSet.TargetSize > 1)
             AppendCommitted([new LogEntry(_term, addEntry.Encode()), new LogEntry(_term, removeEntry.Encode())]);
-        _isIsolatedByConnectionLimit = false;
+        _isIsolatedByConnectionLimit = false; // this flag would forbid the election
         BecomeCandidate();
         EndInput();
     }
@@ -102,6 +107,8 @@ internal sealed partial class RaftCore
     public void OnDurable(LogIndex upTo, TimeSpan now, RaftEffects effects)
     {
         BeginInput(now, effects);
+
+        // A follower whose log is known to match the leader's can now send the response that LimitToDurable has deferred.
         if (_log.TryAdvanceDurableIndex(upTo) && _acceptedLeader is { IsLogVerified: true } leader)
             leader.RequeueDeferredResponse();
         EndInput();
@@ -121,7 +128,9 @@ internal sealed partial class RaftCore
         var state = new HardState(
             _term, _votedFor, Committed.Index, _bootstrapHistory.Lineage, _bootstrapHistory.HasHadLegacyPeer,
             _restartBarrier.KnownPeers, _staleCopyDetector.Watermarks);
-        var snapshotPoint = new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running, IsUnloaded);
+
+        // Tells the storage whether it may take a snapshot now, and at which position.
+        var snapshotPoint = new SnapshotPoint(Committed, CommittedConfigEntry, IsConsistent: State == RaftState.Running, IsUnloaded);
         _step.Effects.Write = writes.Issue(state, _log.Last.Index, snapshotPoint);
     }
 

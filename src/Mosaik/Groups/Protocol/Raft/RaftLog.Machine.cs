@@ -5,11 +5,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Applies committed entries to the state machine as soon as they commit, and runs queries against the current state.
-// In Available mode (no fixed quorum), every entry is a command. In Majority mode (standard Raft), an entry's first byte marks it as a command,
-// a no-op or a configuration entry, and only commands reach the state machine. A configuration entry changes the voter set, activates a
-// feature level (a version of the state machine's behavior), or seals the group (makes it read-only). _step collects the outgoing messages
-// and events, and _pendingCalls holds the local callers that wait for their commands to commit.
+// Applies entries to the state machine as soon as they commit, so Committed is also the last applied position. Also runs queries.
+// In Majority mode (standard Raft), an entry's first byte marks it as a command, a no-op or a configuration entry, and only commands reach the
+// state machine. In the other modes, every entry is a command. _step collects the outgoing messages and events, and _pendingCalls holds the
+// local callers that wait for their commands to commit.
 internal sealed partial class RaftLog
 {
     private const int MaxApplyBatchSize = 4096;
@@ -33,7 +32,7 @@ internal sealed partial class RaftLog
             return;
         if (_settings.Heap.IsTooFullForSnapshot is not { } isTooFull || !isTooFull(bytes))
             return;
-        IsUnloaded = _machine.LargeState?.TryUnload() == true;
+        IsUnloaded = _machine.LargeState?.TryUnload() == true; // LargeState is an optional interface for saving memory
         if (IsUnloaded)
             _step.RaiseEvent(new RaftEvent.Unloaded());
     }
@@ -53,6 +52,7 @@ internal sealed partial class RaftLog
 
     public bool IsValidCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
+    /// <summary>Whether a feature level (a version of the state machine's behavior) can apply all of the commands.</summary>
     public bool AreSupportedByFeatureLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int featureLevel)
     {
         if (featureLevel >= _settings.MaxLevel)
@@ -69,6 +69,7 @@ internal sealed partial class RaftLog
     /// <inheritdoc cref="IRaftMachine.AddTimestamps"/>
     public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => _machine.AddTimestamps(commands);
 
+    /// <summary>Answers a query from the local caller that <paramref name="token"/> identifies.</summary>
     public void ExecuteQuery(object token, ReadOnlyMemory<byte> query)
     {
         var isAnswered = _machine.TryQuery(query, out var result, out var error);
@@ -76,9 +77,9 @@ internal sealed partial class RaftLog
             token, isAnswered ? QueryOutcome.Answered : QueryOutcome.Failed, result, Committed.Index, error));
     }
 
+    /// <summary>Answers a query that another member has forwarded. A rejected query gets no response, so its caller times out.</summary>
     public void ExecuteQuery(BondView sender, ulong requestId, ReadOnlyMemory<byte> query)
     {
-        // Answers a query that another member has forwarded. A rejected query gets no response, so its caller times out.
         if (_machine.TryQuery(query, out var result, out _) && result.Length <= RaftWire.MaxPayload - RaftWire.Overhead)
             _step.Send(sender, RaftFrames.EncodeForwardQueryResponse(requestId, result.Span, Committed.Index));
     }
@@ -94,6 +95,7 @@ internal sealed partial class RaftLog
             var next = CollectBatch(first, index, term);
             if (_applyBatch.Count > 0)
             {
+                // Replies are needed only for the commands that local callers are waiting for.
                 var awaitedRange = isReplay ? null : _pendingCalls.GetAwaitedRange(first, next - 1);
                 var context = new RaftApplyContext(Committed, logEnd ?? Last, term, awaitedRange, ActiveLevel);
                 _machine.ApplyBatch(CollectionsMarshal.AsSpan(_applyBatch), context);
@@ -156,20 +158,20 @@ internal sealed partial class RaftLog
                 foreach (var member in entry.VoterSet.Members)
                     _step.RaiseEvent(new RaftEvent.VoterAdded(member, logIndex, voterCount));
                 break;
-            case ConfigChangeKind.Add or ConfigChangeKind.Rebuild:
+            case ConfigChangeKind.Add or ConfigChangeKind.Rebuild: // Rebuild restores the voter set, one voter at a time, after a quorum loss
                 _step.RaiseEvent(new RaftEvent.VoterAdded(entry.Subject, logIndex, voterCount));
                 break;
             case ConfigChangeKind.Activate:
                 _step.RaiseEvent(new RaftEvent.LevelActivated(entry.Level, logIndex));
                 break;
-            case ConfigChangeKind.Seal:
+            case ConfigChangeKind.Seal: // a sealed group is read-only
                 _step.RaiseEvent(new RaftEvent.SealChanged(entry.IsSealed, logIndex));
                 break;
             case ConfigChangeKind.Resize:
                 if (entry.VoterSet.TargetSize != sizeBefore)
                     _step.RaiseEvent(new RaftEvent.Resized(_settings.GetTargetSize(entry.VoterSet), logIndex));
                 break;
-            default:
+            default: // ConfigChangeKind.Remove
                 _step.RaiseEvent(new RaftEvent.VoterRemoved(entry.Subject, progress?.OnVoterRemoved(entry.Subject), logIndex, voterCount));
                 break;
         }

@@ -17,7 +17,8 @@ namespace Mosaik.Groups.Quotas.Driver;
 /// </summary>
 internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 {
-    private const int RecoveredPercent = 75, ForceGcPercent = 95;
+    private const int RecoveredPercent = 75; // a quota warning is cleared below this usage
+    private const int ForceGcPercent = 95;
 
     private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
@@ -26,6 +27,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private readonly Signal _signal = new(context.Scheduler, context.TimeProvider);
     private readonly HeapEstimator _heapEstimator = new();
+
+    // Collects garbage before the heap reaches its hard limit, at which the runtime would have no memory left to compact the heap.
     private readonly HeapGuard? _earlyGcTrigger =
         context.Budget is { Probe: SystemProbe probe, MemoryQuota: < Usage.Unlimited } ? new(probe.HeapLimit) : null;
     private readonly HashSet<string> _warnedResources = [];
@@ -33,7 +36,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
     private readonly GuardedGauge _limitGauge = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
     private UsageReport? _lastAnnouncedReport;
-    private long _discardableBytes;
+    private long _discardableBytes; // this monitor's contribution to the shared counter Budget.DiscardableData
     private TimeSpan _nextDiskMeasurementAt, _nextGcAt, _nextReclaimAt;
     private volatile bool _isMeasuringDisk, _hasDiskMeasurementFailed;
 
@@ -109,7 +112,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         }
     }
 
-    /// <summary>Limits the log tails that are retained for lagging members, and the cache of deserialized values.</summary>
+    /// <summary>Limits the log tails (old Raft entries that are kept for lagging members) and the cache of decoded values.</summary>
     private void LimitDiscardableData()
     {
         // Each may use 1/16 of the heap. Of the quota that the replicated data leaves spare, the tails get half and the cache a quarter.
@@ -128,6 +131,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
             _earlyGcTrigger.SetEnabled(expectedBytes > probe.HeapLimit / 3);
         }
 
+        // TrackedBytes is the data that the quota covers. The estimator determines how much of the heap the application uses in addition.
         Budget.OnHeapMeasured(probe.HeapLimit, _heapEstimator.Update(probe.ReadHeap(), Budget.TrackedBytes, isLoading));
 
         // Force a garbage collection if the application's own allocations have reduced the quota. A node that rejects writes allocates
@@ -169,7 +173,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     {
         if (context.DataDirectory is not { } data || context.Now < _nextReclaimAt)
             return;
-        if (!Budget.ShouldReclaimDisk(drivers.Length * data.Limits.Segments.MinBytes))
+        var newSegmentBytes = drivers.Length * data.Limits.Segments.MinBytes; // a compaction needs space for a new log file per group
+        if (!Budget.ShouldReclaimDisk(newSegmentBytes))
             return;
         _nextReclaimAt = context.Now + ReclaimInterval;
         foreach (var group in drivers)

@@ -60,6 +60,8 @@ internal static class RestoreRequestHandler
             {
                 if (plan.Point is null)
                     return ([], Refusal: plan.ExclusionReason);
+
+                // A rollback gives the group's log a new history id, so checking the expected id rejects a delayed or repeated request.
                 var refusal = await group.RollBackAsync(rollback, plan.Point, request.ExpectedHistoryId, cancellation).ConfigureAwait(false);
                 return ([], refusal);
             }

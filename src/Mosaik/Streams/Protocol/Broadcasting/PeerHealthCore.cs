@@ -24,7 +24,7 @@ internal sealed class PeerHealthCore
 
     /// <summary>
     /// Records a traffic sample and returns the peer's health. A peer with bulk traffic (<see cref="BulkThresholdBytes"/> within
-    /// <see cref="BulkWindow"/>) is reported as transferring.
+    /// <see cref="BulkWindow"/>) is reported as transferring, because its responses may be queued behind that data.
     /// </summary>
     /// <param name="bytes">The bytes that the peer has sent or acknowledged since the previous sample.</param>
     /// <param name="rtt">The round-trip time to the peer.</param>

@@ -7,6 +7,9 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// Collects the calls that a leader accepts during one event loop iteration, and appends them together at the end of the iteration
 /// (docs/protocol/groups.md#calls). A call is a request to append one or more commands.
 /// </summary>
+/// <param name="settings">The group's settings.</param>
+/// <param name="step">Collects the messages to send and the results for local callers.</param>
+/// <param name="pendingCalls">Takes over the appended calls that wait for their commit.</param>
 internal sealed class QueuedCalls(RaftSettings settings, StepContext step, PendingCalls pendingCalls)
 {
     private readonly List<QueuedCall> _calls = [];
@@ -113,9 +116,9 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
     }
 
     /// <summary>Reports the log indices of each call in a batch. <paramref name="previous"/> is the log index before the batch.</summary>
-    private void OnAppended(int firstCallIndex, int end, ulong previous, Term term)
+    private void OnAppended(int firstCallIndex, int endCallIndex, ulong previous, Term term)
     {
-        for (var i = firstCallIndex; i < end; i++)
+        for (var i = firstCallIndex; i < endCallIndex; i++)
         {
             var call = _calls[i];
             var assignedRange = LogRange.FromBounds(previous + 1, previous + (ulong)call.Count);
@@ -136,6 +139,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         }
     }
 
+    // Count and Bytes are the number and total size of the call's commands.
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct QueuedCall(
         object? Token, BondView? Sender, ulong? RequestId, int Count, long Bytes, SubmitMode Mode);
